@@ -6,9 +6,10 @@ mod connection;
 mod latencies;
 mod noop;
 
-use std::process::ExitCode;
+use std::{io, process::ExitCode};
 
 use clap::Parser;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// The same allocator as the `authrai` binary, for a fair comparison.
 #[global_allocator]
@@ -27,8 +28,8 @@ enum Command {
 #[tokio::main]
 async fn main() -> ExitCode {
     let result = match Command::parse() {
-        Command::Noop(noop) => noop::run(&noop).await,
-        Command::Ceiling(ceiling) => ceiling::run(&ceiling).await,
+        Command::Noop(noop) => until_terminated(noop::run(&noop)).await,
+        Command::Ceiling(ceiling) => until_terminated(ceiling::run(&ceiling)).await,
         Command::Load(load) => client::run(load).await,
     };
     match result {
@@ -37,5 +38,14 @@ async fn main() -> ExitCode {
             eprintln!("authrai-bench: {error}");
             ExitCode::FAILURE
         }
+    }
+}
+
+/// Runs a server until SIGTERM. An instrumented binary writes its profile only on a normal exit.
+async fn until_terminated(server: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+    let mut terminate = signal(SignalKind::terminate())?;
+    tokio::select! {
+        result = server => result,
+        _ = terminate.recv() => Ok(()),
     }
 }
