@@ -1,19 +1,16 @@
-# Runs a node in a container. To build: docker build -t authrai .
-# Create a cluster once, then run the node:
-#   docker run --rm -v authrai:/var/lib/authrai authrai cluster init
-#   docker run -d -p 8080:8080 -v authrai:/var/lib/authrai authrai
-# Metrics are reachable only from inside the container. -e AUTHRAI_METRICS__LISTEN=0.0.0.0:9464 exposes them to the
-# container's network, which only your monitoring should be able to reach.
-# scripts/compose.yaml runs a three-node cluster. docs/gateway.md runs the gateway from this image.
+# The AuthRAI image, for nodes and the gateway. It has no shell and no package manager. See docs/containers.md.
+#
+#   docker build -t authrai .                               compiles this checkout
+#   docker build -t authrai --build-context binary=DIR .    packages DIR/authrai instead, as scripts/release does
 
-FROM node:22-bookworm AS dashboard
+FROM docker.io/library/node:22-bookworm AS dashboard
 WORKDIR /src
 COPY dashboard dashboard
 COPY docs/reference docs/reference
 COPY scripts/dashboard scripts/dashboard
 RUN scripts/dashboard
 
-FROM rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY cluster cluster
@@ -28,15 +25,41 @@ COPY --from=dashboard /src/dashboard/dist dashboard/dist
 ENV RUSTFLAGS="--remap-path-prefix=/src=/authrai --remap-path-prefix=/usr/local/cargo=/cargo"
 RUN cargo build --locked --profile dist --bin authrai
 
-FROM debian:bookworm-slim
-RUN useradd --system --user-group --uid 10001 --home-dir /var/lib/authrai --no-create-home authrai \
- && install -d -o authrai -g authrai -m 0700 /var/lib/authrai /etc/authrai
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
-COPY --from=build /src/target/dist/authrai /usr/local/bin/authrai
+FROM scratch AS binary
+COPY --from=build /src/target/dist/authrai /authrai
+
+# Unpacks the C runtime and the public CA certificates into /image. Vulnerability scanners read status.d and os-release.
+FROM docker.io/library/debian:bookworm-slim AS runtime
+WORKDIR /tmp
+RUN apt-get update -qq && apt-get download -qq libc6 libgcc-s1 gcc-12-base ca-certificates
+WORKDIR /image
+RUN set -e; \
+    mkdir -p etc/ssl/certs var/lib/dpkg/status.d; \
+    for package in /tmp/*.deb; do \
+      dpkg-deb --extract "$package" .; \
+      dpkg-deb --field "$package" >"var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"; \
+    done; \
+    awk 1 usr/share/ca-certificates/mozilla/*.crt >etc/ssl/certs/ca-certificates.crt; \
+    rm -r usr/sbin usr/lib/*/gconv usr/share/ca-certificates usr/share/lintian usr/share/man; \
+    find usr/share/doc -type f ! -name copyright -delete; \
+    find . -type d -empty -delete; \
+    cp /etc/os-release /etc/debian_version etc; \
+    printf 'root:x:0:0::/:/sbin/nologin\nauthrai:x:10001:10001::/var/lib/authrai:/sbin/nologin\n' >etc/passwd; \
+    printf 'root:x:0:\nauthrai:x:10001:\n' >etc/group; \
+    echo 'hosts: files dns' >etc/nsswitch.conf; \
+    install -d -m 1777 tmp; \
+    install -d -m 700 -o 10001 -g 10001 var/lib/authrai etc/authrai
+
+FROM scratch
+LABEL org.opencontainers.image.title=authrai org.opencontainers.image.licenses=Apache-2.0
+COPY --from=runtime /image /
+COPY LICENSE /usr/share/doc/authrai/copyright
+COPY --from=binary /authrai /usr/local/bin/authrai
 # Numeric, so that Kubernetes can check runAsNonRoot.
-USER 10001
+USER 10001:10001
 VOLUME /var/lib/authrai
-ENV AUTHRAI__LISTEN=0.0.0.0:8080 \
+ENV PATH=/usr/local/bin \
+    AUTHRAI__LISTEN=0.0.0.0:8080 \
     AUTHRAI_METRICS__LISTEN=127.0.0.1:9464 \
     AUTHRAI_LOG__FORMAT=json
 EXPOSE 8080
