@@ -1,16 +1,10 @@
-//! The README: its commands work, and it stays short. `tests/interop/py/sdks/test_readme.py` runs
-//! its Python.
+//! The README stays short. `tests/interop/py/test_first_steps.py` runs its commands.
 
-use crate::docs::pages::{follow_with_dev, read};
+use crate::docs::pages::read;
 
 const LINES_MAX: usize = 150;
 /// Only table rows, which cannot be wrapped, may be longer.
 const LINE_MAX_CHARS: usize = 120;
-
-#[tokio::test]
-async fn the_commands_of_the_readme_print_the_documented_output() {
-    follow_with_dev("README.md", &[]).await;
-}
 
 #[test]
 fn the_readme_has_at_most_150_lines_of_ordinary_width() {

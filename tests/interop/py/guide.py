@@ -17,9 +17,9 @@ STEP = r"^```(sh|sh serve|python|yaml)\n(.*?)^```\n(?:```text\n(.*?)^```)?"
 class Guide(contextlib.ExitStack):
     """A guide's steps, in order. `addresses` maps documented addresses to free ones."""
 
-    def __init__(self, name, node, folder, addresses):
+    def __init__(self, name, node, folder, addresses, port=None):
         super().__init__()
-        self.node, self.folder, self.port = node, folder, free_port()
+        self.node, self.folder, self.port = node, folder, port or free_port()
         addresses = addresses | {"127.0.0.1:8090": f"127.0.0.1:{self.port}", "http://127.0.0.1:8080": node.url}
         text = (DOCS / name).read_text()
         text = re.sub(r"^authrai gateway add ", r"\g<0>--public-url http://127.0.0.1:8090 ", text, flags=re.MULTILINE)
@@ -57,4 +57,4 @@ class Guide(contextlib.ExitStack):
 
 
 def with_state(commands):
-    return f". ./shell\n{commands}\n{{ export -p; declare -f; }} > shell"
+    return f"set -a\n. ./shell\n{commands}\n{{ export -p; declare -f; }} > shell"

@@ -101,4 +101,4 @@ def test_the_client_of_a_revoked_agent_gets_no_new_token(node, tmp_path):
         for client in LANGUAGES:
             command = program(folder, client, "client")
             done = subprocess.run(command, **terminal(folder), capture_output=True, timeout=2 * TIMEOUT_S)
-            assert done.returncode != 0 and "AuthenticationError" in done.stderr, done.stderr
+            assert done.returncode == 1 and re.fullmatch("No token: .+\n", done.stderr), done.stderr

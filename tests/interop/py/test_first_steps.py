@@ -1,0 +1,94 @@
+"""Follows the README and the first guides on a development node, with nothing but its `export` line."""
+
+import json
+import os
+import re
+import subprocess
+
+import pytest
+
+from conftest import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell, running_node
+from gateways import eventually
+from guide import Guide, with_state
+from person import open_link, press
+from programs import DOCS, blocks, listens
+
+#: Guides that work whatever a node already contains. The others must ask for an empty node.
+SHELL_GUIDES = ["getting-started.md", "approve-one-action.md", "budgets.md"]
+PROGRAM_GUIDES = ["tools.md", "sdks.md", "mcp.md", "connect-mcp-hosts.md"]
+GATEWAY_GUIDES = ["gateway-mcp.md", "gateway-http.md"]
+
+
+def opened(page, node, folder, port=None):
+    """Returns a guide whose reader has pasted the `export` line into a terminal without `authrai`."""
+    folder.mkdir()
+    guide = Guide(page, node, folder, {}, port)
+    guide.env |= {"PATH": os.environ["PATH"], "AUTHRAI_URL": "", "AUTHRAI_KEY": ""}
+    (folder / "shell").write_text(node.export)
+    return guide
+
+
+def follow_readme(guide):
+    """Returns the URL of the approval that the README leaves pending."""
+    guide.run()
+    (approval,) = re.findall(r"http\S+/approvals/\w+", guide.run())
+    guide.run()
+    guide.terminal(with_state(guide.take("sh serve")[0]))
+    eventually(lambda: listens(guide.port), lambda: "the gateway is not listening")
+    guide.run()
+    assert not guide.steps
+    return approval
+
+
+def test_the_readme_leads_to_an_approved_call_and_a_call_through_the_gateway(node, page, tmp_path):
+    with opened("../README.md", node, tmp_path / "readme") as guide:
+        approval = follow_readme(guide)
+        open_link(page, node.sign_in_url)
+        page.goto(approval)
+        press(page, "Approve")
+        assert [guide.shell("refund 14900").returncode for _ in range(2)] == [0, 75]
+
+
+@pytest.mark.nightly
+def test_the_first_guides_work_in_any_order_after_any_start(tmp_path):
+    port = free_port()
+    for start, order in enumerate([list, reversed]):
+        (tmp_path / "out").unlink(missing_ok=True)
+        with running_node(tmp_path) as node:
+            for at, name in enumerate(order(["../README.md", *SHELL_GUIDES, *PROGRAM_GUIDES])):
+                with opened(name, node, tmp_path / f"{start}-{at}", port) as guide:
+                    if name in SHELL_GUIDES:
+                        while guide.steps:
+                            guide.run()
+                    elif name in PROGRAM_GUIDES:
+                        done = guide.shell(blocks("sh", name)[0])
+                        assert done.returncode == 0, done.stderr
+                    else:
+                        follow_readme(guide)
+
+
+def test_every_other_guide_asks_for_an_empty_node():
+    for page in DOCS.glob("*.md"):
+        text = " ".join(page.read_text().split())
+        if blocks("sh", page.name) and re.search(r"([Ss]tart|[Rr]un|[Ww]ith) `authrai dev`", text):
+            works_anywhere = page.name in SHELL_GUIDES + PROGRAM_GUIDES + GATEWAY_GUIDES + ["install.md"]
+            assert works_anywhere or "(README.md#an-empty-node)" in text, page.name
+
+
+def test_nothing_installs_our_package_names_from_a_registry():
+    ours = r"""['"`]?(authrai(\[|-client(?! --path)|['"`]?$)|@authrai/)"""
+    for page in [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("examples/*/*.md"), *ROOT.glob("sdk/*/*.md")]:
+        assert not re.search(rf"([Ii]nstall|add|npx|uvx) {ours}", page.read_text(), re.MULTILINE), page
+    for file in ROOT.glob("examples/*/requirements.txt"):
+        assert not re.search("^authrai", file.read_text(), re.MULTILINE), file
+    for file in ROOT.glob("examples/*/package.json"):
+        assert "@authrai/sdk" not in json.loads(file.read_text())["dependencies"], file
+
+
+@pytest.mark.nightly
+def test_pip_installs_the_sdk_from_a_checkout(node, tmp_path):
+    (install,) = re.findall(r"^\$ (pip install.*)", (DOCS / "sdks.md").read_text(), re.MULTILINE)
+    (tmp_path / "authrai").symlink_to(ROOT)
+    script = f"python3 -m venv .venv && . .venv/bin/activate && {install.replace('$HOME', '$PWD')}"
+    subprocess.run(["bash", "-c", script], cwd=tmp_path, check=True, timeout=20 * TIMEOUT_S)
+    assert_shows("", run_shell(node, ".venv/bin/python -c 'import authrai, fastapi, uvicorn'", tmp_path))
