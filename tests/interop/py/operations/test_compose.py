@@ -1,14 +1,13 @@
 """Runs the three nodes that scripts/compose.yaml and the Dockerfile define.
 
 The test needs no container engine: each service runs as a process with its container's arguments and environment.
-Mounts become directories, and addresses become loopback ports.
+Mounts become paths, and addresses become loopback ports. `scripts/test nightly image` runs them in containers.
 """
 
 import contextlib
 import os
 import re
 import subprocess
-import time
 from pathlib import Path
 
 import requests
@@ -34,6 +33,18 @@ def binary_path():
     return f"{binary.parent}:{os.environ['PATH']}"
 
 
+def mounts(service):
+    """Returns the service's mounts as {target: source}, where the source is a volume or a file in one."""
+    found = {}
+    for mount in COMPOSE["services"][service]["volumes"]:
+        if isinstance(mount, str):
+            source, target = mount.split(":")[:2]
+            found[target] = Path(source)
+        else:
+            found[mount["target"]] = Path(mount["source"], mount.get("volume", {}).get("subpath", ""))
+    return found
+
+
 class Containers:
     """The compose file's services, run as processes."""
 
@@ -52,16 +63,14 @@ class Containers:
         text = re.sub(r"0\.0\.0\.0:\d+", "127.0.0.1:0", text)
         # Each container has its own loopback interface; here, the services share one.
         text = re.sub(r"^127\.0\.0\.1:9464$", "127.0.0.1:0", text)
-        for mount in COMPOSE["services"][service]["volumes"]:
-            volume, target = mount.split(":")[:2]
-            (self.directory / volume).mkdir(exist_ok=True)
-            text = text.replace(target, str(self.directory / volume))
+        for target, source in mounts(service).items():
+            text = text.replace(target, str(self.directory / source))
         return text
 
     def start(self, service):
         """Starts a service, and returns its process and its log file."""
         spec = COMPOSE["services"][service]
-        arguments = [*spec.get("entrypoint", ["authrai"]), *spec["command"]]
+        arguments = ["authrai", *spec.get("command", ["serve"])]
         settings = {
             "AUTHRAI__DATA_DIR": "/var/lib/authrai",
             **image_environment(),
@@ -78,38 +87,17 @@ class Containers:
             )
         return process, log
 
-    def complete(self, service):
-        """Runs a service to successful completion, and returns its output."""
-        process, log = self.start(service)
-        assert process.wait(TIMEOUT_S) == 0, log.read_text()
-        return log.read_text()
-
-    def admit(self, process, log, operator_key):
-        """Runs the admission command that a joining node has logged, as an operator does."""
-        until = time.monotonic() + TIMEOUT_S
-        while not (logged := re.search(r"Run on any member: (authrai cluster admit [^\"]+)", log.read_text())):
-            assert process.poll() is None and time.monotonic() < until, log.read_text()
-            time.sleep(0.05)
-        command = f"{logged[1]} --url http://127.0.0.1:{self.apis[NODES[0]]}"
-        environment = {"PATH": self.path, "AUTHRAI_OPERATOR_KEY": operator_key}
-        admitted = subprocess.run(command.split(), env=environment, capture_output=True, text=True)
-        assert admitted.returncode == 0, admitted.stderr
-
     @contextlib.contextmanager
-    def up(self, operator_key=None):
-        """Starts all services, and admits new nodes. Yields the output of `init`."""
-        self.complete("certs")
-        init_output = self.complete("init")
+    def up(self):
+        """Starts all services, and yields the operator key."""
+        process, log = self.start("certs")
+        assert process.wait(TIMEOUT_S) == 0, log.read_text()
         processes = []
         try:
-            for name in NODES:
-                processes.append(self.start(name))
-            first = operator_key is None
+            processes.extend(self.start(name) for name in NODES)
             for name, (process, log) in zip(NODES, processes, strict=True):
-                if first and name != NODES[0]:
-                    self.admit(process, log, re.search(r"rai_op_[\w-]+", init_output)[0])
                 wait_until_ready(f"http://127.0.0.1:{self.apis[name]}", process, log)
-            yield init_output
+            yield (self.directory / "certs/operator.key").read_text().strip()
         finally:
             for process, _ in processes:
                 process.terminate()
@@ -119,10 +107,10 @@ class Containers:
 
 def test_the_compose_file_starts_and_restarts_a_three_node_cluster(tmp_path):
     containers = Containers(tmp_path)
-    operator_key = None
+    keys = set()
     for _ in range(2):
-        with containers.up(operator_key) as init_output:
-            operator_key = operator_key or re.search(r"rai_op_[\w-]+", init_output)[0]
+        with containers.up() as operator_key:
+            keys.add(operator_key)
             for name in NODES:
                 response = requests.get(
                     f"http://127.0.0.1:{containers.apis[name]}/v1/cluster",
@@ -131,6 +119,25 @@ def test_the_compose_file_starts_and_restarts_a_three_node_cluster(tmp_path):
                 )
                 members = response.json()["members"]
                 assert [member["voter"] for member in members] == [True, True, True]
+    assert len(keys) == 1
+
+
+def test_a_node_mounts_no_private_key_but_its_own_and_the_shared_key_file():
+    shared = ["ca.pem", "secrets.key", "operator.hash", *(f"{name}.pem" for name in NODES)]
+    for name in NODES:
+        allowed = {Path(name), *(Path("certs", file) for file in [f"{name}.key", *shared])}
+        assert set(mounts(name).values()) == allowed
+
+
+def test_ports_are_published_only_on_localhost():
+    ports = [port for service in COMPOSE["services"].values() for port in service.get("ports", [])]
+    assert [port.split(":")[0] for port in ports] == ["127.0.0.1"] * len(NODES)
+
+
+def test_the_image_and_the_package_keep_the_default_retention():
+    package = tomllib.loads((ROOT / "deploy/authrai.toml").read_text())
+    assert "retention" not in package.get("audit", {})
+    assert "AUTHRAI_AUDIT__RETENTION" not in image_environment()
 
 
 def test_every_source_of_the_image_exists_and_is_not_ignored():
