@@ -40,7 +40,7 @@ RUN set -e; \
       dpkg-deb --field "$package" >"var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"; \
     done; \
     awk 1 usr/share/ca-certificates/mozilla/*.crt >etc/ssl/certs/ca-certificates.crt; \
-    rm -r usr/sbin usr/lib/*/gconv usr/share/ca-certificates usr/share/lintian usr/share/man; \
+    rm -r usr/sbin usr/lib/*/gconv usr/share/ca-certificates usr/share/doc/*/examples usr/share/lintian usr/share/man; \
     find usr/share/doc -type f ! -name copyright -delete; \
     find . -type d -empty -delete; \
     cp /etc/os-release /etc/debian_version etc; \

@@ -19,6 +19,7 @@ need() {
   for program in "$@"; do
     case "$program" in
       venv) "$python" -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv) ;;
+      iproute2) command -v ip >/dev/null || missing+=(iproute2) ;;
       npm) command -v npm >/dev/null || missing+=(nodejs npm) ;;
       *) command -v "$program" >/dev/null || missing+=("$program") ;;
     esac
@@ -193,4 +194,16 @@ install_book_tools() {
     from_conda_forge "$book_tools" "${packages[@]}"
     echo "${packages[*]}" >"$book_tools/stamp"
   fi
+}
+
+# Without a Docker engine, buildah runs the containers, and Compose only renders its file. Debian's Compose is too old.
+install_image_tools() {
+  need lintian openssl python3
+  ! docker info >/dev/null 2>&1 || return 0
+  need buildah debootstrap iproute2 npm
+  if [[ ! -x "$target/compose/bin/docker-compose" ]]; then
+    command -v micromamba >/dev/null || fail "start a Docker engine, or install micromamba" 69
+    from_conda_forge "$target/compose" docker-compose=5.5.1
+  fi
+  PATH="$target/compose/bin:$PATH"
 }

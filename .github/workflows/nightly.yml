@@ -35,3 +35,15 @@ jobs:
           condarc: "channels: [conda-forge]"
       - run: rustup component add clippy rustfmt
       - run: micromamba run --name tests scripts/test nightly ${{ matrix.part }}
+
+  # This part runs outside a container, so that it uses the runner's Docker engine and the real base images.
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends lintian
+      - run: docker info && scripts/test nightly image
