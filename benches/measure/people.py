@@ -36,7 +36,7 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
         tenant.register(url, agent)
     rule = {"effect": "allow", "target_services": [*urls[1:], TARGET]}
     policy = tenant.api.call("POST", "/v1/policies", {"name": "exchanges", "rules": [rule]})["id"]
-    tokens = [_consented_token(node, tenant, urls[0])] * count
+    tokens = [consented_token(node, tenant.id, tenant.api, urls[0], SCOPE)] * count
     for service, url in zip(services, [*urls[1:], TARGET], strict=True):
         forms = ({**EXCHANGE, "subject_token": token, "resource": url} for token in tokens)
         requests = (post_form(f"{tenant.server}/oauth/token", form, service) for form in forms)
@@ -47,27 +47,28 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
     return tokens
 
 
-def _consented_token(node: Node, tenant: Tenant, resource: str) -> str:
+def consented_token(node: Node, organization: str, api: Api, resource: str, scope: list[str]) -> str:
     """Signs in a new person and connects a new host to `resource`. Returns the host's token."""
-    every = [*tenant.api.call("GET", "/v1/api-keys")["data"][0]["permissions"], "billing:write"]
+    server = f"/o/{organization}/live"
+    every = [*api.call("GET", "/v1/api-keys")["data"][0]["permissions"], "billing:write"]
     body = {"name": "admin", "environment": "live", "permissions": every}
-    admin = Api(node.port, node.operator.call("POST", f"/v1/organizations/{tenant.id}/api-keys", body)["key"])
+    admin = Api(node.port, node.operator.call("POST", f"/v1/organizations/{organization}/api-keys", body)["key"])
     link = admin.call("POST", "/v1/people", {"name": "Ada", "roles": ["member"]})["sign_in_url"]
     headers, _ = _browse(node, "/sign-in/link", {"secret": urlsplit(link).fragment})
     cookie = headers["Set-Cookie"].partition(";")[0]
     host = {"name": "host", "owner": "search", "public_client": True, "redirect_uris": [REDIRECT]}
-    client = {"client_id": tenant.api.call("POST", "/v1/agents", host)["id"], "redirect_uri": REDIRECT}
+    client = {"client_id": api.call("POST", "/v1/agents", host)["id"], "redirect_uri": REDIRECT}
     challenge = base64.urlsafe_b64encode(hashlib.sha256(VERIFIER.encode()).digest()).rstrip(b"=").decode()
-    wish = {"response_type": "code", "resource": resource, "scope": " ".join(SCOPE)}
+    wish = {"response_type": "code", "resource": resource, "scope": " ".join(scope)}
     query = urlencode({**client, **wish, "code_challenge": challenge, "code_challenge_method": "S256"})
-    path = f"{tenant.server}/oauth/authorize?{query}"
+    path = f"{server}/oauth/authorize?{query}"
     _, page = _browse(node, path, None, cookie)
     inputs = re.findall(r'<input[^>]* name="([^"]*)"[^>]* value="([^"]*)"', page)
     form = {name: html.unescape(value) for name, value in inputs}
     headers, _ = _browse(node, path, {**form, "decision": "allow"}, cookie)
     code = parse_qs(urlsplit(headers["Location"]).query)["code"][0]
     grant = {**client, "grant_type": "authorization_code", "code": code, "code_verifier": VERIFIER}
-    return str(json.loads(_browse(node, f"{tenant.server}/oauth/token", grant)[1])["access_token"])
+    return str(json.loads(_browse(node, f"{server}/oauth/token", grant)[1])["access_token"])
 
 
 def _browse(

@@ -71,12 +71,12 @@ class Process:
         """Returns the process's user and system CPU time."""
         return cpu_times(self.pid)
 
-    def stop(self, number: signal.Signals = signal.SIGTERM) -> None:
-        """Stops the process and waits for it to exit."""
+    def stop(self, number: signal.Signals = signal.SIGTERM) -> int:
+        """Stops the process, and returns its exit status."""
         if self.is_running():
             self._child.send_signal(number)
         try:
-            self._child.wait(STOP_TIMEOUT_S)
+            return self._child.wait(STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             self._child.kill()
             self._child.wait()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,23 +25,24 @@ class Programs:
 
 
 def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool) -> Programs:
-    """Builds the node and the benchmark tools, unless they were provided. `dist` is the profile that users run."""
+    """Builds the node and the benchmark tools, unless they were provided, as `scripts/release` would."""
     metadata = ["cargo", "metadata", "--locked", "--no-deps", "--format-version", "1"]
     shown = subprocess.run(metadata, cwd=ROOT, check=True, capture_output=True, text=True)
     target = Path(json.loads(shown.stdout)["target_directory"])
-    if binary is None:
-        _cargo("dist", "--bin", "authrai")
-        binary = target / "dist" / "authrai"
-    if tools is None:
-        _cargo("dist", "--package", "authrai-bench")
-        tools = target / "dist" / "authrai-bench"
+    binary = binary or _optimize(target, "authrai")
+    tools = tools or _optimize(target, "authrai-bench")
     if with_peers and peers is None:
         manifest = ROOT / "benches/peers/Cargo.toml"
-        _cargo("release", "--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
+        _cargo("--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
         peers = target / "peers" / "release" / "authrai-peers"
     return Programs(target, binary.resolve(), tools.resolve(), peers and peers.resolve())
 
 
-def _cargo(profile: str, *what: str) -> None:
+def _optimize(target: Path, name: str) -> Path:
+    subprocess.run([ROOT / "scripts/optimize", name], check=True, stdout=sys.stderr)
+    return target / "pgo" / name
+
+
+def _cargo(*what: str) -> None:
     say(f"building {' '.join(what)}")
-    subprocess.run(["cargo", "build", "--locked", "--profile", profile, "--quiet", *what], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--locked", "--release", "--quiet", *what], cwd=ROOT, check=True)

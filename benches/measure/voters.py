@@ -22,8 +22,9 @@ POLL_S = 0.1
 class Voters:
     """The first node, which is the leader, and the voters that have joined it."""
 
-    def __init__(self, binary: Path, directory: Path) -> None:
+    def __init__(self, binary: Path, directory: Path, distant: bool = True) -> None:
         self.distance = Distance()
+        self._distant = distant
         self._binary = binary
         self._directory = directory
         certificates = ["cluster", "certs", "--out", directory / "certs", "--nodes", str(NODES)]
@@ -80,7 +81,7 @@ class Voters:
 
     def _peer(self, number: int) -> Peer:
         port = free_port()
-        return Peer(number, port, self.distance.proxy(port), self._directory / "certs")
+        return Peer(number, port, self.distance.proxy(port) if self._distant else port, self._directory / "certs")
 
 
 def seconds_until(is_done: Callable[[], bool], node: Node, max_s: float) -> float:
