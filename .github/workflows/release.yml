@@ -1,4 +1,4 @@
-# Builds the release files for a tag and collects them in the `release` artifact. A maintainer publishes them.
+# Builds a tag on every platform and publishes it. A manual run only builds. CONTRIBUTING.md lists the one-time setup.
 name: Release
 
 on:
@@ -11,55 +11,44 @@ permissions:
 
 env:
   RUSTUP_TOOLCHAIN: 1.95.0
+  REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
 
 jobs:
-  linux:
+  build:
     strategy:
       matrix:
         include:
-          - { architecture: amd64, runner: ubuntu-24.04, files: "*" }
-          # The SDKs and the dashboard are architecture-independent.
-          - { architecture: arm64, runner: ubuntu-24.04-arm, files: "*_arm64.*" }
+          # Files without an architecture in their name are taken from the first platform.
+          - { platform: linux-amd64, runner: ubuntu-24.04, files: "*" }
+          - { platform: linux-arm64, runner: ubuntu-24.04-arm, files: "*arm64*" }
+          - { platform: macos-arm64, runner: macos-15, files: "*arm64*" }
     runs-on: ${{ matrix.runner }}
-    container: rust:1.95.0-bookworm
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - if: github.event_name == 'push'
+        run: scripts/release --check "$GITHUB_REF_NAME"
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends python3-venv
-      # The checkout is not owned by the container's user, and scripts/release needs the commit date from Git.
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          node-version: 24
+      - uses: mamba-org/setup-micromamba@v2
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component llvm-tools
+      # npm accepts a provenance statement only from the repository that the manifest names.
+      - run: npm pkg set repository.type=git "repository.url=git+$REPOSITORY_URL.git"
+        working-directory: sdk/typescript
       - run: scripts/release
       - uses: actions/upload-artifact@v4
         with:
-          name: linux-${{ matrix.architecture }}
-          path: target/dist/files/${{ matrix.files }}
-          if-no-files-found: error
-
-  macos:
-    runs-on: macos-15
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 22
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: scripts/release
-      - uses: actions/upload-artifact@v4
-        with:
-          name: macos-arm64
-          path: target/dist/files/*.tar.gz
+          name: ${{ matrix.platform }}
+          path: |
+            target/dist/files/${{ matrix.files }}
+            target/dist/files/authrai_cli-*.whl
           if-no-files-found: error
 
   gather:
-    needs: [linux, macos]
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
@@ -69,10 +58,144 @@ jobs:
           path: files
           merge-multiple: true
       - run: |
-          sums="$(find . -type f ! -name SHA256SUMS -exec sha256sum {} + | LC_ALL=C sort -k 2)"
+          rm SHA256SUMS
+          sums="$(sha256sum -- *)"
           echo "$sums" | tee SHA256SUMS
         working-directory: files
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: files
+
+  # The registries follow this job, one job each, so that a failed one can be rerun alone.
+  github:
+    if: github.event_name == 'push'
+    needs: gather
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      attestations: write
+      contents: write
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: SHA256SUMS
+      - run: |
+          [[ "$GITHUB_REF_NAME" == *-* ]] && prerelease=true || prerelease=false
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag --prerelease="$prerelease" \
+            --notes "See the [changelog]($REPOSITORY_URL/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  ghcr:
+    needs: github
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      attestations: write
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - id: push
+        run: |
+          version="${GITHUB_REF_NAME#v}" registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+          image="$registry/authrai"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          for architecture in amd64 arm64; do
+            skopeo copy "docker-archive:authrai_${version}_$architecture.image.tar" \
+              "docker://$image:$version-$architecture"
+          done
+          docker manifest create "$image:$version" "$image:$version"-{amd64,arm64}
+          digest="$(docker manifest push "$image:$version" | tail -n 1)"
+          helm push "authrai-$version.tgz" "oci://$registry/charts"
+          printf 'image=%s\ndigest=%s\n' "$image" "$digest" >>"$GITHUB_OUTPUT"
+        shell: bash
+        env:
+          TOKEN: ${{ github.token }}
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+          push-to-registry: true
+
+  pypi:
+    needs: github
+    strategy:
+      fail-fast: false
+      matrix:
+        project: [authrai, authrai_cli]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    # PyPI allows only one pending publisher per workflow and environment.
+    environment: pypi-${{ matrix.project }}
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - run: mkdir dist && find . -maxdepth 1 -name '${{ matrix.project }}-[0-9]*' ! -name '*.tgz' -exec mv {} dist \;
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          skip-existing: true
+
+  npm:
+    needs: github
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          registry-url: https://registry.npmjs.org
+      # The launcher follows its binaries. A rerun skips what is already published.
+      - run: |
+          version="${GITHUB_REF_NAME#v}"
+          [[ "$version" == *-* ]] && tag=next || tag=latest
+          for name in sdk cli-{linux-x64,linux-arm64,darwin-arm64} cli; do
+            [[ "$(npm view "@authrai/$name@$version" version 2>/dev/null)" == "$version" ]] ||
+              npm publish "./authrai-$name-$version.tgz" --access public --provenance --tag "$tag"
+          done
+        env:
+          # Only for the first release: a package must exist before it can have a trusted publisher.
+          NODE_AUTH_TOKEN: ${{ secrets.FIRST_NPM_TOKEN }}
+
+  crates:
+    needs: github
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      contents: read
+      id-token: write
+    env:
+      # As with npm, only for the first release.
+      HAS_FIRST_TOKEN: ${{ secrets.FIRST_CRATES_TOKEN != '' }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - if: env.HAS_FIRST_TOKEN == 'false'
+        uses: rust-lang/crates-io-auth-action@v1
+        id: trusted
+      # scripts/release has already verified the crate, so no dependency's build script runs with the token.
+      - run: cargo publish --locked --no-verify --package authrai-client
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ steps.trusted.outputs.token || secrets.FIRST_CRATES_TOKEN }}
