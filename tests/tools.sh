@@ -107,6 +107,17 @@ install_vault() {
   fi
 }
 
+# Helm and a Kubernetes control plane, for the chart's tests. Debian has neither.
+install_kubernetes() {
+  if [[ -x "$servers/kubernetes/bin/kube-apiserver" ]]; then
+    return
+  elif command -v micromamba >/dev/null; then
+    from_conda_forge "$servers/kubernetes" kubernetes-helm=4.2.0 kubernetes-{server,client}=1.34.3 etcd=3.4.16
+  else
+    skip "the tests of the Helm chart: install micromamba"
+  fi
+}
+
 # The MCP Inspector, MCP conformance suite and oidc-provider need a newer Node.js than Debian's.
 install_new_node() {
   local least=22.19.0 found

@@ -3,13 +3,11 @@
 import json
 import re
 
-import kubernetes_validate
 import pytest
 import requests
-import yaml
 
 from conftest import ROOT, TIMEOUT_S, assert_shows, free_port
-from gateways import SECRET, Gateway, approval_id, eventually
+from gateways import SECRET, Gateway, approval_id
 from guide import Guide, with_state
 from person import CONSENT_URL, consent, open_link, press
 from programs import DOCS, blocks
@@ -119,19 +117,3 @@ def test_the_reference_has_every_error_code_and_metric():
     before = r"(?:StatusCode::\w+,\s*|bad_gateway\(|(?:OUTCOME_UNKNOWN|INVALID_ARGUMENTS|CREDENTIAL_REJECTED): &str = )"
     assert documented("Errors", 1) == set(re.findall(rf'{before}"([a-z_]+)"', source))
     assert documented("Monitoring") == set(re.findall(r'"(authrai_gateway_\w+)"', source))
-
-
-def test_the_kubernetes_pod_serves_the_example_files(example):
-    _, deployment = manifests = list(yaml.safe_load_all((ROOT / "deploy/kubernetes/gateway.yaml").read_text()))
-    for manifest in manifests:
-        kubernetes_validate.validate(manifest, "1.28", strict=True)
-    (container,) = deployment["spec"]["template"]["spec"]["containers"]
-    flags = " ".join(container["args"]).removeprefix("gateway run")
-    flags = flags.replace(container["volumeMounts"][0]["mountPath"], str(example.folder))
-    for port in container["ports"]:
-        flags = flags.replace(f"0.0.0.0:{port['containerPort']}", f"127.0.0.1:{free_port()}")
-    with example.running(*flags.split()) as pod:
-        probes = [pod.url + container[it]["httpGet"]["path"] for it in ("readinessProbe", "livenessProbe")]
-        eventually(lambda: all(requests.get(it, timeout=TIMEOUT_S).ok for it in probes), pod.log)
-        for path in ("/grafana/mcp", "/github"):
-            assert requests.post(pod.url + path, timeout=TIMEOUT_S).status_code == 401

@@ -1,120 +1,308 @@
-"""Validates the manifests against the Kubernetes schemas, and runs their pods as processes."""
+"""Follows docs/kubernetes.md with real Helm, kubectl and a control plane, whose pods run as processes."""
 
-import functools
+import contextlib
+import json
+import os
 import re
 import subprocess
-import time
+import uuid
+from pathlib import Path
 
-import kubernetes_validate
 import pytest
 import requests
 import yaml
-from test_compose import binary_path
 
-from conftest import ROOT, TIMEOUT_S, free_port, wait_until_ready
+from conftest import ROOT, TIMEOUT_S, Node
+from control_plane import DEADLINE_S, PROGRAMS, ControlPlane, needs_kubernetes, until
+from gateways import SECRET, Client, Gateway, tool_text
+from kubelet import MACHINES, Kubelet
+from programs import DOCS
+from recording_upstream import RecordingUpstream, tool
 
-FOLDER = ROOT / "deploy/kubernetes"
-CREATE = list(yaml.safe_load_all((FOLDER / "create-cluster.yaml").read_text()))
-CLUSTER = list(yaml.safe_load_all((FOLDER / "authrai.yaml").read_text()))
+pytestmark = [pytest.mark.nightly, needs_kubernetes]
 
-
-def one(manifests, kind):
-    (found,) = [manifest for manifest in manifests if manifest["kind"] == kind]
-    return found
-
-
-@pytest.mark.parametrize("version", ["1.28", "1.34"])
-def test_every_manifest_is_valid(version):
-    for manifest in CREATE + CLUSTER:
-        kubernetes_validate.validate(manifest, version, strict=True)
+CHART = ROOT / "deploy/helm/authrai"
+UPGRADE = "helm upgrade authrai authrai-0.1.0.tgz --reuse-values"
+VOTERS = {"authrai-1", "authrai-2", "authrai-3"}
 
 
-def test_one_service_for_the_api_includes_nodes_that_are_not_ready():
-    services = {it["metadata"]["name"]: it["spec"] for it in CLUSTER if it["kind"] == "Service"}
-    assert "publishNotReadyAddresses" not in services["authrai"]
-    assert services["authrai-all"] == {**services["authrai"], "publishNotReadyAddresses": True}
+def steps(heading, page="kubernetes.md"):
+    """Returns the `sh` blocks under a heading."""
+    section = re.search(rf"^#+ {heading}\n(.*?)^#+ ", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)[1]
+    return re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
 
 
-def test_job_and_stateful_set_agree_on_the_first_node():
-    job = one(CREATE, "Job")["spec"]["template"]["spec"]
-    nodes = one(CLUSTER, "StatefulSet")["spec"]
-    claim, template = one(CREATE, "PersistentVolumeClaim"), nodes["volumeClaimTemplates"][0]
-    name = f"{template['metadata']['name']}-{one(CLUSTER, 'StatefulSet')['metadata']['name']}"
-    assert claim["metadata"]["name"] == f"{name}-{nodes['ordinals']['start']}"
-    assert claim["spec"] == template["spec"]
-    pod = nodes["template"]["spec"]
-    assert job["securityContext"] == pod["securityContext"]
-    assert job["containers"][0]["image"] == pod["containers"][0]["image"]
-    assert job["containers"][0]["volumeMounts"] == pod["containers"][0]["volumeMounts"]
+@pytest.fixture(scope="module")
+def plane(tmp_path_factory):
+    with ControlPlane(tmp_path_factory.mktemp("kubernetes")) as plane:
+        plane.start()
+        metadata = {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+        storage = {"metadata": metadata, "provisioner": "tests.example.com", "allowVolumeExpansion": True}
+        plane.expect("POST", "/apis/storage.k8s.io/v1/storageclasses", storage)
+        # Stand-ins for the Prometheus Operator's definitions, which accept any fields.
+        for kind in ("PodMonitor", "PrometheusRule"):
+            schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+            spec = {
+                "group": "monitoring.coreos.com",
+                "names": {"kind": kind, "plural": f"{kind.lower()}s"},
+                "scope": "Namespaced",
+                "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+            }
+            definition = {"metadata": {"name": f"{kind.lower()}s.monitoring.coreos.com"}, "spec": spec}
+            plane.expect("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
+        yield plane
 
 
-class Pods:
-    """Pods as processes on this machine: volumes are folders, and service names are loopback ports."""
+class Reader:
+    """A reader with the packaged chart, and a namespace that enforces the restricted Pod Security Standard."""
 
-    def __init__(self, folder):
-        self.folder = folder
-        self.peers = {node: free_port() for node in (1, 2, 3)}
-        self.apis = {node: free_port() for node in (1, 2, 3)}
-        certs = ["authrai", "cluster", "certs", "--out", folder / "certs", "--nodes", "3"]
-        subprocess.run(certs, check=True, env=self.path(), stdout=subprocess.DEVNULL)
+    def __init__(self, kubelet, folder):
+        self.kubelet, self.folder = kubelet, folder
+        path = [PROGRAMS, Path(os.environ["AUTHRAI_BIN"]).parent, os.environ["PATH"]]
+        config = kubelet.plane.kubeconfig(kubelet.namespace)
+        self.env = {"PATH": ":".join(map(str, path)), "HOME": str(folder), "KUBECONFIG": str(config)}
+        self.run(f"tar --dereference -czf authrai-0.1.0.tgz -C {CHART.parent} authrai")
+        # This replaces the guide's tunnel, which needs a real kubelet.
+        tunnel = re.search(r"port-forward service/(\S+) 8080:(\d+)", (DOCS / "kubernetes.md").read_text())
+        self.address = kubelet.address_of(tunnel[1], int(tunnel[2]))
 
-    def path(self):
-        return {"PATH": binary_path()}
+    def attempt(self, script):
+        options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 2 * DEADLINE_S}
+        return subprocess.run(["bash", "-eo", "pipefail", "-c", script], cwd=self.folder, env=self.env, **options)
 
-    def start(self, spec, node):
-        """Starts a pod's container, and returns its process and log."""
-        (container,) = spec["containers"]
-        (settings,) = container["envFrom"]
-        assert settings["configMapRef"]["name"] == one(CREATE, "ConfigMap")["metadata"]["name"]
-        variables = dict(one(CREATE, "ConfigMap")["data"])
-        for variable in container["env"]:
-            field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath", "")
-            text = str(node) if "pod-index" in field else variable["value"]
-            variables[variable["name"]] = re.sub(r"\$\((\w+)\)", lambda name: variables[name[1]], text)
-        here = functools.partial(self.here, node=node)
-        log = self.folder / f"{node}.log"
-        with log.open("a") as output:
-            process = subprocess.Popen(
-                ["authrai", *map(here, container["args"])],
-                env={**self.path(), **{name: here(value) for name, value in variables.items()}},
-                stdout=output,
-                stderr=output,
-            )
-        return process, log
+    def run(self, script):
+        """Runs commands, asserts that they succeed without a warning from Kubernetes, and returns their output."""
+        done = self.attempt(script)
+        assert done.returncode == 0 and "Warning:" not in done.stdout, f"{script}\n{done.stdout}{self.kubelet.report()}"
+        return done.stdout
 
-    def here(self, text, node):
-        text = re.sub(r"authrai-(\d)\.authrai-peers:7600", lambda it: f"127.0.0.1:{self.peers[int(it[1])]}", text)
-        text = text.replace("0.0.0.0:7600", f"127.0.0.1:{self.peers[node]}")
-        text = text.replace("0.0.0.0:8080", f"127.0.0.1:{self.apis[node]}")
-        text = text.replace("0.0.0.0:9464", "127.0.0.1:0")
-        text = text.replace("/etc/authrai/certs", str(self.folder / "certs"))
-        return text.replace("/var/lib/authrai", str(self.folder / f"disk-{node}"))
+    def follow(self, *section):
+        return self.run("".join(steps(*section)))
+
+    def rejects(self, script, message):
+        done = self.attempt(script)
+        assert done.returncode != 0 and message in done.stdout, done.stdout
+
+    def install(self, flags="--set config.server.drain_ms=2000"):
+        """Follows the first section, with more flags for Helm. A shorter drain speeds up every later rollout."""
+        install, first_key = steps("Install")
+        self.notes = self.run(f"{install.rstrip()} {flags}")
+        shown = self.run(first_key.replace("127.0.0.1:8080", self.address))
+        operator_key = (self.folder / "certs/operator.key").read_text().strip()
+        self.node = Node(f"http://{self.address}", re.search(r"rai_pk_live_\S+", shown)[0], operator_key)
+
+    def call(self, method, path, body=None, key=None, url=None):
+        """Sends a request until a node is available, asserts that it succeeds, and returns the body."""
+        node = Node(url or self.node.url, key or self.node.api_key, self.node.operator_key)
+
+        def send():
+            with contextlib.suppress(requests.ConnectionError):
+                response = node.call(method, path, json=body)
+                return response.status_code != 503 and [response]
+
+        (response,) = until(send, f"{method} {path}")
+        assert response.ok, response.text
+        return response.json()
+
+    def token(self):
+        agent = self.call("POST", "/v1/agents", {"name": uuid.uuid4().hex, "owner": "tests"})
+        return self.call("POST", "/v1/tokens", {"agent_id": agent["id"], "scope": ["a"], "ttl_seconds": 3600})["token"]
+
+    def verifies(self, token, pods):
+        urls = [self.kubelet.pod(name).url("http") for name in pods]
+        return all(self.call("POST", "/v1/tokens/verify", {"token": token}, url=url)["valid"] for url in urls)
+
+    def cluster(self):
+        return self.call("GET", "/v1/cluster", key=self.node.operator_key)
+
+    def wait_for_members(self, voters, learners=()):
+        expected = dict.fromkeys(voters, True) | dict.fromkeys(learners, False)
+        until(lambda: {it["id"]: it["voter"] for it in self.cluster()["members"]} == expected, f"members {expected}")
+
+    def get(self, what):
+        return json.loads(self.run(f"kubectl get {what} -o json"))
 
 
-def test_the_pods_form_a_three_node_cluster(tmp_path):
-    pods = Pods(tmp_path)
-    process, log = pods.start(one(CREATE, "Job")["spec"]["template"]["spec"], 1)
-    assert process.wait(TIMEOUT_S) == 0, log.read_text()
-    operator_key = re.search(r"rai_op_[\w-]+", log.read_text())[0]
-    url = f"http://127.0.0.1:{pods.apis[1]}"
-    environment = {**pods.path(), "AUTHRAI_OPERATOR_KEY": operator_key, "AUTHRAI_URL": url}
-    spec = one(CLUSTER, "StatefulSet")["spec"]["template"]["spec"]
-    started = [pods.start(spec, node) for node in (1, 2, 3)]
-    try:
-        wait_until_ready(url, *started[0])
-        for process, log in started[1:]:
-            deadline = time.monotonic() + TIMEOUT_S
-            while not (logged := re.search(r"authrai cluster admit [^\"]+", log.read_text())):
-                assert process.poll() is None and time.monotonic() < deadline, log.read_text()
-                time.sleep(0.05)
-            admitted = subprocess.run(logged[0].split(), env=environment, capture_output=True, text=True)
-            assert admitted.returncode == 0, admitted.stderr
-        for node, (process, log) in zip((1, 2, 3), started, strict=True):
-            wait_until_ready(f"http://127.0.0.1:{pods.apis[node]}", process, log)
-        headers = {"Authorization": f"Bearer {operator_key}"}
-        members = requests.get(url + "/v1/cluster", headers=headers, timeout=TIMEOUT_S).json()["members"]
-        assert [member["voter"] for member in members] == [True, True, True]
-    finally:
-        for process, _ in started:
-            process.kill()
-            process.wait()
+@pytest.fixture
+def reader(plane, tmp_path):
+    namespace = f"test-{uuid.uuid4().hex[:8]}"
+    labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}
+    plane.expect("POST", "/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
+    until(lambda: plane.call("GET", f"/api/v1/namespaces/{namespace}/configmaps/kube-root-ca.crt").ok, "a namespace")
+    with Kubelet(plane, namespace) as kubelet:
+        kubelet.start()
+        yield Reader(kubelet, tmp_path)
+    plane.expect("DELETE", f"/api/v1/namespaces/{namespace}")
+
+
+def test_seven_commands_lead_to_a_working_api_key(reader):
+    commands = "".join(steps("Install")).replace("\\\n", "").splitlines()
+    assert len([*commands, "the tunnel"]) == 7
+    reader.install(flags="")
+    assert steps("Install")[1] in re.sub(r"(?m)^  ", "", reader.notes)
+    reader.wait_for_members([1, 2, 3])
+    assert reader.verifies(reader.token(), VOTERS)
+    pods = reader.kubelet.pods.values()
+    assert sorted((it.spec["nodeName"], it.exits) for it in pods) == [(it, []) for it in MACHINES]
+    assert until(lambda: reader.get("poddisruptionbudget authrai")["status"]["disruptionsAllowed"], "a budget") == 1
+
+
+def test_an_upgrade_restarts_one_voter_at_a_time(reader):
+    reader.install(flags="")
+    token, old = reader.token(), list(reader.kubelet.pods.values())
+    reader.run(f"helm package {CHART} --version 0.2.0 --app-version 0.2.0")
+    reader.follow("Upgrade")
+    for pod in old:
+        assert (pod.exits, pod.ready_at_stop) == ([0], VOTERS - {pod.name})
+        assert reader.kubelet.pod(pod.name).spec["containers"][0]["image"] == "registry.example.com/authrai:0.2.0"
+    assert reader.verifies(token, VOTERS)
+
+
+def test_a_node_that_lost_its_disk_returns_only_after_one_command(reader):
+    reader.install()
+    token, old = reader.token(), reader.kubelet.pod("authrai-3")
+    lose, replace = steps("Replace a lost disk")
+    reader.run(lose)
+    until(lambda: "authrai cluster replace 3" in reader.attempt("kubectl logs authrai-3").stdout, "the node's advice")
+    new = reader.kubelet.pod("authrai-3")
+    assert new.mounts["/var/lib/authrai"] != old.mounts["/var/lib/authrai"] and not new.is_ready
+    reader.run(replace)
+    reader.wait_for_members([1, 2, 3])
+    assert reader.verifies(token, VOTERS) and new.exits == []
+
+
+def test_the_cluster_outlives_its_release_and_its_volumes_grow(reader):
+    reader.install()
+    token = reader.token()
+    reader.run("helm uninstall authrai --cascade=foreground --wait")
+    reader.run(steps("Install")[0][steps("Install")[0].index("helm install") :])
+    pods = dict(reader.kubelet.pods)
+    reader.rejects(f"{UPGRADE} --set voters.storage.size=50Gi", "cannot change voters.storage in place")
+    reader.follow("Grow the volumes")
+    assert reader.verifies(token, VOTERS) and reader.kubelet.pods == pods
+    assert not any(reader.kubelet.pod(name).is_deleted for name in VOTERS)
+
+
+def test_learners_come_and_go_without_the_voters_secrets(reader):
+    reader.install()
+    reader.follow("Add learners")
+    reader.wait_for_members([1, 2, 3], [101, 102])
+    token, pod = reader.token(), reader.kubelet.pod("authrai-learner-101")
+    assert reader.verifies(token, ["authrai-learner-101", "authrai-learner-102"])
+    assert "authrai-voters" not in json.dumps(pod.spec)
+    seen = {file.read_bytes() for it in pod.mounts.values() for file in [it, *it.rglob("*")] if file.is_file()}
+    assert [it.name for it in (reader.folder / "certs").glob("*.key") if it.read_bytes() in seen] == ["node-101.key"]
+
+    reader.rejects(f"{UPGRADE} --set learners.replicas=1", "each id below 102, then set learners.firstId=102")
+    reader.follow("Remove learners")
+    reader.wait_for_members([1, 2, 3], [102])
+    reader.run(f"authrai cluster remove 102 --yes; {UPGRADE} --wait --set learners.firstId=103,learners.replicas=0")
+    reader.rejects(f"{UPGRADE} --set learners.firstId=101,learners.replicas=2", "Set learners.firstId=103")
+    reader.rejects(f"{UPGRADE} --set learners.replicas=1", "authrai-learners lacks node-103.pem, node-103.key")
+    again = steps("Add learners")[0].replace("{101..102}", "103").replace("102", "103").replace("=2", "=1")
+    reader.run(f"kubectl delete secret authrai-learners\n{again}")
+    reader.wait_for_members([1, 2, 3], [103])
+    url = f"http://{reader.kubelet.address_of('authrai-learner', 80)}"
+    assert reader.call("POST", "/v1/tokens/verify", {"token": token}, url=url)["valid"]
+
+
+def test_voters_are_added_above_and_removed_from_below(reader):
+    reader.install()
+    token = reader.token()
+    reader.rejects(f"{UPGRADE} --set voters.replicas=5", "First upgrade with voters.pending=2")
+    # These three would found a second cluster.
+    reader.rejects(f"{UPGRADE} --set voters.firstId=4", "Adding and removing voters at once")
+    reader.follow("Add voters")
+    reader.wait_for_members([1, 2, 3, 4, 5])
+    reader.rejects(f"{UPGRADE} --set voters.replicas=3", "each id below 3, then set voters.firstId=3")
+    reader.follow("Remove voters")
+    reader.wait_for_members([3, 4, 5])
+    assert reader.verifies(token, ["authrai-3", "authrai-4", "authrai-5"])
+
+
+@pytest.mark.parametrize("source", ["backup", "survivor"])
+def test_a_new_cluster_is_restored_from(reader, source):
+    reader.install()
+    reader.call("POST", "/v1/agents", {"name": "before", "owner": "tests"})
+    assert "monday.backup: intact" in reader.follow("Backups")
+    agent = reader.call("POST", "/v1/agents", {"name": "after", "owner": "tests"})
+    reader.call("GET", f"/v1/agents/{agent['id']}", url=reader.kubelet.pod("authrai-1").url("http"))
+    reader.rejects(f"{UPGRADE} --set restore.file=monday.backup", "Restore into a new release")
+
+    restore, start = steps("Restore")
+    if source == "survivor":
+        values = re.search(r"`(restore.file=\S+)`", (DOCS / "kubernetes.md").read_text())[1]
+        restore = restore.replace("restore.file=monday.backup", values)
+    reader.node.operator_key = re.search(r"rai_op_[\w-]+", reader.run(restore))[0]
+    reader.run(start.replace("rai_op_…", reader.node.operator_key) + "authrai backup lift --all")
+    reader.wait_for_members([4, 5, 6])
+    assert reader.verifies(reader.token(), ["authrai-4", "authrai-5", "authrai-6"])
+    names = {it["name"] for it in reader.call("GET", "/v1/agents")["data"]}
+    assert ("before" in names, "after" in names) == (True, source == "survivor")
+
+
+def test_the_gateway_forwards_an_allowed_call(reader):
+    reader.install()
+    with RecordingUpstream([tool("echo")]) as upstream:
+        gateway = Gateway(reader.node, reader.folder, "https://tools.example.com")
+        resource = gateway.add("tools", f"{upstream.url}/mcp", "--secret-env", "UPSTREAM_SECRET")
+        with gateway.editing() as config:
+            config |= {"allow_http": True, "session_key_env": "SESSION_KEY"}
+            config["authrai"]["urls"] = ["http://authrai"]
+        (reader.folder / "gateway.env").write_text(f"UPSTREAM_SECRET={SECRET}\nSESSION_KEY={'k' * 32}\n")
+        reader.follow("Kubernetes", "gateway.md")
+        (rule,) = reader.get("ingress authrai-gateway")["spec"]["rules"]
+        service = rule["http"]["paths"][0]["backend"]["service"]["name"]
+        url = resource.replace(f"https://{rule['host']}", f"http://{reader.kubelet.address_of(service, 80)}")
+        assert requests.post(url, timeout=TIMEOUT_S).status_code == 401
+        client = Client(url, gateway.token(resource))
+        until(lambda: client.initialize().ok, "a session")
+        assert tool_text(until(lambda: client.call("echo"), "a call")) == "ran echo"
+        assert upstream.requests[-1].headers["Authorization"] == f"Bearer {SECRET}"
+
+
+def test_the_ingress_and_the_monitors_select_the_nodes(reader):
+    reader.install()
+    reader.follow("Ingress")
+    reader.follow("Monitoring")
+    ingress = reader.get("ingress authrai")["spec"]
+    assert ingress["tls"] == [{"hosts": ["auth.example.com"], "secretName": "authrai-tls"}]
+    assert ingress["rules"][0]["http"]["paths"][0]["backend"]["service"] == {
+        "name": "authrai",
+        "port": {"name": "http"},
+    }
+    monitor = reader.get("podmonitor authrai-nodes")["spec"]
+    selector = [f"{key}={value}" for key, value in monitor["selector"]["matchLabels"].items()]
+    selector += [f"{it['key']} in ({','.join(it['values'])})" for it in monitor["selector"]["matchExpressions"]]
+    assert {it["metadata"]["name"] for it in reader.get(f"pods -l '{','.join(selector)}'")["items"]} == VOTERS
+    metrics = reader.kubelet.pod("authrai-1").url(monitor["podMetricsEndpoints"][0]["port"]) + "/metrics"
+    assert "authrai_may_serve" in requests.get(metrics, timeout=TIMEOUT_S).text
+    assert reader.get("prometheusrule authrai")["spec"] == yaml.safe_load(
+        (ROOT / "deploy/prometheus/alerts.yaml").read_text()
+    )
+    dashboard = reader.get("configmap authrai-dashboard")["data"]["authrai.json"]
+    assert json.loads(dashboard) == json.loads((ROOT / "deploy/grafana/authrai.json").read_text())
+
+
+def test_an_install_with_the_wrong_secrets_is_rejected(reader):
+    certs, secret, install = steps("Install")[0].replace("\\\n", "").splitlines()
+    reader.rejects(install, "The Secret authrai-voters lacks ca.pem, secrets.key, operator.hash, node-1.pem")
+    reader.run(f"{certs}\nkubectl create secret generic authrai-voters --from-file=certs")
+    for file in ("ca.key", "operator.key"):
+        reader.rejects(install, f"The voters must not have {file}")
+    reader.run(f"kubectl delete secret authrai-voters\n{secret}\n{secret.replace('-voters', '-learners')}")
+    for file in ("secrets.key", "node-1.key"):
+        reader.rejects(install, f"The learners must not have {file}")
+    reader.rejects(f"{install} --set voters.replicas=1,voters.pending=2", "would wait forever")
+    assert reader.get("statefulsets")["items"] == []
+
+
+@pytest.mark.parametrize("restore", ["", "saved.backup"])
+def test_the_api_server_accepts_every_option_under_strict_validation(reader, restore):
+    values = Path(__file__).with_name("chart-values.yaml")
+    # The longest name that the chart allows, which makes the CronJobs' names as long as Kubernetes allows.
+    render = f"helm template {'a' * 26} authrai-0.1.0.tgz -n {reader.kubelet.namespace} -f {values}"
+    created = reader.run(
+        f"{render} --set restore.file={restore} | kubectl create --validate=strict --dry-run=server -f -"
+    )
+    assert ("job.batch/" in created, "statefulset.apps/" in created) == (True, not restore)
