@@ -11,6 +11,7 @@ import sys
 import time
 
 import pytest
+
 from conftest import ROOT, TIMEOUT_S, free_port, wait_until_ready
 
 pytestmark = pytest.mark.nightly
