@@ -18,7 +18,7 @@ capacities! {
     /// Queued or in-flight token requests. The total adapts to the node's throughput.
     TOKEN_REQUESTS { total: 4_096, per_key: 4_096 }
     /// Rejections of token requests that are being delayed. The rest are sent immediately.
-    TOKEN_REJECTIONS { total: 4_096, per_key: 4_096 }
+    TOKEN_REJECTIONS { total: 16_384, per_key: 16_384 }
     /// Queued or in-flight calls, keyed by person or agent. They are also token requests, so one
     /// caller gets half of an organization's smallest share of those.
     CALLS { total: 4 * TOKEN_REQUESTS.total, per_key: TOKEN_REQUESTS_MIN / 4 }
@@ -228,6 +228,11 @@ pub const SUMMARY_LOOK_EVERY_MS: u64 = 500;
 pub const TOKEN_REQUESTS_MIN: usize = 512;
 /// How long a token request may wait in a long queue before it gets a 503.
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
+/// The rate at which an overloaded node sends rejections of token requests. Each costs about as
+/// much CPU time as two verifications.
+pub const TOKEN_REJECTIONS_PER_SECOND: u64 = 1_000;
+/// The longest that a rejection is delayed to keep to that rate.
+pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 2_000;
 /// How long a token request may wait in a short queue, where the only cause of delay is a brief
 /// stall, such as a slow disk.
 pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
@@ -323,3 +328,8 @@ pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
 // The core stores every URL that the outbound guard accepts.
 const _: () =
     assert!(authrai_net::limits::URL_MAX_BYTES <= authrai_core::limits::WEBHOOK_URL_MAX_BYTES);
+
+/// The most voters in `founding.members`.
+pub const LISTED_VOTERS_MAX: usize = 9;
+/// The most nodes in `founding.members`.
+pub const LISTED_NODES_MAX: usize = 256;

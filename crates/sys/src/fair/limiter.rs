@@ -69,6 +69,11 @@ impl<K: Ord + Clone> Limiter<K> {
         self.usage().capacity.total = total.get();
     }
 
+    /// Returns how many units all keys hold together.
+    pub fn used(&self) -> usize {
+        self.usage().total
+    }
+
     /// Returns whether at least half the capacity is in use. Below that, no operation is rejected.
     pub fn is_half_full(&self) -> bool {
         let usage = self.usage();

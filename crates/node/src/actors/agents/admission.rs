@@ -2,8 +2,9 @@
 //! unbounded mailbox.
 //!
 //! Clients tend to retry as soon as they are rejected, so a node could spend all its time on
-//! rejections. Each rejection is therefore delayed by the maximum queue wait, which slows the
-//! client at no cost to the node.
+//! rejections. Each rejection is therefore delayed, which slows the client at no cost to the node.
+//! The delay grows with the number of delayed rejections, so that by Little's law they leave at a
+//! fixed rate, however many clients there are.
 //!
 //! This state is shared by the handlers and the actor, and survives actor restarts.
 
@@ -75,12 +76,18 @@ impl Admission {
     }
 
     async fn delay_rejection<T>(&self, org: OrgId, result: Result<T, Full>) -> Result<T, Full> {
-        if result.is_err()
-            && let Ok(_waiting) = self.rejections.enter(org)
-        {
-            sleep(Duration::from_millis(limits::TOKEN_WAIT_MAX_MS)).await;
+        if result.is_err() {
+            self.delay(org, Duration::ZERO).await;
         }
         result
+    }
+
+    /// Delays the rejection of a request that has already `waited`.
+    pub(super) async fn delay(&self, org: OrgId, waited: Duration) {
+        let Ok(_delayed) = self.rejections.enter(org) else { return };
+        let ms = self.rejections.used() as u64 * 1_000 / limits::TOKEN_REJECTIONS_PER_SECOND;
+        let ms = ms.clamp(limits::TOKEN_WAIT_MAX_MS, limits::TOKEN_REJECTION_DELAY_MAX_MS);
+        sleep(Duration::from_millis(ms).saturating_sub(waited)).await;
     }
 
     /// Sets how many requests may be queued or in flight.
@@ -122,5 +129,27 @@ mod tests {
         assert_eq!(began.elapsed(), Duration::ZERO);
         assert_eq!(admission.enter(org).await.err(), Some(Full::Node));
         assert_eq!(began.elapsed().as_millis(), limits::TOKEN_WAIT_MAX_MS.into());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn clients_that_retry_immediately_get_a_bounded_rate_of_rejections() {
+        const SECONDS: u64 = 10;
+        for clients in [500, 2_000] {
+            let (admission, org) = (Admission::default(), OrgId::from_ulid(1));
+            admission.resize(1);
+            let _permit = admission.enter(org).await.expect("the only permit");
+            let until = tokio::time::Instant::now() + Duration::from_secs(SECONDS);
+            let client = |admission: Admission| async move {
+                let mut rejections = 0;
+                while admission.check(org).await.is_err() && tokio::time::Instant::now() < until {
+                    rejections += 1;
+                }
+                rejections
+            };
+            let clients = (0..clients).map(|_| client(admission.clone()));
+            let all = tokio::task::JoinSet::from_iter(clients).join_all().await;
+            let per_second = all.iter().sum::<u64>() / SECONDS;
+            assert!(per_second <= limits::TOKEN_REJECTIONS_PER_SECOND * 11 / 10, "{per_second}");
+        }
     }
 }

@@ -28,7 +28,10 @@ pub use changes::NewAgent;
 pub(super) use mailbox::{AgentsActor, AgentsMessage};
 pub use outcome::{CallOutcome, RequestOutcome, SignedToken, TokenOutcome};
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use authrai_core::{
     Hash, Rejection,
@@ -150,6 +153,12 @@ impl Agents {
                     | Rejection::SigningKeyInactive(())
                     | Rejection::ExpiredInFlight(()),
                 )) if retries.next().is_some() => {}
+                Err(CommandError::Overloaded) => {
+                    drop(permit);
+                    let waited = Duration::from_millis(limits::TOKEN_WAIT_MAX_MS);
+                    self.admission.delay(context.org, waited).await;
+                    return Err(CommandError::Overloaded);
+                }
                 result => return result,
             }
         }
