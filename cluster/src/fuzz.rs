@@ -8,7 +8,8 @@
 use crate::base::codec::Message;
 use crate::lease::{LeaseResponse, Report, Request};
 use crate::peer::wire::{
-    Propose, ProposeResponse, ReadIndex, ReadIndexResponse, journal, members, queries, raft,
+    Propose, ProposeResponse, ReadIndex, ReadIndexResponse, founding, journal, members, queries,
+    raft,
 };
 use crate::store::frame::expand;
 use crate::store::journal::record::StoredRecord;
@@ -41,7 +42,7 @@ type Decoder = fn(&[u8]) -> bool;
 
 /// A decoder for every peer message. Only append to this list: the stored seeds refer to decoders
 /// by index.
-const MESSAGES: [Decoder; 28] = [
+const MESSAGES: [Decoder; 30] = [
     message::<raft::Append>,
     message::<raft::AppendResponse>,
     message::<raft::RequestVote>,
@@ -70,6 +71,8 @@ const MESSAGES: [Decoder; 28] = [
     message::<LeaseResponse>,
     message::<Report>,
     message::<members::AdmitRequest>,
+    message::<founding::FoundingRequest>,
+    message::<founding::FoundingReport>,
 ];
 
 /// Decoders for stored values: log entries, log rows, journal chunks, votes, marks and snapshot

@@ -56,6 +56,7 @@ fn messages_of(rpc: Rpc) -> &'static [&'static str] {
         Rpc::Query => &["Question", "QuestionAnswer"],
         Rpc::Admit => &["AskAdmit", "ChangeAnswer"],
         Rpc::Waiting => &["AskWaiting", "WaitingAnswer"],
+        Rpc::Founding => &["FoundingRequest", "FoundingReport"],
     }
 }
 

@@ -163,7 +163,9 @@ impl<M: Machine> Handle<M> {
 
     /// Returns whether `node` is a voter in the applied membership.
     pub fn is_voter(&self, node: u64) -> bool {
-        self.core.members.state().is_voter(node)
+        let known = self.core.members.state();
+        known.is_voter(node)
+            && (node != self.core.identity.node || self.core.is_in(&known.membership))
     }
 
     /// Waits until [`Handle::may_serve`] first becomes true. Never returns if the node fails first,

@@ -76,7 +76,7 @@ pub use node::core::{QueryFuture, QueryHandler};
 pub use node::membership::joining::JoinTarget;
 pub use node::run::Node;
 pub use operator::MemberError;
-pub use peer::config::PeerConfig;
+pub use peer::config::{Founding, ListedNode, PeerConfig};
 pub use peer::tls::{certificate_name, parse_hex as parse_cluster_id};
 pub use peer::wire::members::{
     Admission, Rejection as MemberRejection, Role, StatusResponse, WaitingNode,

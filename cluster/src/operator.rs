@@ -59,8 +59,27 @@ impl<M: Machine> Handle<M> {
         by: &str,
         deadline: Duration,
     ) -> Result<(), MemberError> {
-        let admit = AdmitRequest { admission, by: by.to_owned() };
+        self.admit(AdmitRequest { admission, by: by.to_owned(), replace: false }, deadline).await
+    }
+
+    /// Like [`Handle::admit_member`], but the node takes the place of the member with its id, which
+    /// must not be running on its old data directory.
+    pub async fn replace_member(
+        &self,
+        admission: Admission,
+        by: &str,
+        deadline: Duration,
+    ) -> Result<(), MemberError> {
+        self.admit(AdmitRequest { admission, by: by.to_owned(), replace: true }, deadline).await
+    }
+
+    async fn admit(&self, admit: AdmitRequest, deadline: Duration) -> Result<(), MemberError> {
         self.run_on_leader(Rpc::Admit, &admit, || self.core.admit(&admit), deadline, || false).await
+    }
+
+    /// Returns whether this node's configuration lists `node` with its certificate.
+    pub fn is_listed(&self, node: &WaitingNode) -> bool {
+        self.core.listed.find(node.id, node.fingerprint).is_some()
     }
 
     /// Returns the pending admissions, according to this node's applied state.

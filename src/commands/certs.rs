@@ -1,5 +1,5 @@
-//! `authrai cluster certs`: creates a CA and node certificates. Also creates the certificate for
-//! `authrai dev --tls`.
+//! `authrai cluster certs`: creates a CA, node certificates and the secrets that found a cluster.
+//! Also creates the certificate for `authrai dev --tls`.
 //!
 //! Intended for evaluation and for operators without a CA. All files go in one directory. A later
 //! run adds missing nodes under the same CA and cluster.
@@ -13,12 +13,17 @@ use authrai_cli::{
 };
 use authrai_cluster::{ClusterId, certificate_name, parse_cluster_id};
 use authrai_node::config::Config;
+use authrai_sys::secrets::{KeyFile, KeyHash, KeyKind, Secret};
 use clap::Args;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
+use zeroize::Zeroizing;
 
 const CLUSTER: &str = "cluster-id";
 const CA: &str = "ca.pem";
 const CA_KEY: &str = "ca.key";
+const KEY_FILE: &str = "secrets.key";
+const OPERATOR_KEY: &str = "operator.key";
+const OPERATOR_HASH: &str = "operator.hash";
 /// The highest node ID to create a certificate for.
 const NODES_MAX: u64 = 1_000;
 
@@ -48,6 +53,10 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
     let key = ca_key(dir)?;
     let ca = dir.join(CA);
     if !ca.exists() {
+        // An existing cluster already has its secrets.
+        if certs.cluster_id.is_none() {
+            create_secrets(dir)?;
+        }
         let signed = params.self_signed(&key).map_err(|error| failed(&error))?;
         write(&ca, 0o644, signed.pem().as_bytes())?;
     }
@@ -71,10 +80,44 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
     print(&next_steps(dir, &cluster, &made))
 }
 
+/// Creates the files for `[founding]`, and the operator key. An interrupted run starts over.
+fn create_secrets(dir: &Path) -> Result<(), Failure> {
+    let key = Secret::mint(KeyKind::Operator);
+    let (line, hash) = (Zeroizing::new(format!("{}\n", key.expose())), KeyHash::of(&key));
+    if !dir.join(KEY_FILE).exists() {
+        write(&dir.join(KEY_FILE), 0o600, KeyFile::in_memory().text().as_bytes())?;
+    }
+    replace(&dir.join(OPERATOR_KEY), 0o600, line.as_bytes())?;
+    replace(&dir.join(OPERATOR_HASH), 0o644, format!("{hash}\n").as_bytes())
+}
+
 fn next_steps(dir: &Path, cluster: &ClusterId, made: &[String]) -> String {
+    let founds = dir.join(OPERATOR_HASH).exists();
     let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
     let dir = dir.display();
     let made = if made.is_empty() { "none: all exist".into() } else { made.join(", ") };
+    let secrets = format!(
+        "  Operator key    {dir}/{OPERATOR_KEY}
+                  Keep it off the nodes too: it administers the cluster that they found.
+  Key file        {dir}/{KEY_FILE}
+                  Give it to voters only, and keep a copy: restoring a backup needs it.
+"
+    );
+    let founding = format!(
+        "
+  [founding]
+  key_file               = \"{dir}/{KEY_FILE}\"
+  operator_key_hash_file = \"{dir}/{OPERATOR_HASH}\"
+
+  [[founding.members]]   # repeat for every node
+  id               = 1
+  address          = \"HOST:PORT\"
+  certificate_file = \"{dir}/node-1.pem\"
+
+Then run `authrai serve` on every node.
+"
+    );
+    let (secrets, founding) = if founds { (&*secrets, &*founding) } else { ("", "") };
     format!(
         "\
 Certificates for cluster {cluster} in {dir}.
@@ -82,7 +125,7 @@ Certificates for cluster {cluster} in {dir}.
   New for nodes   {made}
   CA key          {dir}/{CA_KEY}
                   Keep it off the nodes: anyone who has it can create node certificates.
-
+{secrets}
 Add this to each node's configuration:
 
   [peers]
@@ -90,7 +133,7 @@ Add this to each node's configuration:
   ca_file          = \"{dir}/{CA}\"
   certificate_file = \"{dir}/node-ID.pem\"
   key_file         = \"{dir}/node-ID.key\"
-",
+{founding}",
         cluster = hex::encode(cluster),
     )
 }

@@ -25,7 +25,7 @@ use authrai_sys::{
     secrets::{KeyFile, KeyKind, Secret},
 };
 
-use super::{SIGNING_KEYS, StartError, permissions, storage};
+use super::{SIGNING_KEYS, StartError, open::storage, permissions};
 
 /// Why a restore failed.
 #[derive(Debug, thiserror::Error)]

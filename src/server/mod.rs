@@ -3,22 +3,21 @@
 
 mod admission;
 pub mod backup;
+pub mod founding;
 mod key_file;
+mod open;
 mod permissions;
 mod start_error;
 
 use std::{
     future::pending,
     net::{SocketAddr, TcpListener},
-    path::PathBuf,
     pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use authrai_cluster::{
-    Fatal, Handle, JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params,
-};
+use authrai_cluster::{Fatal, Handle, Node, SkipEntry};
 use authrai_http::{
     admission::{
         auth_failures::AuthFailures,
@@ -31,11 +30,7 @@ use authrai_http::{
     },
     app::{App, Parts, rounds::ReadRounds, views::PublishedViews},
     metrics::metrics_router,
-    peers::{
-        failure_log::FailureLog,
-        handover::{self, Handover, HandoverError},
-        wrong_secrets::WrongSecrets,
-    },
+    peers::{failure_log::FailureLog, handover::Handover, wrong_secrets::WrongSecrets},
 };
 use authrai_net::{
     dns::Resolver,
@@ -52,17 +47,19 @@ use authrai_node::{
         TrustedKeys, key_file::distribution::KeyOffers,
     },
     audit::{AuditLog, Signer, growths},
-    config::{self, Config, Peers},
+    config::{self, Config},
     delivery::Deliverer,
     host::Host,
     machine::AuthMachine,
     requests::Requests,
 };
-use authrai_sys::{descriptors, secrets::KeyFile, variables};
+use authrai_sys::{descriptors, secrets::KeyHash, variables};
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
-use tracing::{info, warn};
+use tracing::info;
 
+use self::open::Opened;
+pub use self::open::{BootstrapMode, SIGNING_KEYS};
 pub use self::start_error::StartError;
 use authrai_core::verify::Views;
 
@@ -70,20 +67,6 @@ use crate::{
     api::{self, Api},
     limits,
 };
-
-/// The private signing key directory, relative to the data directory.
-pub const SIGNING_KEYS: &str = "signing-keys";
-
-/// What to do if the data directory is empty.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BootstrapMode {
-    /// Create a new cluster, and the key file if it is missing.
-    Allowed,
-    /// Fail.
-    Refused,
-    /// Join these members' cluster as a new node.
-    Joining(Vec<JoinTarget>),
-}
 
 /// A running node.
 pub struct Server {
@@ -96,6 +79,8 @@ pub struct Server {
     listeners: Vec<Listener>,
     drain: Duration,
     grace: Duration,
+    /// The operator key that this node creates if it founded the cluster.
+    first_operator_key: Option<KeyHash>,
 }
 
 impl Server {
@@ -104,8 +89,8 @@ impl Server {
     /// # Errors
     ///
     /// Returns a [`StartError`] after stopping everything that was started.
-    pub async fn start(config: &Config, founding: BootstrapMode) -> Result<Self, StartError> {
-        Self::start_skipping(config, founding, Vec::new()).await
+    pub async fn start(config: &Config, mode: BootstrapMode) -> Result<Self, StartError> {
+        Self::start_skipping(config, mode, Vec::new()).await
     }
 
     /// Like [`Server::start`], but skips log entries that no node can apply.
@@ -115,7 +100,7 @@ impl Server {
     /// Fails like [`Server::start`], or if the log has a different command at the index to skip.
     pub async fn start_skipping(
         config: &Config,
-        founding: BootstrapMode,
+        mode: BootstrapMode,
         skip_entries: Vec<SkipEntry>,
     ) -> Result<Self, StartError> {
         // Check these now, since an operator can enable the archive at any time.
@@ -126,56 +111,16 @@ impl Server {
         install_crypto_provider();
         let network = Network::new(&network_options(&config.outbound))?;
         let (listener, address) = listen(config.listen, "listen", transport(config)?)?;
-        // A joining node receives the key file when it becomes a voter, unless it already has one.
-        let without_vote = !config.peers.voter;
-        let joins = matches!(founding, BootstrapMode::Joining(_));
-        let path = &config.secrets.key_file;
-        let mut lost = None;
-        let key_file = if path.exists() || !(joins || without_vote) {
-            match open_key_file(config, &founding) {
-                // A lost key file can be recovered from the other voters.
-                Err(StartError::KeyFile(error))
-                    if error.is_lost()
-                        && config.peers.listen.is_some()
-                        && founding != BootstrapMode::Allowed =>
-                {
-                    warn!(%error, "the key file is lost; requesting a copy from the other voters");
-                    lost = Some(error);
-                    without_vote.then(KeyFile::in_memory)
-                }
-                opened => Some(opened?),
-            }
-        } else {
-            // A non-voter never encrypts or decrypts secrets.
-            without_vote.then(KeyFile::in_memory)
-        };
         let views = Views::default();
-        let node = open_store(config, &views, founding, skip_entries).await?;
-        let key_file = match key_file {
-            Some(key_file) => key_file,
-            None => match handover::fetch(&node, config.node_id, path).await {
-                Ok(key_file) => key_file,
-                Err(error) => {
-                    let error = match (lost, error) {
-                        // With no other voter to provide a copy, a restart cannot help.
-                        (Some(lost), HandoverError::NotGiven(_)) if !node.has_other_voters() => {
-                            lost.into()
-                        }
-                        (_, HandoverError::Stopped(fatal)) => node.failure(fatal).into(),
-                        (_, error) => error.into(),
-                    };
-                    // Ignore shutdown errors: the missing key file is the one to report.
-                    let _ = node.shutdown().await;
-                    return Err(error);
-                }
-            },
-        };
+        let Opened { node, key_file, first_operator_key } =
+            Box::pin(open::open(config, &views, mode, skip_entries)).await?;
         let key_file = key_file::attach(key_file, config.peers.voter, views.clone());
         let signing_keys = config.data_dir.join(SIGNING_KEYS);
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
-        let deliverer = Deliverer::new(Guard::of_system(config.webhooks.allow_private), &network);
-        let fetcher = Fetcher::new(Guard::of_system(config.oauth.allow_private), &network);
+        let deliverer =
+            Deliverer::new(Guard::of_system(config.webhooks.private_hosts.clone()), &network);
+        let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), &network);
         let cluster = node.handle().status().cluster_id;
         let log_signer = Signer::new(cluster, Arc::clone(&key_file));
         let (journal, newest) = (node.handle().journal(), views.clone());
@@ -252,6 +197,7 @@ impl Server {
             listeners: Vec::new(),
             drain: Duration::from_millis(config.server.drain_ms),
             grace: Duration::from_secs(config.server.shutdown_grace_s),
+            first_operator_key,
         };
         server.route(config, listener)?;
         Ok(server)
@@ -298,6 +244,13 @@ impl Server {
             None => self.prepared.push((listener, api)),
         }
         Ok(())
+    }
+
+    /// On a founder, waits until the cluster has its settings and its first operator key.
+    pub async fn finish_founding(&self, config: &Config) {
+        if let Some(operator_key) = &self.first_operator_key {
+            founding::set_up(&self.app, config, operator_key).await;
+        }
     }
 
     /// Starts serving requests. Later calls have no effect.
@@ -433,68 +386,4 @@ fn listen(
         Ok((Listener::start(listener, transport)?, taken))
     });
     listener.map_err(|source| StartError::Listen { address, key, source })
-}
-
-fn open_key_file(config: &Config, founding: &BootstrapMode) -> Result<KeyFile, StartError> {
-    let path = &config.secrets.key_file;
-    // A new key file could not decrypt the existing signing keys.
-    let fresh = !config.data_dir.join(SIGNING_KEYS).exists();
-    if *founding == BootstrapMode::Allowed && fresh && !path.exists() {
-        if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder)
-                .map_err(|source| StartError::DataDir { path: folder.to_owned(), source })?;
-        }
-        return Ok(KeyFile::create(path)?);
-    }
-    Ok(KeyFile::load(path)?)
-}
-
-async fn open_store(
-    config: &Config,
-    views: &Views,
-    founding: BootstrapMode,
-    skip_entries: Vec<SkipEntry>,
-) -> Result<Node<AuthMachine>, StartError> {
-    let storage = authrai_cluster::Config { skip_entries, ..storage(config)? };
-    let machine = AuthMachine::new(views.clone());
-    Ok(match founding {
-        BootstrapMode::Allowed => Box::pin(Node::start(storage, machine, true)).await?,
-        BootstrapMode::Refused => Box::pin(Node::start(storage, machine, false)).await?,
-        BootstrapMode::Joining(seeds) => {
-            Box::pin(Node::join(storage, machine, seeds, admission::announce)).await?
-        }
-    })
-}
-
-fn storage(config: &Config) -> Result<authrai_cluster::Config, StartError> {
-    let mut storage = authrai_cluster::Config::new(config.data_dir.clone());
-    storage.node_id = config.node_id;
-    storage.snapshot_every_entries = config.storage.snapshot_every_entries;
-    storage.log_keep_entries = config.storage.log_keep_entries;
-    storage.cache_bytes = config.storage.cache_mib * 1024 * 1024;
-    storage.peers = peers(&config.peers)?;
-    storage.timing = Timing::new(Duration::from_millis(config.peers.round_trip_max_ms));
-    storage.voter = config.peers.voter;
-    let config::Lease { length_ms, renew_ms } = config.lease;
-    storage.lease = Params::default().shortened(length_ms * 1_000_000, renew_ms * 1_000_000)?;
-    Ok(storage)
-}
-
-fn peers(peers: &Peers) -> Result<Option<PeerConfig>, StartError> {
-    let Some(listen) = peers.listen else { return Ok(None) };
-    let missing = |key: &str| {
-        StartError::Config(format!(
-            "peers.listen is set, but {key} is not: nodes communicate over mutual TLS. `authrai \
-             cluster certs` creates certificates for testing"
-        ))
-    };
-    let file = |path: &Option<PathBuf>, key| path.clone().ok_or_else(|| missing(key));
-    Ok(Some(PeerConfig {
-        listen,
-        advertise: peers.advertise.clone().map(|address| address.0).unwrap_or_default(),
-        connect_from: peers.connect_from,
-        ca: file(&peers.ca_file, "peers.ca_file")?,
-        certificate: file(&peers.certificate_file, "peers.certificate_file")?,
-        key: file(&peers.key_file, "peers.key_file")?,
-    }))
 }

@@ -217,7 +217,7 @@ async fn batch_requests(api: &Caller) -> Vec<Prepared> {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node() {
     let dir = tempfile::tempdir().expect("a directory");
-    let script = Script::new(dir.path()).with(&[("AUTHRAI_OAUTH__ALLOW_PRIVATE", "true")]);
+    let script = Script::new(dir.path()).with(&[("AUTHRAI_OAUTH__PRIVATE_HOSTS", "*")]);
     let cluster = script.start();
     let any = caller(&cluster, 0, "operator_key");
     let leads = until("a leader", || leader(&any)).await;

@@ -42,7 +42,7 @@ impl<'a> Script<'a> {
         [
             ("AUTHRAI_BIN", crate::testkit::process::program()),
             // The test receivers listen on loopback.
-            ("AUTHRAI_WEBHOOKS__ALLOW_PRIVATE", "true".to_owned()),
+            ("AUTHRAI_WEBHOOKS__PRIVATE_HOSTS", "*".to_owned()),
             // There is no load balancer to drain.
             ("AUTHRAI_SERVER__DRAIN_MS", "100".to_owned()),
             // Nothing listens there.

@@ -17,6 +17,7 @@ use authrai_node::{
     config::{Config, Flag, Profile, Sources},
     requests::setup::{self, DevSetup},
 };
+use authrai_sys::secrets::{KeyKind, Secret};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -293,15 +294,16 @@ impl TestNode {
     pub async fn start_with(settings: &[(&str, &str)]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let (server, config) = open(folder.path(), settings).await;
+        let [api_key, operator_key] = [KeyKind::ApiLive, KeyKind::Operator].map(Secret::mint);
         let options = DevSetup {
             organization: "development",
-            api_key: None,
+            api_key: Some(("development", &api_key)),
+            operator_key: Some(&operator_key),
             seed: config.seed(),
             plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
         };
-        let keys = setup::development(&server.app().requests, options).await.expect("set up");
-        let api_key = keys.api_key.expect("fresh").expose().to_owned();
-        let operator_key = keys.operator_key.expect("fresh").expose().to_owned();
+        setup::development(&server.app().requests, options).await.expect("set up");
+        let [api_key, operator_key] = [api_key, operator_key].map(|key| key.expose().to_owned());
         Self::serve(server, folder, api_key, operator_key).await
     }
 

@@ -27,14 +27,16 @@ use crate::store::data_dir::{DataDir, RESTORING};
 use crate::store::database::Store;
 use crate::store::identity::{Identity, NewIdentity};
 use crate::store::journal::JournalShared;
+use crate::store::pledge;
 use crate::store::snapshot::Snapshots;
 use crate::store::stored::StoredLogId;
 use crate::store::vote_file;
 use crate::store::{identity, rebuild, removed, skips};
 
 /// The files in a node's data directory. See [`crate::store`].
-const NODE_FILES: [&str; 13] = [
+const NODE_FILES: [&str; 14] = [
     "identity",
+    pledge::FILE,
     "mark",
     "store",
     "journal",

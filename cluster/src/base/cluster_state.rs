@@ -1,7 +1,8 @@
 //! Replicated cluster metadata: members, former members, admissions and the state machine version.
 //!
 //! Removed node ids are never reused, or the cluster would credit the old node's votes and
-//! acknowledgments to the new one. They are therefore part of the state and of every snapshot.
+//! acknowledgments to the new one. They are therefore part of the state and of every snapshot. Only
+//! a replacement keeps an id, and every message tells the two apart by their data directories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,24 +51,35 @@ impl ClusterState {
 
     /// Returns whether `node` is the only member the cluster has ever had.
     pub(crate) fn was_always_sole_member(&self, node: u64) -> bool {
-        self.removed.is_empty() && self.ids() == BTreeSet::from([node])
+        // A member that is being replaced is briefly neither a member nor removed.
+        self.removed.is_empty() && self.admitted.is_empty() && self.ids() == BTreeSet::from([node])
+    }
+
+    /// Returns whether another data directory is admitted in place of the member `node`.
+    pub(crate) fn is_being_replaced(&self, node: u64) -> bool {
+        let both = self.member(node).zip(self.admitted.get(&node));
+        both.is_some_and(|(member, admitted)| member.directory != admitted.directory)
     }
 
     /// Returns the state after an entry that sets `membership`.
     pub(crate) fn with_membership(&self, membership: StoredMembership) -> ClusterState {
         let mut next = ClusterState { membership, ..self.clone() };
         let ids = next.ids();
-        next.removed.extend(self.ids().difference(&ids));
+        next.removed.extend(self.ids().difference(&ids).filter(|id| !self.is_being_replaced(**id)));
         next.remove_completed_admissions();
         next
     }
 
-    /// Returns the state after an entry that admits `node`, or withdraws its admission.
+    /// Returns the state after an entry that admits `node`, or withdraws its admission. A
+    /// withdrawal retires a non-member's id, so that the configuration cannot admit it again.
     pub(crate) fn with_admission(&self, node: u64, admitted: Option<Admitted>) -> ClusterState {
         let mut next = self.clone();
         match admitted {
             Some(admitted) => next.admitted.insert(node, admitted),
-            None => next.admitted.remove(&node),
+            None => {
+                next.removed.extend(self.member(node).is_none().then_some(node));
+                next.admitted.remove(&node)
+            }
         };
         next.remove_completed_admissions();
         next
@@ -79,7 +91,8 @@ impl ClusterState {
         let membership = membership.membership();
         admitted.retain(|id, admitted| {
             let votes = membership.voter_ids().any(|voter| voter == *id);
-            let has_role = votes || !admitted.voter && membership.get_node(id).is_some();
+            let member = membership.get_node(id).filter(|it| it.directory == admitted.directory);
+            let has_role = member.is_some() && (votes || !admitted.voter);
             !has_role && !removed.contains(id)
         });
     }

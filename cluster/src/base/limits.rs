@@ -263,6 +263,8 @@ pub(crate) const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
 /// A joining node fails to start if no member responds for this long.
 pub(crate) const JOIN_MAX: Duration = Duration::from_secs(30);
+/// How often a node logs why it cannot found or join a cluster yet.
+pub(crate) const JOIN_REMINDER: Duration = Duration::from_secs(10);
 /// Maximum nodes on the waiting list for operator admission.
 pub(crate) const WAITING_MAX_NODES: usize = 64;
 /// How long a waiting node stays on the list after its last request.

@@ -15,6 +15,7 @@ pub(crate) mod log_event;
 pub(crate) mod machine;
 pub(crate) mod metrics;
 pub(crate) mod platform;
+pub(crate) mod roster;
 pub(crate) mod skip;
 pub(crate) mod start_error;
 pub(crate) mod trace;

@@ -136,9 +136,8 @@ pub enum StartError {
     /// The data is corrupt, and this node cannot repair it.
     #[error(
         "damaged {what} at {place}: {detail}. This node cannot start with damaged data. Check the \
-         disk. If other members are running, replace this node: run `authrai cluster remove \
-         NODE` for it, then `authrai cluster join --config FILE MEMBER@HOST:PORT` with a new \
-         node id, a new certificate and an empty data directory. If no other member is left, \
+         disk. If other members are running, start this node with an empty data directory, and \
+         run `authrai cluster replace NODE`. If no other member is left, \
          restore a backup into an empty data directory with `authrai backup restore --config \
          FILE BACKUP`"
     )]

@@ -11,14 +11,14 @@ use crate::base::limits::LOG_READ_MAX_ENTRIES;
 use crate::base::skip::SkipEntry;
 use crate::lease;
 use crate::node::state::timing::Timing;
-use crate::peer::config::PeerConfig;
+use crate::peer::config::{Founding, PeerConfig};
 
 /// A node's configuration.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// The data directory.
     pub data_dir: PathBuf,
-    /// This node's id, which must never be reused.
+    /// This node's id. The id of a removed node is never reused.
     pub node_id: u64,
     /// The cluster that the data directory must belong to, if known. A new cluster uses this id, or
     /// a random one if unset.
@@ -47,6 +47,8 @@ pub struct Config {
     pub scrub_pause: Duration,
     /// Peer settings. Without them, the node is a single-node cluster.
     pub peers: Option<PeerConfig>,
+    /// The nodes that found a cluster, or join it without an operator. Empty by default.
+    pub founding: Founding,
     /// Peer timeouts.
     pub timing: Timing,
     /// Whether this node asks to become a voter once it has caught up. A learner still replicates
@@ -77,6 +79,7 @@ impl Config {
             scrub_bytes_per_second: 4 * 1024 * 1024,
             scrub_pause: Duration::from_secs(6 * 60 * 60),
             peers: None,
+            founding: Founding::default(),
             timing: Timing::default(),
             voter: true,
             wall_clock: WallClock::default(),

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use openraft::Raft;
+use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 
 use crate::base::clock::{LeaseClock, Reading, WallClock};
@@ -13,10 +14,12 @@ use crate::base::environment::Environment;
 use crate::base::error::Unavailable;
 use crate::base::fatal::FatalCell;
 use crate::base::machine::Machine;
-use crate::base::types::TypeConfig;
+use crate::base::roster::Roster;
+use crate::base::types::{StoredMembership, TypeConfig};
 use crate::lease::TimeBounds;
 use crate::node::state::in_flight::InFlightLimit;
 use crate::node::state::leasing::Leasing;
+use crate::node::state::listed::ListedNodes;
 use crate::node::state::log_retention::LogRetention;
 use crate::node::state::members::Members;
 use crate::node::state::not_ready::Backfill;
@@ -86,6 +89,9 @@ pub(crate) struct Core<M: Machine> {
     pub links: Option<Links>,
     /// Handles queries from other nodes.
     pub query_handler: Mutex<Option<Arc<dyn QueryHandler>>>,
+    pub listed: ListedNodes,
+    /// The roster that this directory is durably pledged to.
+    pub pledge: OnceLock<Roster>,
     /// Nodes awaiting admission by an operator.
     pub waiting: WaitingNodes,
     /// Held during a membership change.
@@ -149,5 +155,21 @@ impl<M: Machine> Core<M> {
 
     pub(crate) fn is_rebuilding(&self) -> bool {
         *self.rebuilding.borrow()
+    }
+
+    /// Returns whether `membership` contains this node. Early in the log, its id may still belong
+    /// to the member that it replaces.
+    pub(crate) fn is_in(&self, membership: &StoredMembership) -> bool {
+        let member = membership.membership().get_node(&self.identity.node);
+        member.is_some_and(|member| member.directory == self.identity.directory)
+    }
+
+    /// Returns whether the data directory belongs to a current or former member. A rebuild loses
+    /// the membership, and a crash may leave it in the log but unapplied.
+    pub(crate) fn has_joined(&self) -> bool {
+        self.is_rebuilding()
+            || self.members.was_removed(self.identity.node)
+            || self.is_in(&self.members.state().membership)
+            || self.is_in(&self.raft.metrics().borrow_watched().membership_config)
     }
 }

@@ -13,6 +13,7 @@ use crate::base::environment::tasks::Task;
 use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
+use crate::node::state::listed::ListedNodes;
 use crate::peer::link::{Links, Transport};
 use crate::peer::server::{self, Server};
 use crate::peer::tls::Credentials;
@@ -34,6 +35,7 @@ pub(crate) struct Endpoint {
     pub fingerprint: Fingerprint,
     /// The address that the listener is bound to.
     pub bound_address: Option<SocketAddr>,
+    pub listed: ListedNodes,
 }
 
 impl Endpoint {
@@ -43,12 +45,17 @@ impl Endpoint {
         environment: &Environment,
     ) -> Result<Endpoint, StartError> {
         let Some(peers) = &config.peers else { return Ok(Endpoint::default()) };
-        let mut address = peers.advertise.clone();
+        let listed = config.founding.nodes.iter().find(|node| node.id == config.node_id);
+        let mut address = match listed {
+            Some(listed) if peers.advertise.is_empty() => listed.address.clone(),
+            Some(_) | None => peers.advertise.clone(),
+        };
         if let Some(network) = &environment.network {
             let listener = Some(Listener::Custom(network.clone()));
             return Ok(Endpoint { listener, address, ..Endpoint::default() });
         }
         let credentials = Credentials::of_node(peers, config.node_id)?;
+        let credentials = credentials.with_listed(&config.founding.nodes)?;
         if let Some(expected) = config.cluster_id.filter(|id| *id != credentials.cluster) {
             return Err(StartError::foreign_cluster(
                 &config.data_dir,
@@ -62,8 +69,9 @@ impl Endpoint {
         }
         config.cluster_id = Some(credentials.cluster);
         let (fingerprint, bound_address) = (credentials.fingerprint, Some(bound));
+        let listed = ListedNodes::new(&config.founding, &credentials.listed);
         let listener = Some(Listener::Tls(listener, credentials));
-        Ok(Endpoint { listener, address, fingerprint, bound_address })
+        Ok(Endpoint { listener, address, fingerprint, bound_address, listed })
     }
 
     /// Creates the peer links, if the node has peers. `own` identifies this node's data directory.

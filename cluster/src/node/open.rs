@@ -15,6 +15,7 @@ use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::fatal::FatalCell;
 use crate::base::machine::Machine;
+use crate::base::roster::Roster;
 use crate::base::start_error::StartError;
 use crate::base::types::{LogId, Proposed};
 use crate::node::state::members::Members;
@@ -32,7 +33,7 @@ use crate::store::progress::Progress;
 use crate::store::skips::Skips;
 use crate::store::snapshot::Snapshots;
 use crate::store::snapshot::tail::Tail;
-use crate::store::{identity, keys, rebuild, sled_damage};
+use crate::store::{identity, keys, pledge, rebuild, sled_damage};
 
 /// The open store and its writer thread.
 pub(crate) struct Opened {
@@ -91,6 +92,7 @@ pub(crate) struct Parts<M: Machine> {
     pub rebuilding: bool,
     /// The other voters and their addresses, as of this node's last run.
     pub others: Vec<(u64, String)>,
+    pub pledge: Option<Roster>,
 }
 
 /// Opens and validates the data directory.
@@ -259,6 +261,7 @@ fn assemble<M: Machine>(
         clock_record,
         rebuilding: rebuild::is_in_progress(path),
         others,
+        pledge: pledge::read(path),
     };
     Ok((parts, thread))
 }

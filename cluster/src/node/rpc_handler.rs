@@ -24,6 +24,7 @@ use crate::node::state::peer_roles::is_plausible_term;
 use crate::peer::budget::RequestPermit;
 use crate::peer::link::Target;
 use crate::peer::server::{Rejected, Requester, Service};
+use crate::peer::wire::founding::FoundingRequest;
 use crate::peer::wire::members::{
     AdmitRequest, Join, ListWaitingRequest, ListWaitingResponse, StatusRequest,
 };
@@ -147,6 +148,11 @@ impl<M: Machine> Service for Arc<Core<M>> {
                 let join: Join = decode(from, &message)?;
                 check_sender(from, join.node)?;
                 encode(&self.handle_join(&join, from.fingerprint).await)
+            }
+            Rpc::Founding => {
+                let FoundingRequest {} = decode(from, &message)?;
+                self.listed.find(from.node, from.fingerprint).ok_or(Rejected)?;
+                encode(&self.founding_report())
             }
             Rpc::Change => encode(&self.change(decode(from, &message)?).await),
             Rpc::Admit => {

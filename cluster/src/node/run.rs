@@ -8,7 +8,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
@@ -21,7 +21,7 @@ use super::endpoint::Endpoint;
 use super::health::readiness;
 use super::leasing::driver;
 use super::membership::joining::JoinTarget;
-use super::membership::{changes, joining, rolled_back};
+use super::membership::{changes, founding, joining, rolled_back};
 use super::network::EngineNetwork;
 use super::open::{NewDirectory, Opened, Parts, open};
 use super::recovery::{next_start, rebuild, repair};
@@ -85,7 +85,8 @@ impl<M: Machine> Node<M> {
     ///
     /// Returns once the cluster has admitted the node, which then catches up and is promoted in the
     /// background. An operator must admit it; `on_waiting` is called once with the details that the
-    /// operator needs.
+    /// operator needs. Nodes in [`Config::founding`] need no operator, and found the cluster if it
+    /// does not exist yet.
     pub async fn join(
         config: Config,
         machine: M,
@@ -205,6 +206,7 @@ impl<M: Machine> Node<M> {
                 directory,
                 fingerprint: endpoint.fingerprint,
                 voter: config.voter,
+                replaces: false,
             },
             serving: AtomicBool::new(true),
             ready: watch::Sender::new(false),
@@ -220,6 +222,8 @@ impl<M: Machine> Node<M> {
             leader_rejects_writes: watch::Sender::new(None),
             timing: config.timing,
             round_trips: RoundTrips::default(),
+            listed: endpoint.listed.clone(),
+            pledge: parts.pledge.map_or_else(OnceLock::new, OnceLock::from),
             waiting: WaitingNodes::default(),
             changes: tokio::sync::Mutex::new(()),
             rebuilding: watch::Sender::new(rebuilding),
@@ -251,7 +255,8 @@ impl<M: Machine> Node<M> {
             tasks.spawn(changes::finish_changes(core.clone())),
             tasks.spawn(repair::repair(core.clone())),
             tasks.spawn(repair::check_snapshots(core.clone(), config.scrub_pause)),
-            tasks.spawn(rebuild::finish(core.clone())),
+            tasks.spawn(rebuild::enable_elections(core.clone())),
+            tasks.spawn(founding::found(core.clone())),
         ];
         Ok(Node { core, opened, scrub_thread, leasing, server, peer_address, background_tasks })
     }
@@ -280,6 +285,11 @@ impl<M: Machine> Node<M> {
     /// Returns whether the cluster has a voter besides this node.
     pub fn has_other_voters(&self) -> bool {
         self.core.has_other_voters()
+    }
+
+    /// Returns whether this data directory founded the cluster through [`Config::founding`].
+    pub fn is_founder(&self) -> bool {
+        self.core.is_founder()
     }
 
     /// Stops the node. When this returns, all data is synced to disk and the data directory is
@@ -343,9 +353,8 @@ async fn start_raft<M: Machine>(
     log: Log,
     apply: Apply<M>,
 ) -> Result<Raft<TypeConfig, Apply<M>>, StartError> {
-    // A node that is being rebuilt must not start an election: while replaying the start of the
-    // log, it may appear to be the only member.
-    let settings = openraft::Config { enable_elect: !rebuilding, ..config.raft() };
+    // See `rebuild::enable_elections`.
+    let settings = openraft::Config { enable_elect: false, ..config.raft() };
     metrics::register(Reason::ALL.map(Reason::as_str));
     let settings = settings.validate().map_err(|e| consensus(&e))?;
     let (tasks, peer_roles) = (network.tasks.clone(), network.peer_roles.clone());
@@ -367,7 +376,7 @@ async fn start_raft<M: Machine>(
 
 async fn found_or_elect<M: Machine>(
     raft: &Raft<TypeConfig, Apply<M>>,
-    Identity { node, joined, .. }: Identity,
+    Identity { node, directory, joined, .. }: Identity,
     rebuilding: bool,
     founder: Option<Member>,
     dir: &Path,
@@ -382,7 +391,10 @@ async fn found_or_elect<M: Machine>(
         raft.initialize(BTreeMap::from([(node, member)])).await.map_err(|e| consensus(&e))?;
     }
     // A sole voter need not wait for an election timeout.
-    if raft.voter_ids().eq([node]) {
+    let members = raft.server_metrics().borrow_watched().membership_config.clone();
+    let is_replacing =
+        members.membership().get_node(&node).is_some_and(|it| it.directory != directory);
+    if raft.voter_ids().eq([node]) && !is_replacing {
         raft.trigger().elect(false).await.map_err(|e| consensus(&e))?;
     }
     Ok(())

@@ -20,3 +20,25 @@ pub struct PeerConfig {
     /// The certificate's private key, in PEM format.
     pub key: PathBuf,
 }
+
+/// The nodes that form a cluster without an operator.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Founding {
+    /// The voters found the cluster together. Later, any listed node is admitted once.
+    pub nodes: Vec<ListedNode>,
+    /// A digest of the application's secrets, which must be the same on all founders.
+    pub secrets: [u8; 32],
+}
+
+/// A node that the configuration names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedNode {
+    /// The node's id.
+    pub id: u64,
+    /// The `host:port` at which peers reach the node.
+    pub address: String,
+    /// The node's certificate, in PEM format.
+    pub certificate: PathBuf,
+    /// Whether the node is a voter.
+    pub voter: bool,
+}

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::directories::{DIRECTORIES, Directories};
-use super::tls::{Credentials, certificate_name};
+use super::tls::{Credentials, certificate_name, fingerprint};
 use super::wire::{REMOVED, Rpc};
 use crate::base::codec::Message;
 use crate::base::environment::network::{Body, CallError, Network};
@@ -43,6 +43,8 @@ pub(crate) enum ConnectionKind {
     /// Heartbeats, votes and leases: small, latency-sensitive messages.
     Heartbeat,
     Snapshot,
+    /// Founding requests, which go only to the certificate that the configuration lists.
+    Founding,
     /// All other requests.
     Request,
 }
@@ -234,7 +236,8 @@ impl Links {
         }
         let (credentials, target) = (credentials.clone(), target.clone());
         let connecting = tokio::spawn(async move {
-            let sender = timeout(limits::PEER_CONNECT_MAX, connect(&credentials, &target)).await;
+            let connecting = connect(&credentials, &target, kind);
+            let sender = timeout(limits::PEER_CONNECT_MAX, connecting).await;
             let sender = sender.unwrap_or_else(|_| Err(io::Error::other(NO_RESPONSE)));
             *connection = sender.as_ref().ok().cloned();
             sender
@@ -259,13 +262,19 @@ impl Links {
 pub(super) async fn connect(
     credentials: &Credentials,
     target: &Target,
+    kind: ConnectionKind,
 ) -> io::Result<SendRequest<Body>> {
     let name = DnsName::try_from(certificate_name(&credentials.cluster, target.node));
     let name = ServerName::DnsName(name.map_err(|_| io::ErrorKind::InvalidInput)?);
     let stream = dial(&target.address, credentials.connect_from).await?;
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());
-    let stream = TokioIo::new(connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?);
+    let stream = connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?;
+    let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(fingerprint);
+    let is_listed = presented.is_some_and(|it| credentials.listed.get(&target.node) == Some(&it));
+    if kind == ConnectionKind::Founding && !is_listed {
+        return Err(io::Error::other("its certificate is not the one in founding.members"));
+    }
     let (sender, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(limits::PEER_IDLE_PROBE)
@@ -273,7 +282,7 @@ pub(super) async fn connect(
         .keep_alive_while_idle(true)
         .initial_stream_window_size(limits::PEER_WINDOW_BYTES)
         .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
-        .handshake(stream)
+        .handshake(TokioIo::new(stream))
         .await
         .map_err(|e| io::Error::other(closed(&e)))?;
     let node = target.node;

@@ -4,8 +4,8 @@
 //! A certificate authenticates the sender, and the membership alone determines its permissions.
 //! Consensus messages are accepted only from voters, because the engine trusts any sender that
 //! claims to lead a higher term. A learner may send the requests it needs to replicate the log and
-//! serve clients. A non-member may only ask to join. See `node::state::peer_roles` for how
-//! roles are determined.
+//! serve clients. A non-member may only ask to join or to found a cluster. See
+//! `node::state::peer_roles` for how roles are determined.
 
 use std::sync::Arc;
 
@@ -94,7 +94,9 @@ impl RequestRule {
             Rpc::Waiting => rule(MEMBERS, SMALL, FRAME_MAX_BYTES),
             Rpc::Records => rule(MEMBERS, FRAME_MAX_BYTES, JOURNAL_FETCH_RESPONSE_MAX_BYTES),
             Rpc::Status => rule([YES, YES, YES, NO, YES, NO], SMALL, SMALL),
-            Rpc::Join => rule([YES, YES, YES, YES, YES, NO], PEER_JOIN_MAX_BYTES, SMALL),
+            Rpc::Join | Rpc::Founding => {
+                rule([YES, YES, YES, YES, YES, NO], PEER_JOIN_MAX_BYTES, SMALL)
+            }
         }
     }
 
@@ -111,6 +113,11 @@ impl RequestRule {
 /// Returns whether a peer with this role may send this kind of request.
 pub(crate) const fn is_allowed(peer_role: PeerRole, rpc: Rpc) -> bool {
     RequestRule::of(rpc).roles[peer_role as usize]
+}
+
+/// Returns whether this kind of request may come from a node that knows no member yet.
+pub(crate) const fn is_first_contact(rpc: Rpc) -> bool {
+    matches!(rpc, Rpc::Join | Rpc::Founding)
 }
 
 /// Returns whether this kind of request is a consensus message.

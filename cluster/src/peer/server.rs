@@ -42,7 +42,9 @@ use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::limits;
 use crate::base::start_error::StartError;
 use crate::base::trace;
-use crate::peer::permissions::{MemberLookup, PeerRole, RequestRule, is_allowed, is_consensus};
+use crate::peer::permissions::{
+    MemberLookup, PeerRole, RequestRule, is_allowed, is_consensus, is_first_contact,
+};
 
 /// The request is invalid or unauthorized, and gets no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -327,7 +329,7 @@ impl<S: Service> RunningServer<S> {
         let directories = request.headers().get(DIRECTORIES).and_then(Directories::parse);
         let Directories { from, to } = directories.ok_or(Rejected)?;
         // The request must be addressed to this node's data directory.
-        if !to.map_or(rpc == Rpc::Join, |to| to == self.server.own) {
+        if !to.map_or(is_first_contact(rpc), |to| to == self.server.own) {
             return Err(Rejected);
         }
         let peer_role = self.server.members.peer_role(node, from);

@@ -212,7 +212,7 @@ async fn each_request_is_allowed_for_exactly_the_roles_in_the_table() {
             let response = answer_of(&links, &target(None), node, rpc).await;
             assert_eq!(
                 response.is_some(),
-                rpc == Rpc::Join && is_allowed(peer_role, rpc),
+                [Rpc::Join, Rpc::Founding].contains(&rpc) && is_allowed(peer_role, rpc),
                 "{peer_role:?} {rpc:?}"
             );
             // Sent from a different data directory than the member's.
@@ -287,7 +287,7 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
     let (address, stop) = start_server_with(&ca, dir.path(), LargeResponses(made.clone())).await;
     let target = Target { node: 1, address: address.to_string(), directory: Some(OWN) };
     let own = |node| credentials(&ca, dir.path(), node);
-    let mut learner = connect(&own(4), &target).await.expect("connects");
+    let mut learner = connect(&own(4), &target, ConnectionKind::Request).await.expect("connects");
     let mut unread = JoinSet::new();
     for _ in 0..500 {
         let directories = Directories { from: directory(4), to: target.directory };
@@ -378,7 +378,11 @@ fn consensus_messages_require_a_voter_or_a_reported_leader() {
             assert_eq!(allowed, expected, "{rpc:?}");
         }
         assert!(!allowed.contains(&PeerRole::Removed), "{rpc:?}");
-        assert_eq!(allowed.contains(&PeerRole::NonMember), rpc == Rpc::Join, "{rpc:?}");
+        assert_eq!(
+            allowed.contains(&PeerRole::NonMember),
+            [Rpc::Join, Rpc::Founding].contains(&rpc),
+            "{rpc:?}"
+        );
     }
 }
 

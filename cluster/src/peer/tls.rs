@@ -3,6 +3,7 @@
 //! TLS 1.3 only, with an explicit crypto provider and no session resumption, so every connection
 //! authenticates both ends.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use sha2::{Digest, Sha256};
 use webpki::EndEntityCert;
 
-use super::config::PeerConfig;
+use super::config::{ListedNode, PeerConfig};
 use crate::base::ids::{ClusterId, Fingerprint};
 use crate::base::start_error::StartError;
 
@@ -70,6 +71,8 @@ pub(crate) struct Credentials {
     pub server: Arc<ServerConfig>,
     /// The source address for outbound connections, if configured.
     pub connect_from: Option<IpAddr>,
+    /// The certificates of the listed nodes, by id.
+    pub listed: Arc<BTreeMap<u64, Fingerprint>>,
 }
 
 impl Credentials {
@@ -121,7 +124,21 @@ impl Credentials {
             client: Arc::new(client),
             server: Arc::new(server),
             connect_from: config.connect_from,
+            listed: Arc::default(),
         })
+    }
+
+    /// Loads the certificates of the `listed` nodes, and checks that each identifies its node.
+    pub(crate) fn with_listed(self, listed: &[ListedNode]) -> Result<Credentials, StartError> {
+        let load = |ListedNode { id, certificate: path, .. }: &ListedNode| {
+            let chain = certificates(path)?;
+            let own = chain.first().filter(|first| holder(first) == Some((self.cluster, *id)));
+            let name = certificate_name(&self.cluster, *id);
+            let wrong = || unusable(path, &format!("it is listed for node {id}, but lacks {name}"));
+            Ok((*id, fingerprint(own.ok_or_else(wrong)?)))
+        };
+        let listed = Arc::new(listed.iter().map(load).collect::<Result<_, StartError>>()?);
+        Ok(Credentials { listed, ..self })
     }
 }
 

@@ -3,6 +3,7 @@
 //! ```text
 //! data dir/  lock        locked while a process uses the directory
 //!            identity    the node id and cluster id
+//!            pledge      the founders that this directory is bound to, if any
 //!            mark        the position up to which the log is known to be synced
 //!            ballot      a second copy of the vote, and the other voters
 //!            removed     the ids of removed nodes, if any
@@ -27,6 +28,7 @@ pub(crate) mod identity;
 pub(crate) mod journal;
 pub(crate) mod keys;
 pub(crate) mod log;
+pub(crate) mod pledge;
 pub(crate) mod progress;
 pub(crate) mod rebuild;
 pub(crate) mod removed;

@@ -17,6 +17,7 @@ mod links;
 mod members;
 mod pruned;
 mod refused;
+mod replaced;
 mod revokes;
 mod skipped;
 mod snapshots;

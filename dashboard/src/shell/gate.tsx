@@ -81,7 +81,7 @@ function SignIn({ wasSignedIn }: { wasSignedIn: boolean }) {
       <Stack component="form" gap="md" onSubmit={onSubmit}>
         <PasswordInput
           label="API key or operator key"
-          description="authrai dev prints both on first start. The key is kept in an encrypted cookie for up to 12 hours."
+          description="authrai dev prints both when it starts. The key is kept in an encrypted cookie for up to 12 hours."
           autoComplete="current-password"
           required
           value={key}

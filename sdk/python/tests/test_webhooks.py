@@ -24,7 +24,7 @@ def delivered() -> Iterator[Delivered]:
         seen.append(request)
         return 200, {}, b""
 
-    with DevNode(["--set", "webhooks.allow_private=true"]) as node, serving(receive) as url:
+    with DevNode(["--set", "webhooks.private_hosts=*"]) as node, serving(receive) as url:
         client = AuthRAI(node.url, node.api_key)
         webhook = client.webhooks.create(url=url, events=["agent.created"])
         assert webhook.secret and webhook.secret not in repr(webhook)

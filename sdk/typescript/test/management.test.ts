@@ -23,7 +23,7 @@ import {
 import { DevNode } from "@authrai/sdk/testing";
 import { DEAD, failureOf, serve, tap, until } from "./wire.ts";
 
-const node = await DevNode.start({ args: ["--set", "webhooks.allow_private=true"] });
+const node = await DevNode.start({ args: ["--set", "webhooks.private_hosts=*"] });
 after(() => node.stop());
 const { api } = node;
 

@@ -207,7 +207,7 @@ impl ProviderClient<'_> {
 
     fn endpoint(&self, name: &str, url: Option<&str>) -> Result<Url, FetchFailure> {
         let url = url.ok_or_else(|| "is missing".to_owned());
-        url.and_then(|url| check_url(url, self.app.trusted_keys.allows_private())).map_err(|why| {
+        url.and_then(|url| check_url(url, self.app.trusted_keys.private_hosts())).map_err(|why| {
             let detail = format!("`{name}` in the discovery document {why}");
             FetchFailure::permanent("its discovery document lacks a usable endpoint", detail)
         })

@@ -14,7 +14,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_net::outbound::check_url;
+use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{SharedIssuer, is_trust_domain};
 use authrai_sys::mint;
 use axum::response::Response;
@@ -88,9 +88,9 @@ fn check_source_of_keys(
     has_keys: bool,
     jwks_uri: Option<&str>,
 ) -> Result<(), Problem> {
-    let allow_private = app.trusted_keys.allows_private();
-    let check = |field: &'static str, url, allow_private| {
-        check_url(url, allow_private).map(drop).map_err(|why| Problem::invalid_field(field, why))
+    let allowed = app.trusted_keys.private_hosts();
+    let check = |field: &'static str, url, allowed| {
+        check_url(url, allowed).map(drop).map_err(|why| Problem::invalid_field(field, why))
     };
     let is_discovered = !has_keys && jwks_uri.is_none();
     match kind {
@@ -102,14 +102,14 @@ fn check_source_of_keys(
         IssuerKind::Workload => {
             // Without discovery, no node connects to the issuer, so its address may be private.
             let is_only_a_name = !is_discovered && issuer.starts_with("https://");
-            check("issuer", issuer, allow_private || is_only_a_name)?;
+            check("issuer", issuer, if is_only_a_name { &PrivateHosts::All } else { allowed })?;
         }
     }
     match jwks_uri {
         Some(_) if has_keys => {
             Err(Problem::invalid_field("jwks_uri", "and jwks are mutually exclusive"))
         }
-        Some(url) => check("jwks_uri", url, allow_private),
+        Some(url) => check("jwks_uri", url, allowed),
         None => Ok(()),
     }
 }

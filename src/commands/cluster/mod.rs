@@ -2,6 +2,7 @@
 
 pub(super) mod operator;
 mod operator_key;
+mod replace;
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -34,7 +35,7 @@ use crate::server::{BootstrapMode, Server};
 pub enum Command {
     /// Create a cluster: its data directory, key file and first operator key
     Init(NodeFlags),
-    /// Create a CA and node certificates for a trial cluster
+    /// Create a CA, node certificates and the secrets that found a cluster
     Certs(Certs),
     /// Join a cluster as a new node, then serve requests
     #[command(after_help = "\
@@ -50,6 +51,9 @@ joined, you can start it with either this command or `authrai serve`.")]
     },
     #[command(flatten)]
     Operator(operator::Command),
+    /// Let a node that lost its disk return under the same ID
+    #[command(after_help = operator::OPERATOR_KEY)]
+    Replace(replace::Replace),
     /// Replace a lost operator key; requires access to a stopped node's data directory
     #[command(after_help = "\
 Stop the node first, and restart it afterward. The cluster's other nodes must be running. The command \
@@ -89,6 +93,7 @@ pub async fn run(command: Command) -> Result<(), Failure> {
             Box::pin(serve::run(serve, BootstrapMode::Joining(members))).await
         }
         Command::Operator(command) => operator::run(command).await,
+        Command::Replace(args) => replace::run(args).await,
         Command::ReplaceOperatorKey { lost, confirm, node } => {
             Box::pin(operator_key::run(lost, confirm, node)).await
         }

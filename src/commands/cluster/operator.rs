@@ -128,7 +128,7 @@ pub enum Command {
     },
 }
 
-const OPERATOR_KEY: &str = "Uses the operator key from AUTHRAI_OPERATOR_KEY or `authrai login`. \
+pub(super) const OPERATOR_KEY: &str = "Uses the operator key from AUTHRAI_OPERATOR_KEY or `authrai login`. \
     You can send this command to any node in the cluster.";
 
 /// `authrai cluster remove` and `transfer-leader`
@@ -216,14 +216,23 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
     for node in response["node"]["set_back"].as_array().into_iter().flatten() {
         out.push_str(&format!(
             "\nnode {} has lost log entries that it had acknowledged. Unless it reports \
-             `being_filled`, it is running on an old copy of its data directory: remove it, and \
-             join a new node with an empty directory.\n",
+             `being_filled`, it is running on an old copy of its data directory: restart it with \
+             an empty one, and run `authrai cluster replace`.\n",
             text(node)
         ));
     }
     for node in response["waiting"].as_array().into_iter().flatten() {
         let names = ["id", "address", "fingerprint", "directory", "role"];
         let [id, address, fingerprint, directory, role] = texts(node, names);
+        if node["replaces"] == true {
+            let named = format!(" --fingerprint {fingerprint}");
+            let named = if node["listed"] == true { "" } else { &named };
+            out.push_str(&format!(
+                "\nnode {id} at {address} has a new, empty data directory. If it lost its disk, \
+                 run:\n  authrai cluster replace {id}{named}\n"
+            ));
+            continue;
+        }
         out.push_str(&format!(
             "\nnode {id} at {address} is waiting to be admitted. If the node printed the same \
              values, run:\n  authrai cluster admit {id} --fingerprint {fingerprint} --directory \

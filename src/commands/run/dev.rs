@@ -1,14 +1,14 @@
 //! `authrai dev`: a node for evaluation and tests, without a configuration file.
 
-use std::{net::TcpListener, path::Path};
+use std::{env, net::TcpListener, path::Path};
 
 use authrai_cli::{Exit, Failure, invocation, output::show};
-use authrai_core::Rejection;
+use authrai_core::{Rejection, id::OrgId};
 use authrai_node::{
     actors::CommandError,
     config::{Config, Profile},
     requests::{
-        setup::{self, DevKeys, DevSetup},
+        setup::{self, DevSetup},
         sign_in_url,
     },
 };
@@ -18,6 +18,7 @@ use secrecy::{ExposeSecret, SecretString};
 
 use super::{
     demo::{COMPANY, Demo},
+    dev_keys::{self, DevKeys},
     logging,
     node::{self, StopSignals},
 };
@@ -83,9 +84,13 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     keep_out_of_git(&config.data_dir);
     let demo = if dev.demo { Some(Demo::open(&config, &server).await?) } else { None };
     let app = server.app();
+    let saved = dev_keys::load(&config.data_dir, &app.requests.views().load().state)?;
+    let key_name = if fixed.is_some() { "fixed" } else { "development" };
+    let keys = DevKeys { api_key: fixed.or(saved.api_key), ..saved };
     let wishes = DevSetup {
         organization: if dev.demo { COMPANY } else { "development" },
-        api_key: fixed,
+        api_key: keys.api_key.as_ref().map(|key| (key_name, key)),
+        operator_key: keys.operator_key.as_ref(),
         seed: config.seed(),
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
     };
@@ -93,15 +98,15 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         if is_member {
             app.handle.ready().await;
         }
-        let keys = setup::development(&app.requests, wishes).await?;
+        let org = setup::development(&app.requests, wishes).await?;
         // The demo creates its own people.
         if demo.is_some() {
-            return Ok((keys, None));
+            return Ok((org, None));
         }
-        let link = setup::development_link(&app.requests, keys.org).await;
-        Ok((keys, Some(link)))
+        let link = setup::development_link(&app.requests, org).await;
+        Ok((org, Some(link)))
     };
-    let (keys, link) = tokio::select! {
+    let (org, link) = tokio::select! {
         done = set_up => done.map_err(setup_failure)?,
         fatal = server.fatal() => return Err(fatal.into()),
         () = signals.next() => return server.stop().await.map_err(exit::stopped),
@@ -113,11 +118,11 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     });
     node::warn_of_ignored_keys(&config, &server);
     let url = config.local_url(server.address());
-    show("the keys", welcome(&url, &config, &keys, sign_in.as_deref()));
+    show("the keys", welcome(&url, &config, org, &keys, sign_in.as_deref()));
     let Some(demo) = demo else { return node::run(server, signals).await };
     let app = app.clone();
     let demo = async move {
-        app.stopping.run_until_cancelled(Box::pin(demo.run(&app.requests, keys.org))).await
+        app.stopping.run_until_cancelled(Box::pin(demo.run(&app.requests, org))).await
     };
     tokio::select! {
         // Poll the node first, so that it is serving before the demo sends its first request.
@@ -166,7 +171,13 @@ fn keep_out_of_git(data_dir: &Path) {
     }
 }
 
-fn welcome(url: &str, config: &Config, keys: &DevKeys, sign_in: Option<&str>) -> String {
+fn welcome(
+    url: &str,
+    config: &Config,
+    org: OrgId,
+    keys: &DevKeys,
+    sign_in: Option<&str>,
+) -> String {
     let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let data_dir = absolute(&config.data_dir);
     let certificate =
@@ -192,19 +203,16 @@ AuthRAI {version}, development node. Press Ctrl-C to stop it.
         data_dir = data_dir.display(),
         sign_in = sign_in.unwrap_or_default(),
         keys = show_keys(keys),
-        try_it = try_it(url, certificate.as_deref(), keys),
+        try_it = try_it(url, certificate.as_deref(), org, keys),
     )
 }
 
 fn show_keys(keys: &DevKeys) -> String {
     let line = |name: &str, key: &Option<Secret>| match key {
         Some(key) => format!("  {name:<14}{}\n", key.expose()),
-        None => format!("  {name:<14}shown only at the first start\n"),
+        None => format!("  {name:<14}not kept in this data directory\n"),
     };
     let mut text = line("API key", &keys.api_key) + &line("Operator key", &keys.operator_key);
-    if keys.operator_key.is_some() {
-        text.push_str("                Save them now: they are not shown again.\n");
-    }
     if keys.api_key.is_none() {
         let (dev, program) = (invocation::with_command(1, "dev"), invocation::program());
         text.push_str("\nLost the API key? Stop the node and start it with a new key:\n\n");
@@ -214,7 +222,7 @@ fn show_keys(keys: &DevKeys) -> String {
 }
 
 /// Returns commands to get started. curl must be told about a self-signed certificate.
-fn try_it(url: &str, certificate: Option<&Path>, keys: &DevKeys) -> String {
+fn try_it(url: &str, certificate: Option<&Path>, organization: OrgId, keys: &DevKeys) -> String {
     let trust = certificate.map(|path| format!("CURL_CA_BUNDLE={}", invocation::quoted(path)));
     let trust = trust.unwrap_or_default();
     let Some(key) = &keys.api_key else {
@@ -223,12 +231,13 @@ fn try_it(url: &str, certificate: Option<&Path>, keys: &DevKeys) -> String {
     };
     let trust =
         certificate.map(|path| format!(" AUTHRAI_CA_FILE={} {trust}", invocation::quoted(path)));
-    let (key, organization, trust) = (key.expose(), keys.org, trust.unwrap_or_default());
+    let (key, trust, path) =
+        (key.expose(), trust.unwrap_or_default(), path_entry().unwrap_or_default());
     format!(
         "\
-To run the README examples, paste this into another terminal:
+To follow the README and the guides, paste this into another terminal:
 
-  export AUTHRAI_URL={url} AUTHRAI_KEY={key} AUTHRAI_ORGANIZATION={organization}{trust}
+  export AUTHRAI_URL={url} AUTHRAI_KEY={key} AUTHRAI_ORGANIZATION={organization}{trust}{path}
 
 Register an agent:
 
@@ -238,4 +247,13 @@ Register an agent:
     -d '{{\"name\":\"data-processor\",\"owner\":\"engineering\"}}'
 "
     )
+}
+
+/// Returns an assignment that puts this binary on the PATH. A launcher such as `uvx`, `npx` or
+/// `cargo run` changes only its own PATH, so the one here says nothing about another terminal's.
+fn path_entry() -> Option<String> {
+    let binary = env::current_exe().ok().filter(|binary| binary.ends_with("authrai"))?;
+    let folder = binary.parent()?;
+    let is_standard = ["/usr/bin", "/usr/local/bin"].map(Path::new).contains(&folder);
+    (!is_standard).then(|| format!(" PATH={}:\"$PATH\"", invocation::quoted(folder)))
 }

@@ -3,6 +3,7 @@
 
 mod demo;
 pub(super) mod dev;
+mod dev_keys;
 pub(super) mod logging;
 pub(super) mod node;
 pub(super) mod serve;

@@ -58,13 +58,13 @@ impl StopSignals {
 /// If the node fails to start.
 pub async fn start(
     config: &Config,
-    founding: BootstrapMode,
+    mode: BootstrapMode,
     skip: Vec<SkipEntry>,
     signals: &mut StopSignals,
 ) -> Result<Server, Failure> {
-    let can_wait = awaits_admission(config, &founding);
+    let can_wait = awaits_admission(config, &mode);
     let server = tokio::select! {
-        server = Box::pin(Server::start_skipping(config, founding, skip)) => server?,
+        server = Box::pin(Server::start_skipping(config, mode, skip)) => server?,
         () = signals.next(), if can_wait => {
             return Err(Failure::new(Exit::Interrupted, "stopped before the node joined the cluster"));
         }
@@ -79,9 +79,9 @@ pub async fn start(
 }
 
 /// Returns whether startup may block indefinitely because the node is not yet a member or voter.
-fn awaits_admission(config: &Config, founding: &BootstrapMode) -> bool {
+fn awaits_admission(config: &Config, mode: &BootstrapMode) -> bool {
     let lacks_key_file = config.peers.voter && !config.secrets.key_file.exists();
-    match founding {
+    match mode {
         BootstrapMode::Allowed => false,
         BootstrapMode::Refused => lacks_key_file,
         BootstrapMode::Joining(_) => lacks_key_file || !config.data_dir.join(SIGNING_KEYS).exists(),

@@ -12,8 +12,8 @@ use super::{
     node::{self, StopSignals},
 };
 use crate::{
-    commands::{Overrides, overrides::require_linux},
-    server::{BootstrapMode, SIGNING_KEYS},
+    commands::{Overrides, exit, overrides::require_linux},
+    server::{BootstrapMode, SIGNING_KEYS, founding},
 };
 
 /// `authrai serve`
@@ -49,23 +49,33 @@ pub struct SkipEntries {
 ///
 /// # Errors
 /// If the node fails to start or stops with an error.
-pub async fn run(serve: Serve, founding: BootstrapMode) -> Result<(), Failure> {
+pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
     let mut signals = StopSignals::catch()?;
     let (config, skip) = serve.resolve()?;
     let _log = logging::start(&config)?;
-    if founding == BootstrapMode::Refused && has_no_node(&config.data_dir) {
+    let mode = match (mode, founding::join_targets(&config)) {
+        (BootstrapMode::Refused, Some(listed)) => BootstrapMode::Joining(listed),
+        (mode, _) => mode,
+    };
+    if mode == BootstrapMode::Refused && has_no_node(&config.data_dir) {
         return Err(Failure::new(
             Exit::Config,
             format!(
                 "the data directory {} holds no node yet. Run `{}` once to create a cluster \
-                 there. To add this node to an existing cluster, run `authrai cluster join` \
-                 instead. If this is the wrong directory, fix data_dir",
+                 there. For a cluster of several nodes, set founding.members, or run `authrai \
+                 cluster join`. If this is the wrong directory, fix data_dir",
                 config.data_dir.display(),
                 invocation::with_command(1, "cluster init"),
             ),
         ));
     }
-    let server = node::start(&config, founding, skip, &mut signals).await?;
+    let server = node::start(&config, mode, skip, &mut signals).await?;
+    tokio::select! {
+        biased;
+        () = server.finish_founding(&config) => {}
+        fatal = server.fatal() => return Err(fatal.into()),
+        () = signals.next() => return server.stop().await.map_err(exit::stopped),
+    }
     node::warn_of_ignored_keys(&config, &server);
     node::run(server, signals).await
 }

@@ -376,7 +376,7 @@ async fn a_webhook_test_returns_the_targets_response() {
 
 #[tokio::test]
 async fn private_addresses_are_rejected_unless_configured() {
-    let node = TestNode::start_with(&[("webhooks.allow_private", "false")]).await;
+    let node = TestNode::start_with(&[("webhooks.private_hosts", "")]).await;
     let receiver = Receiver::start().await;
     let port = receiver.address.port();
     for url in [

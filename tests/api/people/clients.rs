@@ -142,7 +142,7 @@ async fn a_document_is_fetched_for_people_only_and_its_host_gets_one_agent() {
 #[tokio::test]
 async fn outside_development_only_known_hosts_and_public_addresses_are_fetched() {
     let node = TestNode::start_with(&[
-        ("oauth.allow_private", "false"),
+        ("oauth.private_hosts", ""),
         ("oauth.any_client_document", "false"),
     ])
     .await;

@@ -119,7 +119,7 @@ impl Process {
              node_id = {id}\n\
              public_url = \"http://chaos.test\"\n\
              [plans]\ndefault = \"unlimited\"\n\
-             [webhooks]\nallow_private = true\nretry_schedule = \"1,1,1,2,2,2,5,5,5,5,5,5,10,10,10\"\n\
+             [webhooks]\nprivate_hosts = \"*\"\nretry_schedule = \"1,1,1,2,2,2,5,5,5,5,5,5,10,10,10\"\n\
              [storage]\nsnapshot_every_entries = {snapshot_every}\n\
              {audit}\
              [peers]\n\

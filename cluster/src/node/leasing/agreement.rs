@@ -46,7 +46,8 @@ impl Agreement {
                         error,
                         format_args!("node {node}"),
                         "a node's state differs from the leader's, so it gets no lease and serves \
-                         no requests: remove it and replace it with a new node",
+                         no requests: restart it with an empty data directory, and run `authrai \
+                         cluster replace`",
                         node,
                         index
                     );

@@ -5,6 +5,9 @@
 //! and is promoted as the operator approved. Admissions are log entries, so a new leader picks up
 //! where its predecessor left off. Nothing is retried here: each response tells the sender whether
 //! to retry.
+//!
+//! A node that replaces a member is admitted in the same way. The old member is evicted first, so
+//! nothing that it acknowledged is credited to the new data directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -24,6 +27,7 @@ use crate::base::machine::Machine;
 use crate::base::types::{Admit, Admitted, Member, Metrics, Proposed};
 use crate::node::core::Core;
 use crate::node::leadership::{can_lead, caught_up, is_responsive};
+use crate::peer::link::Target;
 use crate::peer::wire::members::{
     Admission, AdmitRequest, Change, ChangeResponse, Join, JoinResponse, Rejection, WaitingNode,
 };
@@ -33,7 +37,7 @@ struct ChangeFailed;
 
 impl<M: Machine> Core<M> {
     /// Handles a node's request to join or be promoted. `fingerprint` identifies its certificate.
-    /// The membership changes only if an operator has admitted the node.
+    /// The membership changes only if an operator or the configuration has admitted the node.
     pub(crate) async fn handle_join(&self, join: &Join, fingerprint: Fingerprint) -> JoinResponse {
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader {
@@ -44,12 +48,13 @@ impl<M: Machine> Core<M> {
         if !has_applied_earlier_terms(&metrics) {
             return JoinResponse::Busy;
         }
-        let waiting = || WaitingNode {
+        let waiting = |replaces| WaitingNode {
             id: join.node,
             address: join.address.clone(),
             directory: join.directory,
             fingerprint,
             voter: join.voter,
+            replaces,
         };
         if !is_address(&join.address) {
             return JoinResponse::Refused(Rejection::InvalidAddress);
@@ -76,12 +81,26 @@ impl<M: Machine> Core<M> {
                 let nodes = BTreeMap::from([(join.node, desired)]);
                 self.commit(ChangeMembers::AddNodes(nodes)).await.map(|()| JoinResponse::Learner)
             }
+            // The configuration admits an id only once: it then has an admission, is a member, or
+            // was removed.
+            None if let Some(listed) = self.listed.find(join.node, fingerprint)
+                && !known.admitted.contains_key(&join.node) =>
+            {
+                let voter = join.voter && listed.voter;
+                let admitted = Admitted { fingerprint, directory: join.directory, voter };
+                let written = self.write_admission(join.node, Some(admitted), String::new()).await;
+                as_step(written)
+            }
             None => {
-                self.waiting.add(waiting());
+                self.waiting.add(waiting(false));
                 Ok(JoinResponse::Waiting)
             }
+            Some(member) if member.directory != join.directory && admitted.is_some() => {
+                as_step(self.evict(&metrics, join.node).await)
+            }
             Some(member) if member.directory != join.directory => {
-                return JoinResponse::Refused(Rejection::IdTaken);
+                self.waiting.add(waiting(true));
+                Ok(JoinResponse::WaitingToReplace)
             }
             Some(member) if member.address != join.address => {
                 if !self.waiting.try_move(join.node) {
@@ -94,7 +113,7 @@ impl<M: Machine> Core<M> {
                 Ok(JoinResponse::Voter)
             }
             Some(_) if join.voter && !admitted.is_some_and(|admitted| admitted.voter) => {
-                self.waiting.add(waiting());
+                self.waiting.add(waiting(false));
                 Ok(JoinResponse::Learner)
             }
             Some(_) if join.voter && can_get_vote(&metrics, join.node) => {
@@ -125,12 +144,22 @@ impl<M: Machine> Core<M> {
         }
         let membership = metrics.membership_config.membership();
         let member = membership.get_node(&node);
-        if member.is_some_and(|member| member.directory != directory) {
-            return ChangeResponse::Refused(Rejection::IdTaken);
-        }
         let votes = membership.voter_ids().any(|id| id == node);
-        if member.is_some() && (votes || !voter) {
-            return ChangeResponse::Done;
+        match member {
+            Some(member) if member.directory == directory && (votes || !voter) => {
+                return ChangeResponse::Done;
+            }
+            Some(member) if member.directory != directory => {
+                if !admit.replace {
+                    return ChangeResponse::Refused(Rejection::IdTaken);
+                }
+                if node == metrics.id
+                    || self.ask_status(&Target::member(node, member)).await.is_ok()
+                {
+                    return ChangeResponse::Refused(Rejection::StillRunning);
+                }
+            }
+            Some(_) | None => {}
         }
         let waiting = self.waiting.with_id(node);
         let is_admitted =
@@ -166,7 +195,7 @@ impl<M: Machine> Core<M> {
         let proposed = Proposed::Admit(Admit { node, admitted, by, at_ms });
         match timeout(CHANGE_MAX, self.raft.client_write(proposed)).await {
             Ok(Ok(_)) => {
-                tracing::info!(node, ?admitted, "an operator changed a node's admission");
+                tracing::info!(node, ?admitted, "a node's admission has changed");
                 ChangeResponse::Done
             }
             Ok(Err(error)) => {
@@ -184,8 +213,7 @@ impl<M: Machine> Core<M> {
     /// Commits one change and waits until it is applied locally.
     async fn commit(&self, change: ChangeMembers<u64, Member>) -> Result<(), ChangeFailed> {
         let description = format!("{change}");
-        // `false` removes the node entirely instead of demoting it to a learner; its id is never
-        // reused.
+        // `false` removes the node entirely instead of demoting it to a learner.
         match timeout(CHANGE_MAX, self.raft.change_membership(change, false)).await {
             Ok(Ok(_)) => {
                 tracing::info!(change = description, "the membership has changed");
@@ -227,18 +255,28 @@ impl<M: Machine> Core<M> {
         }
     }
 
+    /// Removes `node` and retires its id.
     async fn remove(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
-        let membership = metrics.membership_config.membership();
-        if membership.get_node(&node).is_none() {
-            let known = self.members.state();
-            return if known.removed.contains(&node) {
-                ChangeResponse::Done
-            } else if known.admitted.contains_key(&node) {
-                self.write_admission(node, None, String::new()).await
-            } else {
-                ChangeResponse::Refused(Rejection::NoMember)
-            };
+        let known = self.members.state();
+        let is_member = metrics.membership_config.membership().get_node(&node).is_some();
+        if is_member && known.is_being_replaced(node) {
+            // Otherwise the replacement would inherit the id.
+            self.write_admission(node, None, String::new()).await;
+            ChangeResponse::Retry
+        } else if is_member {
+            self.evict(metrics, node).await
+        } else if known.removed.contains(&node) {
+            ChangeResponse::Done
+        } else if known.admitted.contains_key(&node) {
+            self.write_admission(node, None, String::new()).await
+        } else {
+            ChangeResponse::Refused(Rejection::NoMember)
         }
+    }
+
+    /// Takes the member `node` out of the membership, if a quorum remains.
+    async fn evict(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
+        let membership = metrics.membership_config.membership();
         let left: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != node).collect();
         if left.is_empty() {
             return ChangeResponse::Refused(Rejection::LastVoter);
@@ -280,6 +318,11 @@ impl<M: Machine> Core<M> {
         }
         if self.transfer_to(node).await { ChangeResponse::Done } else { ChangeResponse::Retry }
     }
+}
+
+/// Converts the outcome of a change that clears the way for a joining node.
+fn as_step(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
+    (response == ChangeResponse::Done).then_some(JoinResponse::Admitted).ok_or(ChangeFailed)
 }
 
 /// While this node is the leader, completes voter changes that were canceled or that an earlier

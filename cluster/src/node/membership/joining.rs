@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::environment::network::CallError;
-use crate::base::limits::{CHANGE_MAX, JOIN_MAX, JOIN_PAUSE, LEADER_QUERY_PAUSE};
+use crate::base::limits::{CHANGE_MAX, JOIN_MAX, JOIN_PAUSE, JOIN_REMINDER, LEADER_QUERY_PAUSE};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::node::core::Core;
@@ -22,6 +22,7 @@ const NO_LEADER: &str =
     "it does not know of a leader. Check that a majority of the voters is running";
 const BUSY: &str =
     "the leader cannot change the membership right now. Check `authrai cluster status`";
+const CLUSTER_EXISTS: &str = "this node is empty, but its cluster already exists, and it ";
 
 /// A cluster member that a new node sends its join request to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,57 +33,51 @@ pub struct JoinTarget {
     pub address: String,
 }
 
-/// Sends join requests until the node is admitted. `on_waiting` is called once if an operator has
-/// to admit it. A node that has already joined returns immediately, without needing a leader.
+/// Sends join requests until the node is admitted, or has founded the cluster. `on_waiting` is
+/// called once if an operator has to admit it. A node that has already joined returns immediately,
+/// without needing a leader.
 pub(crate) async fn wait_until_member<M: Machine>(
     core: &Arc<Core<M>>,
     join_targets: &[JoinTarget],
     on_waiting: impl FnOnce(&WaitingNode),
 ) -> Result<(), StartError> {
-    if has_joined(core) {
-        return Ok(());
-    }
     let mut on_waiting = Some(on_waiting);
     let mut last_answer = Instant::now();
     let mut last_warning = None::<Instant>;
-    loop {
+    while !core.has_joined() {
         match send_join(core, join_targets).await {
-            Ok(JoinResponse::Learner | JoinResponse::Voter) => return Ok(()),
+            Ok(JoinResponse::Learner | JoinResponse::Voter) => break,
             Ok(JoinResponse::Refused(refusal)) => {
                 return Err(StartError::NotAdmitted { detail: refusal.to_string() });
             }
             // There is no timeout on waiting for an operator.
-            Ok(JoinResponse::Waiting) => {
+            Ok(response @ (JoinResponse::Waiting | JoinResponse::WaitingToReplace)) => {
                 last_answer = Instant::now();
                 if let Some(on_waiting) = on_waiting.take() {
-                    on_waiting(&core.desired);
+                    let replaces = response == JoinResponse::WaitingToReplace;
+                    on_waiting(&WaitingNode { replaces, ..core.desired.clone() });
                 }
             }
+            Ok(JoinResponse::Admitted) => last_answer = Instant::now(),
+            // `founding` reports what is missing.
+            Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_) if core.may_found() => {}
             failed @ (Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_)) => {
                 let detail = failed.err().unwrap_or_else(|| BUSY.to_owned());
                 // DNS names and peers may come up a little later, for example when containers start
-                // together.
-                if last_answer.elapsed() > JOIN_MAX {
+                // together. Listed nodes may start in any order.
+                if last_answer.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
                     return Err(StartError::NotAdmitted { detail });
                 }
-                if last_warning.is_none_or(|at| at.elapsed() > JOIN_MAX / 3) {
-                    tracing::warn!("cannot join yet; retrying: {detail}");
+                if last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
+                    let exists = if core.pledge.get().is_some() { CLUSTER_EXISTS } else { "" };
+                    tracing::warn!("{exists}cannot join yet; retrying: {detail}");
                     last_warning = Some(Instant::now());
                 }
             }
         }
         sleep(JOIN_PAUSE).await;
     }
-}
-
-/// Returns whether the data directory belongs to a current or former member. A rebuild loses the
-/// membership, and a crash may leave it in the log but unapplied.
-fn has_joined<M: Machine>(core: &Core<M>) -> bool {
-    let own = core.identity.node;
-    *core.rebuilding.borrow()
-        || core.members.was_removed(own)
-        || core.members.state().member(own).is_some()
-        || core.metrics().membership_config.membership().get_node(&own).is_some()
+    Ok(())
 }
 
 /// Sends requests until the membership lists this node with its desired address and role.
@@ -95,7 +90,8 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
     loop {
         let known = members.borrow_and_update().clone();
         let member = known.member(core.identity.node);
-        let fits = member.is_some_and(|member| member.address == core.desired.address)
+        let fits = core.is_in(&known.membership)
+            && member.is_some_and(|member| member.address == core.desired.address)
             && known.is_voter(core.identity.node) >= core.desired.voter;
         if fits {
             return;
@@ -143,7 +139,7 @@ async fn send_join<M: Machine>(
     core: &Core<M>,
     join_targets: &[JoinTarget],
 ) -> Result<JoinResponse, String> {
-    let WaitingNode { id: node, directory, address, fingerprint, voter } = core.desired.clone();
+    let WaitingNode { id: node, directory, address, fingerprint, voter, .. } = core.desired.clone();
     let join = Join { node, directory, address, voter, version: core.newest_version };
     if core.is_leader() {
         return Ok(core.handle_join(&join, fingerprint).await);

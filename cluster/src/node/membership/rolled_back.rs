@@ -19,11 +19,26 @@ pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
     let mut matched_logs = (0, BTreeMap::new());
     // Members with a truncated log that have not yet reported whether they are being rebuilt.
     let mut suspects = BTreeSet::new();
+    let mut members = metrics.borrow_watched().membership_config.clone();
     loop {
-        let (term, replication) = {
+        let (term, replication, before) = {
             let now = metrics.borrow_and_update();
-            (now.current_term, now.replication.clone())
+            let before = std::mem::replace(&mut members, now.membership_config.clone());
+            (now.current_term, now.replication.clone(), before)
         };
+        // Another leader could not detect a loss again, so keep reporting it until the member is
+        // removed or replaced.
+        let remains = |node: &u64| {
+            let [old, new] = [&before, &members].map(|it| it.membership().get_node(node));
+            old.zip(new).is_some_and(|(old, new)| old.directory == new.directory)
+        };
+        matched_logs.1.retain(|node, _| remains(node));
+        suspects.retain(remains);
+        core.rolled_back.send_if_modified(|nodes| {
+            let before = nodes.len();
+            nodes.retain(remains);
+            nodes.len() < before
+        });
         if matched_logs.0 != term {
             matched_logs = (term, BTreeMap::new());
             suspects.clear();
@@ -39,15 +54,6 @@ pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
             suspects.remove(&node);
             record_result(&core, node, rebuilding);
         }
-        // Another leader could not detect the loss again, so keep reporting it until the member is
-        // removed.
-        let known = core.members.state();
-        suspects.retain(|node| known.member(*node).is_some());
-        core.rolled_back.send_if_modified(|nodes| {
-            let before = nodes.len();
-            nodes.retain(|node| known.member(*node).is_some());
-            nodes.len() < before
-        });
         if metrics.changed().await.is_err() {
             return;
         }
@@ -64,7 +70,7 @@ fn record_result<M: Machine>(core: &Core<M>, node: u64, rebuilding: bool) {
         tracing::error!(
             node,
             "a member has lost entries that it had acknowledged, because its data directory is an \
-             older copy: remove the member and join a new one with an empty data directory"
+             older copy: restart it with an empty data directory, and run `authrai cluster replace`"
         );
     }
 }

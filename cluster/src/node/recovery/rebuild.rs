@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::base::limits::{REBUILD_ATTEMPT_MAX, RETRY_PAUSE_MAX};
@@ -16,21 +17,29 @@ use crate::node::core::Core;
 use crate::peer::wire::ReadIndexResponse::Confirmed;
 use crate::store::rebuild;
 
+/// Lets this node start elections once its log is its own. While it replays the start of the log,
+/// it may appear to be the only member, or be mistaken for the member that it replaces.
+pub(crate) async fn enable_elections<M: Machine>(core: Arc<Core<M>>) {
+    if core.is_rebuilding() {
+        finish(&core).await;
+    }
+    if core.raft.server_metrics().wait_until(|now| core.is_in(&now.membership_config)).await.is_ok()
+    {
+        core.raft.runtime_config().elect(true);
+    }
+}
+
 /// Waits until this node has applied every entry that it may have acknowledged, then re-enables
 /// voting.
-pub(crate) async fn finish<M: Machine>(core: Arc<Core<M>>) {
-    if !core.is_rebuilding() {
-        return;
-    }
-    while !is_complete(&core).await {
+async fn finish<M: Machine>(core: &Core<M>) {
+    while !is_complete(core).await {
         sleep(RETRY_PAUSE_MAX).await;
     }
-    while let Err(error) = remove_marker(&core).await {
+    while let Err(error) = remove_marker(core).await {
         tracing::error!(error, "the rebuild is complete, but its marker cannot be removed");
         sleep(REBUILD_ATTEMPT_MAX).await;
     }
     core.rebuilding.send_replace(false);
-    core.raft.runtime_config().elect(true);
     tracing::warn!("this node has been rebuilt and is voting again");
 }
 

@@ -18,8 +18,7 @@ use crate::store::progress::AppliedCluster;
 pub(crate) struct Members {
     own: u64,
     state: watch::Sender<Arc<ClusterState>>,
-    /// Leaders that trusted nodes have reported, but that are not yet voters in the applied
-    /// membership.
+    /// Leaders that trusted nodes have reported. A voter drops out at the next membership change.
     named_leaders: Mutex<BTreeSet<u64>>,
     /// Whether the join targets are trusted.
     trusts_join_targets: AtomicBool,
@@ -72,8 +71,7 @@ impl Members {
     /// Records that a trusted node reported `node` as the leader.
     pub(crate) fn note_named_leader(&self, node: u64) {
         let mut named_leaders = self.named_leaders();
-        let can_lead = !self.state().is_voter(node) && !self.was_removed(node);
-        if named_leaders.len() < NAMED_LEADERS_MAX && can_lead {
+        if named_leaders.len() < NAMED_LEADERS_MAX && !self.was_removed(node) {
             named_leaders.insert(node);
         }
     }
@@ -159,6 +157,19 @@ mod tests {
         assert_eq!(members.state().admitted, BTreeMap::new(), "node 3 votes, node 2 is removed");
         admit(2, true);
         assert_eq!(members.state().admitted, BTreeMap::new(), "a removed id is never admitted");
+    }
+
+    #[test]
+    fn a_replacement_keeps_the_id_unless_its_admission_is_withdrawn() {
+        let replacement = Admitted { fingerprint: [1; 32], directory: 9, voter: true };
+        let both = ClusterState::default().with_membership(membership(&[&[1, 2]], &[1, 2]));
+        let admitted = both.with_admission(2, Some(replacement));
+        assert!(admitted.is_being_replaced(2), "the old voter does not fulfill the admission");
+        let evicted = admitted.with_membership(membership(&[&[1]], &[1]));
+        assert!(evicted.removed.is_empty() && evicted.admitted.contains_key(&2));
+        assert!(!evicted.was_always_sole_member(1), "the old node can still have a lease");
+        assert_eq!(evicted.with_admission(2, None).removed, BTreeSet::from([2]));
+        assert_eq!(admitted.with_admission(2, None), both);
     }
 
     #[test]

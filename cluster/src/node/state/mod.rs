@@ -3,6 +3,7 @@
 pub(crate) mod cluster_time;
 pub(crate) mod in_flight;
 pub(crate) mod leasing;
+pub(crate) mod listed;
 pub(crate) mod log_retention;
 pub(crate) mod members;
 pub(crate) mod not_ready;

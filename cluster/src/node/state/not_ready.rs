@@ -200,8 +200,8 @@ impl fmt::Display for NotReady {
                  node {by}."
             ),
             NotReady::Diverged => f.write_str(
-                "This node's state differs from the leader's. Remove this node from the cluster \
-                 and replace it with a new one.",
+                "This node's state differs from the leader's. Restart this node with an empty \
+                 data directory, and run `authrai cluster replace`.",
             ),
             NotReady::DiskHangs { seconds } => write!(
                 f,

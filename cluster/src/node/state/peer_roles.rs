@@ -131,7 +131,8 @@ fn peer_role(
         .filter_map(|stored| stored.membership().get_node(&node))
         .peekable();
     let is_member = members.peek().is_some();
-    if members.any(|member| member.directory != from) {
+    // A reported leader may have replaced the member that this node knows under its id.
+    if !named && members.any(|member| member.directory != from) {
         return PeerRole::NonMember;
     }
     let votes = |voters: &BTreeSet<u64>| voters.contains(&node);
@@ -193,7 +194,9 @@ mod tests {
             (5, 50, true, PeerRole::NamedLeader),
             // The data directory was wiped.
             (1, 11, false, PeerRole::NonMember),
-            (4, 41, true, PeerRole::NonMember),
+            (4, 41, false, PeerRole::NonMember),
+            // The leader replaced a member while this node was offline.
+            (1, 11, true, PeerRole::Voter),
         ] {
             let got = peer_role(&known, engine.as_ref(), named, node, from);
             assert_eq!(got, expected, "node {node} from {from}, named: {named}");

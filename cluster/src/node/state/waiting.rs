@@ -92,7 +92,7 @@ mod tests {
 
     fn node(id: u64, directory: u64) -> WaitingNode {
         let address = "a:1".into();
-        WaitingNode { id, address, directory, fingerprint: [1; 32], voter: true }
+        WaitingNode { id, address, directory, fingerprint: [1; 32], voter: true, replaces: false }
     }
 
     #[tokio::test(start_paused = true)]

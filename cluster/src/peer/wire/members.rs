@@ -46,6 +46,11 @@ stored_record! {
         5 => Refused(refusal: Rejection),
         /// The node is waiting for an operator to admit it.
         6 => Waiting,
+        /// The id belongs to a member with a different data directory, and the node is waiting for
+        /// an operator to replace that member.
+        7 => WaitingToReplace,
+        /// The node is admitted, and a later request adds it.
+        8 => Admitted,
     }
 }
 
@@ -61,8 +66,8 @@ stored_tags! {
         1 => Removed,
         /// The id belongs to a member with a different data directory.
         #[error(
-            "the node's id belongs to a member with a different data directory; remove that \
-             member, and use a new id and a new certificate"
+            "the node's id belongs to a member with a different data directory; if that member \
+             lost its disk, use `authrai cluster replace`"
         )]
         2 => IdTaken,
         /// The node is not a member.
@@ -117,6 +122,12 @@ stored_tags! {
              the node"
         )]
         13 => LearnerOnly,
+        /// The member to replace still responds from its old data directory.
+        #[error(
+            "the member is still running on its data directory; stop it first, or give the new \
+             node an id of its own"
+        )]
+        14 => StillRunning,
     }
 }
 
@@ -170,6 +181,8 @@ pub(crate) struct AdmitRequest {
     pub admission: Admission,
     /// The operator's name, at most [`crate::limits::ADMITTED_BY_MAX_BYTES`] long.
     pub by: String,
+    /// Whether the node may take the place of a member with its id.
+    pub replace: bool,
 }
 
 /// Asks the leader for the nodes awaiting admission.
@@ -195,6 +208,8 @@ pub struct WaitingNode {
     pub fingerprint: Fingerprint,
     /// Whether the node wants to be a voter.
     pub voter: bool,
+    /// Whether the id belongs to a member with a different data directory.
+    pub replaces: bool,
 }
 
 /// Requests a node's status.

@@ -21,6 +21,8 @@ fn membership_message_encoding_is_stable() {
         (JoinResponse::NotLeader(leader), &[1, 3, 1, 2, 3, b'b', b':', b'2', 0]),
         (JoinResponse::NotLeader(None), &[1, 3, 0, 0]),
         (JoinResponse::Busy, &[1, 4, 0, 0]),
+        (JoinResponse::WaitingToReplace, &[1, 7, 0, 0]),
+        (JoinResponse::Admitted, &[1, 8, 0, 0]),
     ] {
         golden(&response, bytes);
     }
@@ -78,7 +80,7 @@ fn rejection_tags_are_stable() {
 
 #[test]
 fn unknown_tags_are_rejected() {
-    assert!(JoinResponse::from_wire(&[1, 7, 0, 0]).is_err());
+    assert!(JoinResponse::from_wire(&[1, 9, 0, 0]).is_err());
     assert!(JoinResponse::from_wire(&[1, 5, 0, 15]).is_err());
     assert!(Change::from_wire(&[1, 4, 0]).is_err());
     assert!(ChangeResponse::from_wire(&[1, 4, 0]).is_err());

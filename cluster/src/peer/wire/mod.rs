@@ -3,6 +3,7 @@
 //! A request's path contains the protocol version and the request kind. This module defines the
 //! kinds, and the messages for client reads and writes. Other topics have their own modules.
 
+pub(crate) mod founding;
 pub(crate) mod journal;
 pub(crate) mod members;
 pub(crate) mod queries;
@@ -32,6 +33,7 @@ stored_tags! {
         15 => Query = "question",
         16 => Admit = "admit",
         17 => Waiting = "waiting",
+        18 => Founding = "founding",
     }
 }
 

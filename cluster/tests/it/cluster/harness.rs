@@ -119,7 +119,7 @@ impl Cluster {
         self.places.entry(id).or_insert(place).address
     }
 
-    fn set_running(&mut self, id: u64, node: Node<Counter>, machine: Counter) {
+    pub fn set_running(&mut self, id: u64, node: Node<Counter>, machine: Counter) {
         let place = self.places.get_mut(&id).expect("placed");
         place.listens.send_replace(node.peer_address());
         place.node = Some(node);

@@ -21,7 +21,7 @@ pub struct RetiredSecrets {
 
 impl RetiredSecrets {
     /// Returns whether this secret stopped working recently.
-    pub(crate) fn contains(&self, secret: &Hash) -> bool {
+    pub fn contains(&self, secret: &Hash) -> bool {
         self.secrets.get(secret).is_some()
     }
 

@@ -135,6 +135,12 @@ impl Organizations {
         self.open(id).is_ok()
     }
 
+    /// Returns the cluster's only organization, not counting deleted ones.
+    pub fn only(&self) -> Option<OrgId> {
+        let mut open = self.values().map(|org| org.id).filter(|id| self.is_open(*id));
+        open.next().filter(|_| open.next().is_none())
+    }
+
     pub fn status(&self, id: OrgId) -> OrganizationStatus {
         self.inactive.get(&id).copied().unwrap_or_default()
     }

@@ -153,7 +153,7 @@ async fn ask<M: Machine>(
     handle: &Handle<M>,
     own: u64,
 ) -> Result<Zeroizing<Vec<u8>>, PeerQueryError> {
-    let mut next_reminder = Instant::now();
+    let mut next_reminder = Instant::now() + FETCH_TIMEOUT;
     while !handle.is_voter(own) {
         if Instant::now() >= next_reminder {
             tracing::warn!(

@@ -140,8 +140,9 @@ struct Lookup {
 impl Lookup {
     /// Checks the host name in `url`. IP literals were already checked by [`super::check_url`].
     async fn check(&self, url: &Url) -> Result<(), TransportError> {
-        // With the guard disabled, the name may be resolvable only by the proxy.
-        let Some(name) = url.domain().filter(|_| !self.guard.allows_private()) else {
+        // A name that the operator allows may be resolvable only by the proxy.
+        let Some(name) = url.domain().filter(|it| !self.guard.private_hosts().allows_name(it))
+        else {
             return Ok(());
         };
         let name = name.parse().map_err(|_| TransportError::Unresolved)?;

@@ -218,7 +218,7 @@ pub fn explain(fault: TransportError) -> String {
         TransportError::Unreachable | TransportError::ConnectTimeout => {
             "check the firewalls, and whether the node needs outbound.proxy"
         }
-        TransportError::Forbidden => "only an operator can allow that, with allow_private",
+        TransportError::Forbidden => "only an operator can allow that, with private_hosts",
         TransportError::Unresolved | TransportError::InvalidUrl => "check the spelling of the URL",
         TransportError::DnsFailed => "check the domain's and the node's name servers",
         TransportError::Refused => "check the port, and that the server is running",

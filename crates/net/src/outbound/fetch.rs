@@ -15,6 +15,7 @@ use super::{
     fault::{self, TransportError},
     guard::{Guard, check_url},
     network::Network,
+    private_hosts::PrivateHosts,
 };
 use crate::limits;
 
@@ -90,20 +91,20 @@ pub struct Fetched {
 #[derive(Clone)]
 pub struct Fetcher {
     client: Client,
-    allow_private: bool,
+    private_hosts: PrivateHosts,
 }
 
 impl Fetcher {
     /// Creates a fetcher that only connects to addresses that `guard` allows.
     pub fn new(guard: Guard, network: &Network) -> Self {
-        let allow_private = guard.allows_private();
+        let private_hosts = guard.private_hosts().clone();
         let client = Client::new(&Arc::new(guard), network, TIMEOUT, None);
-        Self { client, allow_private }
+        Self { client, private_hosts }
     }
 
-    /// Returns whether private addresses and http URLs are allowed.
-    pub fn allows_private(&self) -> bool {
-        self.allow_private
+    /// Returns the private destinations that are allowed.
+    pub fn private_hosts(&self) -> &PrivateHosts {
+        &self.private_hosts
     }
 
     /// Fetches the document at `url`.
@@ -161,7 +162,7 @@ impl Fetcher {
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, FetchError> {
         // IP literals are never resolved, so the guard would not see them.
-        let url = check_url(url, self.allow_private).map_err(FetchError::Url)?;
+        let url = check_url(url, &self.private_hosts).map_err(FetchError::Url)?;
         let fill =
             |request: RequestBuilder| fill(request.header(header::ACCEPT, "application/json"));
         self.client.send(method, &url, fill).await.map_err(FetchError::Request)

@@ -4,7 +4,7 @@
 //! requests into the node's own network. The guard rejects addresses that are not globally routable
 //! according to the IANA special-purpose registries (RFC 6890 and its updates). It acts as the
 //! connection's resolver, so a name cannot be rebound between check and use. One blocked address is
-//! enough to reject a name.
+//! enough to reject a name. An operator can make exceptions with [`PrivateHosts`].
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -16,6 +16,7 @@ use ipnet::IpNet;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use url::{Host, Url};
 
+use super::PrivateHosts;
 use crate::dns::{HostLookup, ResolveError};
 
 const fn v4(a: u8, b: u8, c: u8, prefix: u8) -> IpNet {
@@ -65,8 +66,9 @@ const REFUSED: &[(IpNet, &str)] = &[
 ];
 
 /// Describes the address if it is blocked.
-fn refusal_reason(address: IpAddr) -> Option<&'static str> {
-    REFUSED.iter().find(|(net, _)| net.contains(&address)).map(|(_, what)| *what)
+fn refusal_reason(address: IpAddr, allowed: &PrivateHosts) -> Option<&'static str> {
+    let refused = REFUSED.iter().find(|(net, _)| net.contains(&address));
+    refused.filter(|_| !allowed.allows_address(address)).map(|(_, what)| *what)
 }
 
 /// A blocked address.
@@ -83,7 +85,7 @@ pub struct Forbidden {
 /// # Errors
 ///
 /// The error completes a sentence that starts with the field's name.
-pub fn check_url(text: &str, allow_private: bool) -> Result<Url, String> {
+pub fn check_url(text: &str, allowed: &PrivateHosts) -> Result<Url, String> {
     if text.len() > limits::URL_MAX_BYTES {
         let most = limits::URL_MAX_BYTES;
         return Err(format!("must be at most {most} bytes; got {}", text.len()));
@@ -95,7 +97,7 @@ pub fn check_url(text: &str, allow_private: bool) -> Result<Url, String> {
         .map_err(|error| format!("must be a URL, such as https://example.com/path: {error}"))?;
     match url.scheme() {
         "https" => {}
-        "http" if allow_private => {}
+        "http" if allowed.allows_all() => {}
         "http" => return Err("must be https: http is for development only".into()),
         _ => return Err("must be an https URL".into()),
     }
@@ -107,14 +109,18 @@ pub fn check_url(text: &str, allow_private: bool) -> Result<Url, String> {
     }
     let forbidden = match url.host() {
         None => return Err("must include a host".into()),
-        Some(_) if allow_private => None,
-        Some(Host::Ipv4(address)) => refusal_reason(address.into()),
-        Some(Host::Ipv6(address)) => refusal_reason(address.into()),
-        Some(Host::Domain(name)) => is_local(name).then_some("this machine"),
+        Some(Host::Ipv4(address)) => refusal_reason(address.into(), allowed),
+        Some(Host::Ipv6(address)) => refusal_reason(address.into(), allowed),
+        Some(Host::Domain(name)) => {
+            (is_local(name) && !allowed.allows_name(name)).then_some("this machine")
+        }
     };
     match forbidden {
         None => Ok(url),
-        Some(what) => Err(format!("must point to the public internet, but its host is {what}")),
+        Some(what) => Err(format!(
+            "must point to the public internet, but its host is {what}; an operator can allow it \
+             with private_hosts"
+        )),
     }
 }
 
@@ -127,47 +133,55 @@ fn is_local(name: &str) -> bool {
 /// A resolver that rejects names with a private address.
 pub struct Guard {
     resolver: Arc<dyn Resolve>,
-    allow_private: bool,
+    allowed: PrivateHosts,
 }
 
 impl Guard {
     /// Creates a guard that wraps `resolver`.
-    pub fn new(resolver: Arc<dyn Resolve>, allow_private: bool) -> Self {
-        Self { resolver, allow_private }
+    pub fn new(resolver: Arc<dyn Resolve>, allowed: PrivateHosts) -> Self {
+        Self { resolver, allowed }
     }
 
     /// Creates a guard that uses the system's hosts file and DNS servers.
-    pub fn of_system(allow_private: bool) -> Self {
-        // In development, names may be relative to the operator's own domain.
-        let addresses = match allow_private {
-            true => HostLookup::WithSearchDomains,
-            false => HostLookup::Absolute,
-        };
-        Self::new(Arc::new(addresses), allow_private)
+    pub fn of_system(allowed: PrivateHosts) -> Self {
+        Self::new(Arc::new(SystemResolver(allowed.clone())), allowed)
     }
 
-    /// Whether private addresses are allowed.
-    pub fn allows_private(&self) -> bool {
-        self.allow_private
+    /// Returns the private destinations that are allowed.
+    pub fn private_hosts(&self) -> &PrivateHosts {
+        &self.allowed
     }
 }
 
 impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
+        let is_listed = self.allowed.allows_name(name.as_str());
+        let allowed = if is_listed { PrivateHosts::All } else { self.allowed.clone() };
         let found = self.resolver.resolve(name);
-        let allow_private = self.allow_private;
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = found.await?.collect();
             if addresses.is_empty() {
                 return Err(ResolveError::Unknown.into());
             }
             for address in addresses.iter().map(SocketAddr::ip) {
-                if !allow_private && let Some(what) = refusal_reason(address) {
+                if let Some(what) = refusal_reason(address, &allowed) {
                     return Err(Forbidden { address, what }.into());
                 }
             }
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
+    }
+}
+
+/// Resolves only the names that the operator allows relative to the operator's own domain.
+struct SystemResolver(PrivateHosts);
+
+impl Resolve for SystemResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        match self.0.allows_name(name.as_str()) {
+            true => HostLookup::WithSearchDomains.resolve(name),
+            false => HostLookup::Absolute.resolve(name),
+        }
     }
 }
 

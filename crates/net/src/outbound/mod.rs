@@ -8,6 +8,7 @@ pub mod fault;
 mod fetch;
 pub mod guard;
 mod network;
+mod private_hosts;
 #[cfg(any(test, feature = "testing"))]
 pub mod scripted;
 
@@ -16,3 +17,4 @@ pub use fault::TransportError;
 pub use fetch::{FetchError, Fetched, Fetcher};
 pub use guard::{Forbidden, Guard, check_url};
 pub use network::{CaFileError, Network, NetworkOptions};
+pub use private_hosts::PrivateHosts;

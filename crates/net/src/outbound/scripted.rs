@@ -10,7 +10,7 @@ use std::{
 
 use reqwest::dns::{Name, Resolve, Resolving};
 
-use super::guard::Guard;
+use super::{Guard, PrivateHosts};
 
 /// Returns its scripted responses in order, then repeats the last one forever.
 pub struct ScriptedResolver(Vec<&'static [&'static str]>, AtomicUsize);
@@ -20,8 +20,8 @@ impl ScriptedResolver {
         Arc::new(Self(responses.to_vec(), AtomicUsize::new(0)))
     }
 
-    pub fn guarded(responses: &[&'static [&'static str]], allow_private: bool) -> Guard {
-        Guard::new(Self::new(responses), allow_private)
+    pub fn guarded(responses: &[&'static [&'static str]], allowed: PrivateHosts) -> Guard {
+        Guard::new(Self::new(responses), allowed)
     }
 }
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use authrai_core::{id::OrgId, identity_provider::IdentityProvider, trust::TrustedIssuer};
-use authrai_net::outbound::Fetcher;
+use authrai_net::outbound::{Fetcher, PrivateHosts};
 use authrai_protocol::oauth::ProviderMetadata;
 use authrai_sys::fair::{Full, Limiter, Permit};
 use authrai_token::{KeySet, NamedKey, SkippedKey};
@@ -86,9 +86,9 @@ impl TrustedKeys {
         self.calls.enter(org)
     }
 
-    /// Returns whether private addresses and http URLs are allowed.
-    pub fn allows_private(&self) -> bool {
-        self.fetcher.allows_private()
+    /// Returns the private destinations that fetches may reach.
+    pub fn private_hosts(&self) -> &PrivateHosts {
+        self.fetcher.private_hosts()
     }
 
     /// Returns a source's keys, including the one with this `kid` if it exists.

@@ -4,6 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use authrai_core::limits;
+use authrai_net::outbound::PrivateHosts;
 use ipnet::IpNet;
 use secrecy::SecretString;
 use url::Url;
@@ -97,6 +98,19 @@ impl Setting for Hosts {
         };
         let named = text.split(',').map(str::trim).filter(|text| !text.is_empty());
         named.map(host).collect::<Option<_>>().map(Self)
+    }
+}
+
+impl Setting for PrivateHosts {
+    const EXPECTED: &'static str = "`*`, or exact host names without a port, IP addresses or \
+                                    networks, separated by commas, such as \
+                                    idp.corp.example,10.1.0.0/16";
+
+    fn parse(text: &str) -> Option<Self> {
+        match text.trim() {
+            "*" => Some(Self::All),
+            list => Some(Self::listed(Hosts::parse(list)?.0.iter().map(String::as_str))),
+        }
     }
 }
 

@@ -101,6 +101,7 @@ impl Sources {
         let config = Config::read(&mut values);
         if let Some(config) = &config {
             values.check_plans(config);
+            values.check_founding(config);
         }
         if values.problems.is_empty() {
             values.problems.append(&mut values.consequences);
@@ -240,16 +241,16 @@ impl Layers {
             self.initial("data_dir", ".authrai".to_owned(), Origin::DevDefault);
             let listen = self.text("listen").to_owned();
             self.initial("metrics.listen", listen, Origin::DevDefault);
-            self.initial("webhooks.allow_private", "true".to_owned(), Origin::DevDefault);
-            self.initial("oauth.allow_private", "true".to_owned(), Origin::DevDefault);
+            self.initial("webhooks.private_hosts", "*".to_owned(), Origin::DevDefault);
+            self.initial("oauth.private_hosts", "*".to_owned(), Origin::DevDefault);
             self.initial("oauth.any_client_document", "true".to_owned(), Origin::DevDefault);
             self.initial("oauth.root_organization", "first".to_owned(), Origin::DevDefault);
             self.initial("server.drain_ms", "300".to_owned(), Origin::DevDefault);
-            let plan = match self.text("dev.plan") {
-                "" => "unlimited",
-                named => named,
-            };
-            self.initial("plans.default", plan.to_owned(), Origin::DevDefault);
+            if let plan = self.text("dev.plan").to_owned()
+                && !plan.is_empty()
+            {
+                self.initial("plans.default", plan, Origin::DevDefault);
+            }
             if self.text("dev.tls") == "true" {
                 let dir = Path::new(self.text("data_dir")).join("tls");
                 let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
@@ -287,6 +288,13 @@ impl Layers {
         let untouched = self.given.get(name).is_none_or(|given| given.origin == Origin::Default);
         if untouched {
             self.given.insert(name, LayeredValue { text, origin });
+        }
+    }
+
+    fn check_founding(&mut self, config: &Config) {
+        let key = "founding.members";
+        if let Some((why, given)) = config.founding_conflict().zip(self.given.get(key)) {
+            self.problems.push(format!("{}: `{key}` {why}", given.origin));
         }
     }
 

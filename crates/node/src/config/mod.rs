@@ -6,6 +6,7 @@
 
 mod addresses;
 mod audit;
+mod founding;
 mod key;
 mod layers;
 mod plans;

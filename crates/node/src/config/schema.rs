@@ -6,13 +6,14 @@ use std::{
 };
 
 use authrai_core::{RootOrganization, audit::Retention};
-use authrai_net::server::ForwardedHeader;
+use authrai_net::{outbound::PrivateHosts, server::ForwardedHeader};
 use secrecy::SecretString;
 use tracing::Level;
 
 use super::{
     addresses::{HostPort, Hosts, Issuer, ProxyUrl, PublicUrl},
     audit::{ArchiveUrl, Period},
+    founding::ListedNodes,
     key::{Key, KeyDefault, Values, settings},
     plans::{OfferedPlans, PlanName},
     setting::{DnsServers, LogFormat, Networks, RetrySchedule, Setting},
@@ -39,7 +40,7 @@ settings! {
             /// if that fails.
             data_dir: PathBuf = "/var/lib/authrai";
 
-            /// This node's id within its cluster. Never reuse an id for a different node.
+            /// This node's id within its cluster. The id of a removed node is never reused.
             node_id: u64, in (1..=1_000_000) = "1";
         }
 
@@ -89,7 +90,7 @@ settings! {
             listen: Option<SocketAddr> = "";
 
             /// The address that other nodes use to reach this one, as `host:port`, if it differs
-            /// from `peers.listen`.
+            /// from `peers.listen`. For a node in `founding.members`, the default is its `address`.
             advertise: Option<HostPort> = "";
 
             /// The source address for connections to other nodes. Set it if the machine has several
@@ -118,6 +119,28 @@ settings! {
             /// sooner, but a value below the real round-trip time halts the cluster.
             /// `authrai doctor` reports the measured times.
             round_trip_max_ms: u64, in (1..=300) = "200";
+        }
+
+        /// A cluster that forms by itself: `authrai serve` on an empty data directory founds it or
+        /// joins it. See docs/cluster.md.
+        section founding: Founding {
+            /// The cluster's nodes: one `[[founding.members]]` table per node in the file, or an
+            /// inline TOML array in the environment or `--set`. Use the same list on all nodes.
+            ///
+            /// The voters found the cluster once all of them are running and empty. Later, a listed
+            /// node whose id is new to the cluster is admitted once, without an operator. A node
+            /// that lost its disk waits for `authrai cluster replace`.
+            members: ListedNodes = "[]";
+
+            /// The cluster's first key file, which `authrai cluster certs` creates as
+            /// `secrets.key`. Each founder copies it to `secrets.key_file`, so it may be read-only.
+            /// Required on listed voters. Never give it to a learner.
+            key_file: Option<PathBuf> = "";
+
+            /// The hash of the first operator key, which `authrai cluster certs` creates as
+            /// `operator.hash`. Required on listed voters. It has no effect once the cluster has an
+            /// operator key.
+            operator_key_hash_file: Option<PathBuf> = "";
         }
 
         /// Leases: how long a node may serve requests without contacting the leader.
@@ -166,10 +189,11 @@ settings! {
             /// None is sent unless the audit log has grown.
             checkpoint_interval_s: u64, in (1..=86_400) = "3600";
 
-            /// Whether webhooks may use plain HTTP and private, loopback or link-local addresses.
-            /// `authrai dev` enables this. Leave it off in production, where it would let anyone
-            /// with an API key send requests into this node's network.
-            allow_private: bool = "false";
+            /// The private hosts that webhooks may reach, over HTTPS. Anyone with an API key can
+            /// make the node send requests to them, so list only what you need. `*` allows every
+            /// address, and plain HTTP. It is the default for `authrai dev`, and unsafe in
+            /// production.
+            private_hosts: PrivateHosts = "";
         }
 
         /// OAuth for agents, their platforms and the resources they use.
@@ -180,11 +204,11 @@ settings! {
             /// same value on all nodes. `authrai dev` defaults to `first`.
             root_organization: RootOrganization = "";
 
-            /// Whether the node may fetch trusted issuers' keys over plain HTTP and from private,
-            /// loopback or link-local addresses. `authrai dev` enables this. Leave it off in
-            /// production, where it would let anyone with an API key send requests into this node's
-            /// network.
-            allow_private: bool = "false";
+            /// The private hosts at which the node may reach identity providers, trusted issuers
+            /// and client metadata documents, over HTTPS. Anyone with an API key can make the node
+            /// send requests to them, so list only what you need. `*` allows every address, and
+            /// plain HTTP. It is the default for `authrai dev`, and unsafe in production.
+            private_hosts: PrivateHosts = "";
 
             /// Whether people may connect any client that has a metadata document, in environments
             /// that do not set their own `clients.documents` list. If off, those environments allow
@@ -317,9 +341,9 @@ settings! {
                 { name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
 
             /// The plan for new organizations that do not specify one. `authrai dev` defaults to
-            /// `dev.plan`, or to `unlimited` if that is unset. Applies only when a cluster is
-            /// created; to change it later, use `authrai cluster update-settings --default-plan`.
-            default: PlanName = "free";
+            /// `dev.plan`, if that is set. Applies only when a cluster is created; to change it
+            /// later, use `authrai cluster update-settings --default-plan`.
+            default: PlanName = "unlimited";
         }
 
         /// Rate limits.

@@ -84,9 +84,9 @@ source. Relative paths start at the working directory.
 
 `authrai config show --config FILE` prints the resulting configuration with the origin of each value.
 `authrai dev` reads no configuration file, and these defaults differ: `data_dir` is `.authrai` in the
-working directory, `metrics.listen` is the value of `listen`, `webhooks.allow_private`,
-`oauth.allow_private` and `oauth.any_client_document` are `true`, `oauth.root_organization` is `first`,
-`server.drain_ms` is 300, and `plans.default` is `unlimited`.
+working directory, `metrics.listen` is the value of `listen`, `webhooks.private_hosts` and
+`oauth.private_hosts` are `*`, `oauth.any_client_document` is `true`, `oauth.root_organization` is `first`,
+and `server.drain_ms` is 300.
 
 ```toml
 listen = \"0.0.0.0:8080\"

@@ -81,15 +81,12 @@ fn dev_stores_its_data_in_the_working_directory_and_serves_metrics_beside_the_ap
 #[test]
 fn only_dev_allows_private_webhook_targets_by_default() {
     let of = |profile, env: &[(&str, &str)]| {
-        sources(profile, None, env).resolve().unwrap().config.webhooks.allow_private
+        sources(profile, None, env).resolve().unwrap().config.webhooks.private_hosts.allows_all()
     };
-    let (on, off) = ("true", "false");
     assert!(of(Profile::Dev, &[]) && !of(Profile::Serve, &[]));
-    assert!(!of(Profile::Dev, &[("AUTHRAI_WEBHOOKS__ALLOW_PRIVATE", off)]));
-    assert!(of(Profile::Serve, &[("AUTHRAI_WEBHOOKS__ALLOW_PRIVATE", on)]));
-    assert!(
-        resolve("[webhooks]\nallow_private = true", &[]).unwrap().config.webhooks.allow_private
-    );
+    assert!(!of(Profile::Dev, &[("AUTHRAI_WEBHOOKS__PRIVATE_HOSTS", "")]));
+    assert!(!of(Profile::Serve, &[("AUTHRAI_WEBHOOKS__PRIVATE_HOSTS", "hooks.corp, 10.1.0.0/16")]));
+    assert!(of(Profile::Serve, &[("AUTHRAI_WEBHOOKS__PRIVATE_HOSTS", "*")]));
 }
 
 #[test]

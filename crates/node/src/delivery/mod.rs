@@ -17,7 +17,7 @@ use authrai_core::{
     Millis,
     webhook::{DeliveryError, Webhook},
 };
-use authrai_net::outbound::{Client, Guard, Network, check_url};
+use authrai_net::outbound::{Client, Guard, Network, PrivateHosts, check_url};
 use authrai_protocol::webhook::{SigningSecret, open_url, signature};
 use authrai_sys::{
     descriptors,
@@ -97,7 +97,7 @@ pub struct Deliverer {
     /// Keeps no idle connection.
     unpooled: Client,
     kept: Arc<KeepAliveTargets>,
-    allow_private: bool,
+    private_hosts: PrivateHosts,
     timeout: Duration,
 }
 
@@ -167,7 +167,7 @@ impl Deliverer {
     }
 
     fn with_timeout(guard: Guard, network: &Network, timeout: Duration) -> Self {
-        let allow_private = guard.allows_private();
+        let private_hosts = guard.private_hosts().clone();
         let guard = Arc::new(guard);
         let client = |kept_for| Client::new(&guard, network, timeout, kept_for);
         let kept =
@@ -176,14 +176,14 @@ impl Deliverer {
             pooled: client(Some(IDLE_FOR)),
             unpooled: client(None),
             kept: Arc::new(kept),
-            allow_private,
+            private_hosts,
             timeout,
         }
     }
 
-    /// Whether private addresses and http URLs are allowed.
-    pub fn allows_private(&self) -> bool {
-        self.allow_private
+    /// Returns the private destinations that are allowed.
+    pub fn private_hosts(&self) -> &PrivateHosts {
+        &self.private_hosts
     }
 
     /// Makes one delivery attempt.
@@ -206,7 +206,7 @@ impl Deliverer {
     ) -> Result<(u16, String, Option<Duration>), DeliveryError> {
         // IP literals are never resolved, so the guard would not see them.
         let url =
-            check_url(parcel.url, self.allow_private).map_err(|_| DeliveryError::Forbidden)?;
+            check_url(parcel.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
         let keep = self.kept.keep(url.origin().ascii_serialization());
         let client = if keep.is_some() { &self.pooled } else { &self.unpooled };
         let deadline = Instant::now() + self.timeout;

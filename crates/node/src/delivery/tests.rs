@@ -58,7 +58,7 @@ fn deliverer(guard: Guard) -> Deliverer {
 
 #[tokio::test]
 async fn the_result_has_the_status_and_the_first_kibibyte_of_the_body() {
-    let deliverer = deliverer(Guard::of_system(true));
+    let deliverer = deliverer(Guard::of_system(PrivateHosts::All));
     for (head, status, fault) in [
         ("200 OK", 200, None),
         ("204 No Content", 204, None),
@@ -80,7 +80,8 @@ async fn a_redirect_is_a_failure_and_is_not_followed() {
     let (inner, reached) = target(answer("200 OK", "")).await;
     let head = format!("307 Temporary Redirect\r\nlocation: http://{inner}/");
     let (outer, _) = target(answer(&head, "")).await;
-    let result = post(&deliverer(Guard::of_system(true)), &format!("http://{outer}/")).await;
+    let result =
+        post(&deliverer(Guard::of_system(PrivateHosts::All)), &format!("http://{outer}/")).await;
     assert_eq!((result.status, result.fault), (Some(307), Some(DeliveryError::Status)));
     assert_eq!(reached.load(Ordering::SeqCst), 0, "the redirect was followed");
 }
@@ -89,7 +90,8 @@ async fn a_redirect_is_a_failure_and_is_not_followed() {
 async fn no_connection_to_a_private_address_is_made() {
     let (address, reached) = target(answer("200 OK", "")).await;
     let port = address.port();
-    let guarded = deliverer(Guard::new(ScriptedResolver::new(&[&["127.0.0.1"]]), false));
+    let guarded =
+        deliverer(Guard::new(ScriptedResolver::new(&[&["127.0.0.1"]]), PrivateHosts::none()));
     for url in [
         format!("https://hooks.example:{port}/"),
         format!("https://127.0.0.1:{port}/"),
@@ -109,10 +111,10 @@ async fn dns_rebinding_to_a_private_address_is_rejected() {
     let resolver = ScriptedResolver::new(&[&["8.8.8.8"], &["127.0.0.1"]]);
     let url = format!("https://hooks.example:{}/", address.port());
     // An earlier check, before the connection.
-    let check = Guard::new(Arc::clone(&resolver) as Arc<dyn Resolve>, false);
+    let check = Guard::new(Arc::clone(&resolver) as Arc<dyn Resolve>, PrivateHosts::none());
     let checked = check.resolve("hooks.example".parse().expect("a name")).await;
-    assert!(checked.is_ok() && check_url(&url, false).is_ok(), "public at first");
-    let result = post(&deliverer(Guard::new(resolver, false)), &url).await;
+    assert!(checked.is_ok() && check_url(&url, &PrivateHosts::none()).is_ok(), "public at first");
+    let result = post(&deliverer(Guard::new(resolver, PrivateHosts::none())), &url).await;
     assert_eq!(result.fault, Some(DeliveryError::Forbidden));
     assert_eq!(reached.load(Ordering::SeqCst), 0, "a connection was made");
 }
@@ -123,7 +125,8 @@ async fn a_proxy_gets_no_name_with_a_private_address() {
     let proxy = Some(format!("http://{proxy}").into());
     let network = Network::new(&NetworkOptions { proxy, ..NetworkOptions::default() });
     let resolver = ScriptedResolver::new(&[&["10.0.0.1"], &["8.8.8.8"]]);
-    let deliverer = Deliverer::new(Guard::new(resolver, false), &network.expect("no CA file"));
+    let deliverer =
+        Deliverer::new(Guard::new(resolver, PrivateHosts::none()), &network.expect("no CA file"));
     for (fault, connections) in [(DeliveryError::Forbidden, 0), (DeliveryError::ProxyRefused, 1)] {
         assert_eq!(post(&deliverer, "https://hooks.example/").await.fault, Some(fault));
         assert_eq!(reached.load(Ordering::SeqCst), connections);
@@ -133,7 +136,7 @@ async fn a_proxy_gets_no_name_with_a_private_address() {
 #[tokio::test]
 async fn a_name_is_resolved_once_for_its_connection() {
     let (address, reached) = target(answer("200 OK", "")).await;
-    let guard = Guard::new(ScriptedResolver::new(&[&["127.0.0.1"]]), true);
+    let guard = Guard::new(ScriptedResolver::new(&[&["127.0.0.1"]]), PrivateHosts::All);
     let url = format!("http://hooks.example:{}/", address.port());
     let result = post(&deliverer(guard), &url).await;
     assert_eq!((result.status, result.fault), (Some(200), None));
@@ -142,7 +145,7 @@ async fn a_name_is_resolved_once_for_its_connection() {
 
 #[tokio::test]
 async fn the_result_says_why_a_target_cannot_be_reached() {
-    let deliverer = deliverer(Guard::of_system(true));
+    let deliverer = deliverer(Guard::of_system(PrivateHosts::All));
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let closed = listener.local_addr().expect("an address");
     drop(listener);
@@ -158,7 +161,8 @@ async fn the_result_says_why_a_target_cannot_be_reached() {
 #[tokio::test]
 async fn an_attempt_ends_at_its_time_limit_and_fails_only_without_a_status() {
     let timeout = Duration::from_millis(500);
-    let impatient = Deliverer::with_timeout(Guard::of_system(true), &Network::default(), timeout);
+    let impatient =
+        Deliverer::with_timeout(Guard::of_system(PrivateHosts::All), &Network::default(), timeout);
     for (answer, fault) in [
         ("", Some(DeliveryError::Timeout)),
         ("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na", None),

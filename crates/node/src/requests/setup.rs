@@ -11,13 +11,13 @@ use authrai_core::{
     audit::SetAuditSettings,
     billing::{ChangePlan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
-    operator_key::ReplaceOperatorKey,
+    operator_key::{CreateOperatorKey, ReplaceOperatorKey},
     organization::CreateOrganization,
     person::{Person, PersonStatus},
 };
 use authrai_sys::{
     mint,
-    secrets::{KeyKind, Secret},
+    secrets::{KeyHash, KeyKind, Secret},
 };
 
 use crate::{
@@ -27,16 +27,6 @@ use crate::{
 
 /// How long a new node may take to start accepting writes.
 const READY_WITHIN: Duration = Duration::from_secs(30);
-
-/// A development node's newly created keys. Keys from an earlier run cannot be displayed again.
-#[derive(Debug)]
-pub struct DevKeys {
-    /// The API key's organization.
-    pub org: OrgId,
-    /// An API key with all permissions.
-    pub api_key: Option<Secret>,
-    pub operator_key: Option<Secret>,
-}
 
 /// Creates the first operator key, unless the cluster has one.
 ///
@@ -51,9 +41,22 @@ pub async fn first_operator_key(
     }
     let secret = Secret::mint(KeyKind::Operator);
     show(&secret).map_err(CommandError::Failed)?;
-    let create = new_operator_key("first operator".into(), &secret);
-    when_ready(requests.propose(context(), create)).await?;
+    hashed_operator_key(requests, &KeyHash::of(&secret)).await?;
     Ok(Some(secret))
+}
+
+/// Creates the first operator key from its hash, unless the cluster has one.
+pub async fn hashed_operator_key(requests: &Requests, key: &KeyHash) -> Result<(), CommandError> {
+    if requests.views().load().state.operator_keys.is_empty() {
+        let create = CreateOperatorKey {
+            id: OperatorKeyId::from_ulid(mint::ulid()),
+            name: "first operator".into(),
+            secret_hash: key.hash,
+            last_four: key.last_four.clone(),
+        };
+        when_ready(requests.propose(context(), create)).await?;
+    }
+    Ok(())
 }
 
 /// Replaces the lost operator key with the id `lost`.
@@ -88,8 +91,10 @@ pub async fn seed_settings(
 pub struct DevSetup<'a> {
     /// The organization's name, if one is created.
     pub organization: &'a str,
-    /// A live API key to create if it does not exist.
-    pub api_key: Option<Secret>,
+    /// A live API key to create if it does not exist, and its name.
+    pub api_key: Option<(&'a str, &'a Secret)>,
+    /// The operator key to create if the cluster has none.
+    pub operator_key: Option<&'a Secret>,
     /// The initial settings, if the cluster is new.
     pub seed: (SetAuditSettings, SetPlans),
     /// The organization's plan. With `None`, an existing organization keeps its plan.
@@ -97,16 +102,14 @@ pub struct DevSetup<'a> {
 }
 
 /// Creates an organization, an API key and an operator key for a development node, unless they
-/// exist.
-pub async fn development(
-    requests: &Requests,
-    setup: DevSetup<'_>,
-) -> Result<DevKeys, CommandError> {
-    let DevSetup { organization: name, api_key: fixed, seed, plan } = setup;
+/// exist. Returns the organization.
+pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<OrgId, CommandError> {
+    let DevSetup { organization: name, api_key, operator_key, seed, plan } = setup;
     seed_settings(requests, seed).await?;
-    let operator_key = first_operator_key(requests, |_| Ok(())).await?;
+    if let Some(secret) = operator_key {
+        hashed_operator_key(requests, &KeyHash::of(secret)).await?;
+    }
     let existing = requests.views().load().state.organizations.values().next().cloned();
-    let is_new = existing.is_none();
     let organization = match existing {
         Some(organization) => organization,
         None => {
@@ -122,12 +125,10 @@ pub async fn development(
         let change = ChangePlan { org: organization.id, plan: plan.to_owned() };
         when_ready(requests.propose(context(), change)).await?;
     }
-    let name = if fixed.is_some() { "fixed" } else { "development" };
-    let api_key = fixed.or_else(|| is_new.then(|| Secret::mint(KeyKind::ApiLive)));
-    if let Some(secret) = &api_key {
+    if let Some((name, secret)) = api_key {
         development_key(requests, organization.id, name, secret).await?;
     }
-    Ok(DevKeys { org: organization.id, api_key, operator_key })
+    Ok(organization.id)
 }
 
 /// Creates a live API key with all permissions and this secret, unless it exists.

@@ -40,7 +40,7 @@ impl Requests {
     ///
     /// The error completes a sentence that starts with the invalid field's name.
     pub fn check_webhook_url(&self, url: &str) -> Result<(), String> {
-        outbound::check_url(url, self.actors.node.deliverer.allows_private()).map(|_| ())
+        outbound::check_url(url, self.actors.node.deliverer.private_hosts()).map(|_| ())
     }
 
     /// Returns the command that creates an endpoint, and its signing secret unless it is a chat.

@@ -6,11 +6,13 @@
 mod format;
 mod key;
 mod key_file;
+mod key_hash;
 mod replay;
 
 pub use format::{KeyKind, ParseSecretError, Secret, parse};
 pub use key::{Key, OpenError, key_version_of};
 pub use key_file::{ActiveKeyMissing, KeyFile, KeyFileError};
+pub use key_hash::KeyHash;
 pub use replay::ReplayKey;
 
 use chacha20poly1305::{

@@ -129,9 +129,14 @@ impl Lookup<'_> {
 
     async fn of_document(&self) -> Result<Client, ConsentError> {
         let id = &self.request.client_id;
-        let url = document_url(id, self.app.trusted_keys.allows_private()).map_err(|why| {
-            ConsentError::invalid("invalid_client", html! { "The parameter client_id " (why) "." })
-        })?;
+        let url = document_url(id, self.app.trusted_keys.private_hosts().allows_all()).map_err(
+            |why| {
+                ConsentError::invalid(
+                    "invalid_client",
+                    html! { "The parameter client_id " (why) "." },
+                )
+            },
+        )?;
         let host = url.host_str().unwrap_or_default();
         let voucher =
             NameAuthority::Host(url[Position::BeforeHost..Position::AfterPort].to_owned());

@@ -52,7 +52,7 @@ async fn fetch(fetcher: Fetcher, url: String) -> FetchResult<ClientDocument> {
     let defect = |cause| FetchFailure { cause, detail: cause.into(), is_permanent: true };
     let document = ClientDocument::read(&url, &fetched.document).map_err(defect)?;
     if let ClientProof::KeysAt(url) = &document.proof
-        && (url.len() > ISSUER_MAX_CHARS || check_url(url, fetcher.allows_private()).is_err())
+        && (url.len() > ISSUER_MAX_CHARS || check_url(url, fetcher.private_hosts()).is_err())
     {
         return Err(defect("its jwks_uri is too long, is not https, or has a private address"));
     }

@@ -1,7 +1,7 @@
 //! An organization's sign-in page, and the redirect to one of its providers.
 
 use authrai_core::{
-    PersonRejection,
+    PersonRejection, RootOrganization,
     id::{OrgId, ProviderId},
     identity_provider::IdentityProvider,
 };
@@ -144,7 +144,7 @@ async fn send_to_provider(
     Ok(response)
 }
 
-/// Returns the organization in the path, or the root organization.
+/// Returns the organization in the path, or else the root organization, or else the only one.
 async fn organization(app: &App, parts: &Parts, named: Option<Path<String>>) -> ApiResult<OrgId> {
     let not_found = || {
         Code::NOT_FOUND.problem(
@@ -157,6 +157,8 @@ async fn organization(app: &App, parts: &Parts, named: Option<Path<String>>) -> 
     let search = || {
         let state = &app.views.without_lease().state;
         let org = named.or_else(|| app.root.tenant(state).map(|tenant| tenant.org));
+        let org = org
+            .or_else(|| state.organizations.only().filter(|_| app.root == RootOrganization::None));
         Ok(org.filter(|org| state.organizations.is_open(*org)))
     };
     find(app, Client::anonymous(&parts.extensions), search).await?.ok_or_else(not_found)

@@ -89,6 +89,9 @@ async fn status(Observer { app, stale }: Observer) -> (Stale, Json<Cluster>) {
 /// that case, `node_id` is required. A voter gets its vote and the key file once it has caught up.
 /// To withdraw an admission, remove the node.
 ///
+/// With `replace`, a node that lost its disk returns under the same ID: the old member is dropped,
+/// and the node joins like a new one.
+///
 /// Fails with 409 `conflict` if the cluster cannot admit the node in this role; `detail` gives the
 /// reason.
 #[utoipa::path(
@@ -101,7 +104,7 @@ async fn admit_node(
     presented: HeaderMap,
     Json(body): Json<AdmitNode>,
 ) -> WriteResult<ChangedMember> {
-    let AdmitNode { node_id, fingerprint, directory, role: voter } = body;
+    let AdmitNode { node_id, fingerprint, directory, role: voter, replace } = body;
     let handle = &operator.app.handle;
     let is_named =
         |node: &&WaitingNode| (node.fingerprint, node.directory) == (fingerprint, directory);
@@ -120,15 +123,18 @@ async fn admit_node(
     let by = operator.id().to_string();
     tracing::warn!(operator = by, node_id, "an operator is admitting a node");
     let admission = Admission { node: node_id, fingerprint, directory, voter };
-    let admitted = handle.admit_member(admission, &by, CHANGE_WITHIN).await;
+    let admitted = match replace {
+        Some(true) => handle.replace_member(admission, &by, CHANGE_WITHIN).await,
+        Some(false) | None => handle.admit_member(admission, &by, CHANGE_WITHIN).await,
+    };
     changed(&operator, node_id, admitted).await
 }
 
 /// Remove a node
 ///
 /// Permanently removes a node from the cluster. Its ID and data directory cannot be reused. If the
-/// node was admitted but has not joined yet, this withdraws the admission. A leader transfers
-/// leadership before it is removed. You can send the request to any node.
+/// node was admitted but has not joined yet, this withdraws the admission and retires the ID. A
+/// leader transfers leadership before it is removed. You can send the request to any node.
 ///
 /// Fails with 409 `conflict` if too few responsive voters would remain.
 #[utoipa::path(

@@ -19,7 +19,7 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     schema,
 };
-use authrai_net::outbound::check_url;
+use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{check_provider_specificity, default_subject_claim};
 use authrai_sys::mint;
 use axum::response::Response;
@@ -92,7 +92,9 @@ fn check_issuer(app: &App, issuer: &str, settings: &core::ProviderSettings) -> A
     // private.
     let is_only_a_name =
         settings.client_id.is_none() && !settings.keys.is_empty() && issuer.starts_with("https://");
-    let why = match check_url(issuer, app.trusted_keys.allows_private() || is_only_a_name) {
+    let allowed =
+        if is_only_a_name { &PrivateHosts::All } else { app.trusted_keys.private_hosts() };
+    let why = match check_url(issuer, allowed) {
         Err(why) => why,
         Ok(url) if url.query().is_some() => "must not contain a query (?…)".into(),
         Ok(url) if url.path().contains("/.well-known/") => {

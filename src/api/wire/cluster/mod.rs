@@ -155,13 +155,18 @@ pub struct ClusterWaiting {
     /// The address that other nodes can use to reach the node.
     #[schema(examples("10.0.0.2:7600"))]
     pub address: String,
+    /// Whether the ID belongs to a member with a different data directory, as after a lost disk.
+    pub replaces: bool,
+    /// Whether the responding node's `founding.members` lists this certificate.
+    pub listed: bool,
 }
 
-impl From<WaitingNode> for ClusterWaiting {
-    fn from(node: WaitingNode) -> Self {
-        let WaitingNode { id, address, directory, fingerprint, voter } = node;
+impl ClusterWaiting {
+    fn new(handle: &Handle<AuthMachine>, node: WaitingNode) -> Self {
+        let listed = handle.is_listed(&node);
+        let WaitingNode { id, address, directory, fingerprint, voter, replaces } = node;
         let requested = Admission { node: id, fingerprint, directory, voter };
-        Self { node: requested.into(), address }
+        Self { node: requested.into(), address, replaces, listed }
     }
 }
 
@@ -203,6 +208,8 @@ request_body! {
         /// Whether the node becomes a voter or a learner.
         required role: bool as schema::MemberRole =
             rules::one_of([true, false], schema::member_role),
+        /// Whether the node may take the place of the member with its ID. Defaults to false.
+        optional replace: bool as bool = rules::boolean,
     }
 }
 
@@ -300,7 +307,7 @@ pub struct ClusterNode {
     pub renewing: bool,
     /// On the leader only: members that have lost log entries they had acknowledged. A listed
     /// member that does not report `being_filled` is running on an old copy of its data directory.
-    /// Remove it, and join a new node with an empty directory.
+    /// Restart it with an empty directory, and run `authrai cluster replace`.
     #[schema(examples(json!([])))]
     pub set_back: Vec<u64>,
 }
@@ -370,7 +377,7 @@ impl Cluster {
             },
             members: members.into_iter().map(|one| ClusterMember::new(one, longest)).collect(),
             removed: status.removed,
-            waiting: waiting.into_iter().map(Into::into).collect(),
+            waiting: waiting.into_iter().map(|node| ClusterWaiting::new(handle, node)).collect(),
             admitted: handle.admitted().into_iter().map(Into::into).collect(),
             restored: Restored::of(state),
             audit,

@@ -62,7 +62,7 @@ def test_a_root_key_is_contained_even_after_it_deleted_itself(node):
 
 @pytest.mark.nightly
 def test_nothing_that_a_thief_planted_works_on_any_node(tmp_path):
-    cluster = Cluster(tmp_path, {"AUTHRAI_OAUTH__ALLOW_PRIVATE": "true", "AUTHRAI_WEBHOOKS__ALLOW_PRIVATE": "true"})
+    cluster = Cluster(tmp_path, {"AUTHRAI_OAUTH__PRIVATE_HOSTS": "*", "AUTHRAI_WEBHOOKS__PRIVATE_HOSTS": "*"})
     try:
         cluster.start()
         assert_contains(*root_keys(cluster.nodes[0]), list(reversed(cluster.pids)))

@@ -43,7 +43,7 @@ def restored(tmp_path_factory):
     shutil.copy(folder / "data/secrets.key", folder / "new")
     address = old.url.removeprefix("http://")
     settings = f'listen = "{address}"\npublic_url = "{old.url}"\ndata_dir = "{folder}/new"\n'
-    root = f'[oauth]\nallow_private = true\nroot_organization = "{organization}"\n'
+    root = f'[oauth]\nprivate_hosts = "*"\nroot_organization = "{organization}"\n'
     (folder / "new.toml").write_text(settings + root + f'[metrics]\nlisten = "{address}"\n')
     done = run_shell(old, "authrai backup restore backup --config new.toml", folder)
     assert done.returncode == 0, done.stderr

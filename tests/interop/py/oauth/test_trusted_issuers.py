@@ -131,7 +131,7 @@ def test_fetches_for_unknown_key_ids_are_rate_limited(node):
 
 
 def test_no_keys_are_fetched_from_a_private_address(tmp_path):
-    with running_node(tmp_path, AUTHRAI_OAUTH__ALLOW_PRIVATE="false") as node:
+    with running_node(tmp_path, AUTHRAI_OAUTH__PRIVATE_HOSTS="") as node:
         for url in (
             "http://example.com/keys",
             "https://127.0.0.1/keys",

@@ -152,7 +152,7 @@ def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
             shown = run_shell(node, "authrai config show", tmp_path, **settings)
             assert shown.returncode == 0 and "hunter2" not in shown.stdout + (tmp_path / "log").read_text()
         (tmp_path / "guarded").mkdir()
-        with running_node(tmp_path / "guarded", **settings, AUTHRAI_WEBHOOKS__ALLOW_PRIVATE="false") as node:
+        with running_node(tmp_path / "guarded", **settings, AUTHRAI_WEBHOOKS__PRIVATE_HOSTS="") as node:
             assert deliver(node, "https://nowhere.invalid")["target"]["error"] == "name_not_resolved"
             assert "nowhere.invalid" not in log.read_text(), "the proxy must never get a name that the guard rejects"
     (tmp_path / "alone").mkdir()

@@ -130,7 +130,7 @@ fn no_key(url: &str, by_operator: bool) -> String {
     };
     format!(
         "no {kind} found for {url}. Run `authrai login {url}`, or set {variable}. `authrai dev` \
-         prints both kinds of key on first start.{}{}",
+         prints both kinds of key when it starts.{}{}",
         misnamed(variable),
         misnamed(URL)
     )

@@ -6,7 +6,7 @@ use super::*;
 use crate::outbound::scripted::ScriptedResolver;
 
 fn is_refused(address: &str) -> bool {
-    refusal_reason(address.parse().expect("an address")).is_some()
+    refusal_reason(address.parse().expect("an address"), &PrivateHosts::none()).is_some()
 }
 
 #[test]
@@ -100,11 +100,14 @@ fn an_address_in_a_url_is_checked_in_every_notation() {
         "api.localhost.",
     ] {
         let url = format!("https://{host}/hook");
-        let rejection = check_url(&url, false).expect_err(host);
+        let rejection = check_url(&url, &PrivateHosts::none()).expect_err(host);
         assert!(rejection.contains("public internet"), "{host}: {rejection}");
     }
     for host in ["8.8.8.8", "[2606:4700::1111]", "example.com", "134744072", "münchen.example"] {
-        assert!(check_url(&format!("https://{host}/hook"), false).is_ok(), "{host}");
+        assert!(
+            check_url(&format!("https://{host}/hook"), &PrivateHosts::none()).is_ok(),
+            "{host}"
+        );
     }
 }
 
@@ -123,14 +126,14 @@ fn a_url_must_be_https_without_credentials_and_fragment() {
         ("https://example.com/a b", "spaces"),
         ("https://exam\nple.com/", "control"),
     ] {
-        let rejection = check_url(url, false).expect_err(url);
+        let rejection = check_url(url, &PrivateHosts::none()).expect_err(url);
         assert!(rejection.contains(said), "{url}: {rejection}");
         assert!(!rejection.contains("secret"), "{rejection}");
     }
     let long = format!("https://example.com/{}", "x".repeat(limits::URL_MAX_BYTES));
-    assert!(check_url(&long, true).is_err());
+    assert!(check_url(&long, &PrivateHosts::All).is_err());
     for url in ["http://127.0.0.1:9/", "http://localhost/", "https://[::1]/", "http://10.0.0.1/"] {
-        assert!(check_url(url, true).is_ok(), "{url}");
+        assert!(check_url(url, &PrivateHosts::All).is_ok(), "{url}");
     }
 }
 
@@ -147,19 +150,20 @@ async fn name_with_any_private_address_is_rejected() {
         &["2606:4700::1111", "8.8.8.8", "fe80::1"],
         &["::ffff:8.8.8.8"],
     ] {
-        let error =
-            resolves(&ScriptedResolver::guarded(&[response], false)).await.expect_err("refused");
+        let error = resolves(&ScriptedResolver::guarded(&[response], PrivateHosts::none()))
+            .await
+            .expect_err("refused");
         assert!(error.is::<Forbidden>(), "{response:?}: {error}");
-        let open = ScriptedResolver::guarded(&[response], true);
+        let open = ScriptedResolver::guarded(&[response], PrivateHosts::All);
         assert_eq!(resolves(&open).await.expect("let through"), response.len());
     }
-    let good = ScriptedResolver::guarded(&[&["8.8.8.8", "2606:4700::1111"]], false);
+    let good = ScriptedResolver::guarded(&[&["8.8.8.8", "2606:4700::1111"]], PrivateHosts::none());
     assert_eq!(resolves(&good).await.expect("let through"), 2);
 }
 
 #[tokio::test]
 async fn a_name_is_checked_again_for_each_connection() {
-    let guard = ScriptedResolver::guarded(&[&["8.8.8.8"], &["127.0.0.1"]], false);
+    let guard = ScriptedResolver::guarded(&[&["8.8.8.8"], &["127.0.0.1"]], PrivateHosts::none());
     assert_eq!(resolves(&guard).await.expect("public"), 1);
     for _ in 0..2 {
         assert!(resolves(&guard).await.expect_err("refused").is::<Forbidden>());
@@ -168,6 +172,35 @@ async fn a_name_is_checked_again_for_each_connection() {
 
 #[tokio::test]
 async fn a_name_without_an_address_is_an_error() {
-    let guard = ScriptedResolver::guarded(&[&[]], false);
+    let guard = ScriptedResolver::guarded(&[&[]], PrivateHosts::none());
     assert!(resolves(&guard).await.expect_err("nothing").is::<ResolveError>());
+}
+
+#[tokio::test]
+async fn an_exception_covers_only_the_listed_names_and_networks() {
+    let allowed = PrivateHosts::listed(["idp.corp.example", "10.1.0.0/16", "fd00::7"]);
+    for (url, is_valid) in [
+        ("https://10.1.2.3/", true),
+        ("https://[fd00::7]/", true),
+        ("http://10.1.2.3/", false),
+        ("http://idp.corp.example/", false),
+        ("https://10.2.0.1/", false),
+        ("https://[::ffff:10.1.2.3]/", false),
+        ("https://169.254.169.254/", false),
+        ("https://localhost/", false),
+    ] {
+        assert_eq!(check_url(url, &allowed).is_ok(), is_valid, "{url}");
+    }
+    for (name, addresses, is_allowed) in [
+        ("idp.corp.example", &["192.168.0.1"][..], true),
+        ("IDP.corp.example.", &["192.168.0.1"], true),
+        ("a.idp.corp.example", &["192.168.0.1"], false),
+        ("idp.corp.example.evil.test", &["192.168.0.1"], false),
+        ("other.example", &["10.1.0.9"], true),
+        ("other.example", &["10.1.0.9", "127.0.0.1"], false),
+    ] {
+        let guard = ScriptedResolver::guarded(&[addresses], allowed.clone());
+        let resolved = guard.resolve(name.parse().expect("a name")).await;
+        assert_eq!(resolved.is_ok(), is_allowed, "{name} {addresses:?}");
+    }
 }

@@ -1,0 +1,202 @@
+//! Founds a cluster from empty nodes, without an operator.
+//!
+//! 1. Once every listed voter reports that it is empty, the one with the lowest id proposes a
+//!    *roster* of their data directories.
+//! 2. A directory durably *pledges* itself to the first roster that it hears of, and never to
+//!    another.
+//! 3. Once every listed voter is pledged to the same roster, the directories in it start Raft with
+//!    the roster as the first membership.
+//!
+//! A cluster therefore exists only after every founder's disk has recorded it, and any one of those
+//! disks prevents a second cluster. A wiped node has a new directory that is not in the roster, so
+//! it cannot vote until an operator replaces the member.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use crate::base::environment::network::CallError;
+use crate::base::error::Fatal;
+use crate::base::limits::{JOIN_PAUSE, JOIN_REMINDER, STATUS_TIMEOUT};
+use crate::base::machine::Machine;
+use crate::base::roster::Roster;
+use crate::base::types::Member;
+use crate::node::core::Core;
+use crate::peer::config::ListedNode;
+use crate::peer::link::{ConnectionKind, Target};
+use crate::peer::wire::Rpc;
+use crate::peer::wire::founding::{FoundingReport, FoundingRequest};
+use crate::store::pledge;
+
+const OTHER_SETTINGS: &str = "has other voters in founding.members, or another founding.key_file \
+                              or founding.operator_key_hash_file. Give all voters the same";
+const OTHER_ROSTER: &str = "is bound to other founders, because a disk was replaced during the \
+                            founding. If no node has ever served a request, stop all voters, and \
+                            empty their data directories";
+
+/// A listed node's report, or the reason why there is none.
+#[derive(Debug, Clone)]
+struct Polled {
+    node: u64,
+    voter: bool,
+    report: Result<FoundingReport, String>,
+}
+
+/// What an empty node does next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Step {
+    /// Poll again. The string says what is missing.
+    Wait(String),
+    Pledge(Roster),
+    /// Start Raft with this roster.
+    Found(Roster),
+}
+
+/// Takes part in the founding until this node is a member, or knows that it is not a founder.
+pub(crate) async fn found<M: Machine>(core: Arc<Core<M>>) {
+    let mut next_reminder = Instant::now() + JOIN_REMINDER / 5;
+    while core.may_found() && !core.has_joined() {
+        let polled = join_all(core.listed.all().map(|node| poll(&core, node))).await;
+        match next_step(core.identity.node, &polled, core.wall_clock.now_ms()) {
+            Step::Wait(why) if Instant::now() >= next_reminder => {
+                tracing::warn!("waiting to found the cluster: {why}");
+                next_reminder = Instant::now() + JOIN_REMINDER;
+            }
+            Step::Wait(_) => {}
+            Step::Pledge(roster) => {
+                if let Err(fatal) = write_pledge(&core, roster).await {
+                    core.fatal.fail(fatal);
+                    return;
+                }
+                continue;
+            }
+            Step::Found(roster) => initialize(&core, &roster).await,
+        }
+        sleep(JOIN_PAUSE).await;
+    }
+}
+
+async fn poll<M: Machine>(core: &Core<M>, listed: &ListedNode) -> Polled {
+    let ListedNode { id: node, address, voter, .. } = listed.clone();
+    let target = Target { node, address, directory: None };
+    let report = match &core.links {
+        Some(links) if node != core.identity.node => {
+            let kind = ConnectionKind::Founding;
+            links.ask(&target, kind, Rpc::Founding, &FoundingRequest {}, STATUS_TIMEOUT).await
+        }
+        Some(_) | None => Ok(core.founding_report()),
+    };
+    let report = report.map_err(|error| match error {
+        CallError::NotSent(cause) => format!("at {}: {cause}", target.address),
+        CallError::NoResponse(_) => {
+            "rejects this node. Check that its founding.members has this node's certificate".into()
+        }
+        CallError::TimedOut | CallError::Removed => format!("at {}: {error}", target.address),
+    });
+    Polled { node, voter, report }
+}
+
+/// Decides the next step of node `own`, whose own report is among those `polled`.
+fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
+    let reports = || polled.iter().filter_map(|it| Some((it.node, it.report.as_ref().ok()?)));
+    let Some((_, mine)) = reports().find(|(node, _)| *node == own) else {
+        return Step::Wait("this node is not in founding.members".into());
+    };
+    match &mine.pledge {
+        None => {
+            if let Some(roster) = reports().find_map(|(_, report)| report.pledge.clone()) {
+                return Step::Pledge(roster);
+            }
+        }
+        Some(roster) if roster.settings != mine.settings => {
+            let why = "this node's [founding] settings changed during the founding. Restore them";
+            return Step::Wait(why.into());
+        }
+        // A member proves that every founder was pledged, so the others need not be running.
+        Some(roster) if reports().any(|(_, it)| it.has_joined && it.pledge == mine.pledge) => {
+            return Step::Found(roster.clone());
+        }
+        Some(_) => {}
+    }
+    let voters = || polled.iter().filter(|it| it.voter);
+    let missing: Vec<String> = voters().filter_map(|it| obstacle(mine, it)).collect();
+    if !missing.is_empty() {
+        return Step::Wait(missing.join("; "));
+    }
+    if let Some(roster) = &mine.pledge {
+        return Step::Found(roster.clone());
+    }
+    // With a single proposer, two rosters arise only if its disk is lost while it proposes.
+    match voters().map(|it| it.node).min().filter(|proposer| *proposer != own) {
+        Some(proposer) => Step::Wait(format!("node {proposer} has not begun. Check its log")),
+        None => {
+            let directory = |it: &Polled| Some((it.node, it.report.as_ref().ok()?.directory));
+            let directories = voters().filter_map(directory).collect();
+            Step::Pledge(Roster { directories, settings: mine.settings, at_ms: now_ms })
+        }
+    }
+}
+
+/// Explains how the `other` voter differs from this node, if it does.
+fn obstacle(mine: &FoundingReport, other: &Polled) -> Option<String> {
+    let why = match &other.report {
+        Err(cause) => cause,
+        Ok(report) if mine.pledge.is_none() && report.settings != mine.settings => OTHER_SETTINGS,
+        Ok(report) if report.pledge == mine.pledge => return None,
+        Ok(FoundingReport { pledge: None, .. }) => "has not confirmed yet. Check its log",
+        Ok(_) => OTHER_ROSTER,
+    };
+    Some(format!("node {} {why}", other.node))
+}
+
+async fn write_pledge<M: Machine>(core: &Core<M>, roster: Roster) -> Result<(), Fatal> {
+    let (dir, written) = (core.data_dir.clone(), roster.clone());
+    let writing = core.environment.tasks.spawn_blocking(move || pledge::write(&dir, &written));
+    let result = writing.await.unwrap_or_else(|e| Err(std::io::Error::other(e.to_string())));
+    result.map_err(|error| Fatal::disk("writing the pledge", &error))?;
+    core.pledge.get_or_init(|| roster);
+    Ok(())
+}
+
+async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
+    let member = |ListedNode { id, address, .. }: &ListedNode| {
+        let directory = *roster.directories.get(id)?;
+        Some((*id, Member { address: address.clone(), directory, founded_ms: roster.at_ms }))
+    };
+    let members: BTreeMap<u64, Member> = core.listed.all().filter_map(member).collect();
+    match core.raft.initialize(members).await {
+        Ok(()) => tracing::info!("all founders have confirmed; starting the cluster"),
+        // Usually, a leader has already sent the log.
+        Err(error) => tracing::debug!(%error, "did not write the first membership"),
+    }
+}
+
+impl<M: Machine> Core<M> {
+    /// Returns whether this directory is one of the cluster's founders, or may still become one.
+    pub(crate) fn may_found(&self) -> bool {
+        let own = self.listed.find(self.identity.node, self.desired.fingerprint);
+        own.is_some_and(|own| own.voter) && (self.pledge.get().is_none() || self.is_founder())
+    }
+
+    /// Returns whether this directory is in the roster that it is pledged to.
+    pub(crate) fn is_founder(&self) -> bool {
+        let (node, directory) = (self.identity.node, self.identity.directory);
+        self.pledge.get().is_some_and(|roster| roster.contains(node, directory))
+    }
+
+    pub(crate) fn founding_report(&self) -> FoundingReport {
+        let has_joined = self.has_joined();
+        FoundingReport {
+            directory: self.identity.directory,
+            settings: self.listed.settings,
+            pledge: self.pledge.get().cloned().or_else(|| has_joined.then(Roster::default)),
+            has_joined,
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "founding_tests.rs"]
+mod tests;

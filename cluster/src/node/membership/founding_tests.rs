@@ -1,0 +1,106 @@
+//! Tests the founding rules, one at a time and under random schedules.
+
+use proptest::prelude::*;
+
+use super::*;
+
+fn empty(directory: u64) -> FoundingReport {
+    FoundingReport { directory, settings: [1; 32], pledge: None, has_joined: false }
+}
+
+fn roster() -> Roster {
+    Roster { directories: [(1, 10), (2, 20), (3, 30)].into(), settings: [1; 32], at_ms: 0 }
+}
+
+fn pledged(directory: u64) -> FoundingReport {
+    FoundingReport { pledge: Some(roster()), ..empty(directory) }
+}
+
+/// Decides for `own`. Nodes 1 to 3 are voters, and `None` is a node that does not respond.
+fn step(own: u64, reports: &[Option<FoundingReport>]) -> Step {
+    let polled = (1..).zip(reports).map(|(node, report)| Polled {
+        node,
+        voter: node <= 3,
+        report: report.clone().ok_or_else(|| "is down".to_owned()),
+    });
+    next_step(own, &polled.collect::<Vec<_>>(), 0)
+}
+
+#[test]
+fn founding_needs_every_voter_to_be_empty_and_then_pledged() {
+    let wait = |why: &str| Step::Wait(why.to_owned());
+    let (e, p) = (|id| Some(empty(id)), |id| Some(pledged(id)));
+    let member = |id| Some(FoundingReport { has_joined: true, ..pledged(id) });
+    let stranger = Some(FoundingReport { pledge: Some(Roster::default()), ..empty(40) });
+    let other = Some(FoundingReport { settings: [2; 32], ..empty(20) });
+    for (own, reports, expected) in [
+        (1, vec![e(10), e(20), e(30)], Step::Pledge(roster())),
+        (1, vec![e(10), e(20), e(30), None], Step::Pledge(roster())),
+        (1, vec![e(10), e(20), e(30), stranger.clone()], Step::Pledge(Roster::default())),
+        (1, vec![e(10), e(20), None], wait("node 3 is down")),
+        (1, vec![e(10), other, e(30)], wait(&format!("node 2 {OTHER_SETTINGS}"))),
+        (2, vec![e(10), e(20), e(30)], wait("node 1 has not begun. Check its log")),
+        (2, vec![p(10), e(20), None], Step::Pledge(roster())),
+        (1, vec![e(11), e(21), p(30)], Step::Pledge(roster())),
+        (1, vec![p(10), p(20), e(30)], wait("node 3 has not confirmed yet. Check its log")),
+        (1, vec![p(10), p(20), None], wait("node 3 is down")),
+        (1, vec![p(10), p(20), stranger], wait(&format!("node 3 {OTHER_ROSTER}"))),
+        (1, vec![p(10), p(20), p(31)], Step::Found(roster())),
+        (1, vec![p(10), member(20), None], Step::Found(roster())),
+    ] {
+        assert_eq!(step(own, &reports), expected, "node {own}: {reports:?}");
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    /// The first node receives the second's report, and may act on it much later.
+    Poll(usize, usize),
+    Decide(usize),
+    Wipe(usize),
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        20 => (0..3_usize, 0..3_usize).prop_map(|(node, other)| Event::Poll(node, other)),
+        8 => (0..3_usize).prop_map(Event::Decide),
+        1 => (0..3_usize).prop_map(Event::Wipe),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn no_second_cluster_arises_while_a_pledged_disk_survives(
+        events in prop::collection::vec(event(), 0..600),
+    ) {
+        let mut disks = [0, 1, 2].map(empty);
+        let mut heard: [[Option<FoundingReport>; 3]; 3] = Default::default();
+        // Each founded roster, with the disks that were pledged to it at the time.
+        let mut clusters: Vec<(Roster, Vec<u64>)> = Vec::new();
+        for (fresh, event) in (3..).zip(events) {
+            match event {
+                Event::Poll(node, other) => heard[node][other] = Some(disks[other].clone()),
+                Event::Wipe(node) => (disks[node], heard[node]) = (empty(fresh), Default::default()),
+                Event::Decide(node) => {
+                    let (id, own) = (node as u64 + 1, disks[node].directory);
+                    heard[node][node] = Some(disks[node].clone());
+                    match step(id, &heard[node]) {
+                        Step::Pledge(roster) => disks[node].pledge = Some(roster),
+                        Step::Found(roster) if roster.contains(id, own) => {
+                            let bound = disks.iter().filter(|it| it.pledge.as_ref() == Some(&roster));
+                            let mut bound: Vec<u64> = bound.map(|it| it.directory).collect();
+                            bound.extend(roster.directories.values());
+                            for (_, earlier) in clusters.iter().filter(|(it, _)| *it != roster) {
+                                let survives = disks.iter().any(|it| earlier.contains(&it.directory));
+                                prop_assert!(!survives, "{roster:?} after {clusters:?}");
+                            }
+                            disks[node].has_joined = true;
+                            clusters.push((roster, bound));
+                        }
+                        Step::Found(_) | Step::Wait(_) => {}
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The nodes that this node's configuration names, with their certificates.
+
+use std::collections::BTreeMap;
+
+use sha2::{Digest, Sha256};
+
+use crate::base::ids::Fingerprint;
+use crate::base::roster::SettingsDigest;
+use crate::peer::config::{Founding, ListedNode};
+
+/// The listed nodes. Empty if an operator creates the cluster and admits each node.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ListedNodes {
+    nodes: BTreeMap<u64, (ListedNode, Fingerprint)>,
+    /// Covers the voters' ids, addresses and certificates, and the application's secrets.
+    pub settings: SettingsDigest,
+}
+
+impl ListedNodes {
+    pub(crate) fn new(founding: &Founding, certificates: &BTreeMap<u64, Fingerprint>) -> Self {
+        let entry = |it: &ListedNode| Some((it.id, (it.clone(), *certificates.get(&it.id)?)));
+        let nodes: BTreeMap<_, _> = founding.nodes.iter().filter_map(entry).collect();
+        let mut digest = Sha256::new_with_prefix(founding.secrets);
+        for (node, certificate) in nodes.values().filter(|(node, _)| node.voter) {
+            digest.update(certificate);
+            digest.update(Sha256::digest(&node.address));
+        }
+        ListedNodes { nodes, settings: digest.finalize().into() }
+    }
+
+    /// Returns all listed nodes, ordered by id.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &ListedNode> {
+        self.nodes.values().map(|(node, _)| node)
+    }
+
+    /// Returns the node `id`, if it is listed with this certificate.
+    pub(crate) fn find(&self, id: u64, certificate: Fingerprint) -> Option<&ListedNode> {
+        self.nodes.get(&id).filter(|(_, listed)| *listed == certificate).map(|(node, _)| node)
+    }
+}

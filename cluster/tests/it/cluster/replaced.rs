@@ -1,0 +1,59 @@
+//! A node that lost its disk returns under its id, but never with its old vote.
+
+use authrai_cluster::{JoinTarget, MemberError, MemberRejection, Node};
+
+use crate::cluster::harness::{Cluster, DEADLINE, admission, propose_retrying, until};
+use crate::toy::Counter;
+
+/// Wipes node `id`, and replaces it through another node.
+async fn replace(cluster: &mut Cluster, id: u64) {
+    cluster.stop(id).await;
+    std::fs::remove_dir_all(cluster.data_dir(id)).expect("removes");
+    let handle = cluster.handle(cluster.leader().await);
+    let target = |node| JoinTarget { node, address: cluster.places[&node].address.to_string() };
+    let targets = cluster.running().into_iter().map(target).collect();
+    let (config, machine) = (cluster.config(id, cluster.places[&id].address), Counter::default());
+    let (report, reported) = tokio::sync::oneshot::channel();
+    let report = move |request: &_| drop(report.send(Clone::clone(request)));
+    let joining = tokio::spawn(Node::join(config, machine.clone(), targets, report));
+    let request = reported.await.expect("the node waits");
+    assert!(request.replaces);
+    let admitted = handle.admit_member(admission(&request), "operator", DEADLINE).await;
+    assert_eq!(admitted, Err(MemberError::Refused(MemberRejection::IdTaken)));
+    handle.replace_member(admission(&request), "operator", DEADLINE).await.expect("replaces");
+    cluster.set_running(id, joining.await.expect("ends").expect("joins"), machine);
+    let own = cluster.handle(id);
+    until("the vote", || own.is_voter(id)).await;
+    cluster.ready(id).await;
+    cluster.voters(3).await;
+}
+
+/// Node 1 created the cluster, so its replacement replays a log in which node 1 is the only voter.
+/// Node 2's replacement then replays a log in which its leader has another data directory.
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn wiped_nodes_return_under_their_ids_and_can_lead() {
+    let mut cluster = Cluster::start(3).await;
+    for id in [1, 2] {
+        replace(&mut cluster, id).await;
+        while cluster.handle(3).transfer_leader(id, DEADLINE).await.is_err() {
+            propose_retrying(&cluster.handle(3), 100).await;
+        }
+        propose_retrying(&cluster.handle(id), id).await;
+    }
+    assert_eq!(cluster.handle(2).status().removed, Vec::<u64>::new());
+    cluster.stop(3).await;
+    propose_retrying(&cluster.handle(1), 3).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_running_member_is_not_replaced() {
+    let mut cluster = Cluster::start(2).await;
+    for node in [1, 2] {
+        let other =
+            authrai_cluster::Admission { node, fingerprint: [7; 32], directory: 7, voter: true };
+        let replaced = cluster.handle(1).replace_member(other, "operator", DEADLINE).await;
+        assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::StillRunning)));
+    }
+    cluster.stop_all().await;
+}

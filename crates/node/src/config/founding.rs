@@ -1,0 +1,103 @@
+//! The nodes that form a cluster by themselves: a TOML array of tables.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use authrai_cluster::ListedNode;
+use serde::Deserialize;
+use toml::de::ValueDeserializer;
+
+use super::{addresses::HostPort, schema::Config, setting::Setting};
+use crate::limits::{LISTED_NODES_MAX, LISTED_VOTERS_MAX};
+
+/// The nodes in `founding.members`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedNodes(pub Vec<ListedNode>);
+
+impl Setting for ListedNodes {
+    const EXPECTED: &'static str = "a TOML array of 1 to 9 voters and up to 256 nodes in all, each \
+        a table with a unique `id`, a unique `address` (host:port), a `certificate_file`, and \
+        optionally `voter`, such as \
+        `[{ id = 1, address = 'node-1:7600', certificate_file = 'node-1.pem' }]`";
+    const QUOTED: bool = false;
+
+    fn parse(text: &str) -> Option<Self> {
+        let tables = ValueDeserializer::parse(text.trim()).and_then(Vec::<NodeTable>::deserialize);
+        let nodes: Vec<_> =
+            tables.ok()?.into_iter().map(NodeTable::check).collect::<Option<_>>()?;
+        let ids = BTreeSet::from_iter(nodes.iter().map(|node| node.id));
+        let addresses = BTreeSet::from_iter(nodes.iter().map(|node| &node.address));
+        let voters = nodes.iter().filter(|node| node.voter).count();
+        let fits = (1..=LISTED_VOTERS_MAX).contains(&voters) && nodes.len() <= LISTED_NODES_MAX;
+        let are_unique = ids.len().min(addresses.len()) == nodes.len();
+        (nodes.is_empty() || fits && are_unique).then_some(Self(nodes))
+    }
+}
+
+/// One `[[founding.members]]` table.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NodeTable {
+    id: u64,
+    address: String,
+    certificate_file: String,
+    voter: Option<bool>,
+}
+
+impl NodeTable {
+    fn check(self) -> Option<ListedNode> {
+        Some(ListedNode {
+            id: Some(self.id).filter(|id| *id > 0)?,
+            address: HostPort::parse(&self.address)?.0,
+            certificate: PathBuf::parse(&self.certificate_file)?,
+            voter: self.voter.unwrap_or(true),
+        })
+    }
+}
+
+impl Config {
+    /// Returns this node's entry in `founding.members`.
+    pub fn listed_self(&self) -> Option<&ListedNode> {
+        self.founding.members.0.iter().find(|node| node.id == self.node_id)
+    }
+
+    /// Returns a contradiction between `founding.members` and another key.
+    pub(super) fn founding_conflict(&self) -> Option<String> {
+        let (id, own) = (self.node_id, self.listed_self());
+        if !self.founding.members.0.is_empty() && self.peers.listen.is_none() {
+            return Some("needs `peers.listen` and this node's certificate; set them too".into());
+        }
+        own.filter(|own| own.voter != self.peers.voter).map(|own| {
+            let voter = own.voter;
+            format!(
+                "has `voter = {voter}` for node {id}, but `peers.voter` differs; make them equal"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listed_nodes_are_unique_and_include_a_voter() {
+        let valid = "[{ id = 1, address = 'a:1', certificate_file = 'a' },
+            { id = 2, address = 'b:1', certificate_file = 'b', voter = false }]";
+        let roles =
+            ListedNodes::parse(valid).map(|it| Vec::from_iter(it.0.iter().map(|n| n.voter)));
+        assert_eq!(roles, Some(vec![true, false]));
+        assert_eq!(ListedNodes::parse("[]"), Some(ListedNodes(Vec::new())));
+        for (from, to) in [
+            ("id = 2", "id = 1"),
+            ("id = 2", "id = 0"),
+            ("b:1", "a:1"),
+            ("b:1", "b"),
+            ("b:1", "0.0.0.0:1"),
+            ("'b',", "'',"),
+            ("'a' }", "'a', voter = false }"),
+            ("voter", "votes"),
+        ] {
+            assert_eq!(ListedNodes::parse(&valid.replace(from, to)), None, "{to}");
+        }
+    }
+}

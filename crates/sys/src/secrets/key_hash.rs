@@ -1,0 +1,52 @@
+//! What a cluster stores of a key, in a form that an operator can put in a file.
+
+use std::fmt;
+
+use super::Secret;
+
+/// Enough to check a key, but not to use it. Written as `<64 hex digits> <last four characters>`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyHash {
+    /// The key's SHA-256 hash.
+    pub hash: [u8; 32],
+    /// The key's last four characters, by which people recognize it.
+    pub last_four: String,
+}
+
+impl KeyHash {
+    /// Hashes `secret`.
+    pub fn of(secret: &Secret) -> Self {
+        Self { hash: secret.hash(), last_four: secret.last_four().to_owned() }
+    }
+
+    /// Parses the displayed form, ignoring surrounding whitespace.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (digits, last_four) = text.trim().split_once(' ')?;
+        let mut hash = [0; 32];
+        hex::decode_to_slice(digits, &mut hash).ok()?;
+        let fits = last_four.len() == 4 && last_four.bytes().all(|it| it.is_ascii_alphanumeric());
+        fits.then(|| Self { hash, last_four: last_four.to_owned() })
+    }
+}
+
+impl fmt::Display for KeyHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", hex::encode(self.hash), self.last_four)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::secrets::KeyKind;
+
+    #[test]
+    fn a_hash_reads_back_and_the_key_itself_is_rejected() {
+        let secret = Secret::mint(KeyKind::Operator);
+        let hash = KeyHash::of(&secret);
+        assert_eq!(KeyHash::parse(&format!("{hash}\n")), Some(hash.clone()));
+        for bad in [secret.expose(), "", &hash.to_string()[1..], &format!("{hash}x")] {
+            assert_eq!(KeyHash::parse(bad), None);
+        }
+    }
+}

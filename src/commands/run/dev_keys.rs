@@ -1,0 +1,56 @@
+//! The keys of a development node. They are kept in its data directory, so that every start can
+//! print them.
+
+use std::path::Path;
+
+use authrai_cli::{Failure, output::replace};
+use authrai_core::State;
+use authrai_sys::{
+    clock,
+    secrets::{KeyKind, Secret},
+};
+use zeroize::Zeroizing;
+
+/// The API key and the operator key, one per line.
+const FILE: &str = "dev-keys";
+
+/// The keys that work, or that the node is about to create.
+#[derive(Debug, Default)]
+pub(super) struct DevKeys {
+    pub api_key: Option<Secret>,
+    pub operator_key: Option<Secret>,
+}
+
+/// Returns the saved keys, and replaces an API key that no longer works. New keys are saved before
+/// they are created, so an interrupted start loses none. A cluster that `authrai dev` did not
+/// create gets no keys.
+pub(super) fn load(data_dir: &Path, state: &State) -> Result<DevKeys, Failure> {
+    let path = data_dir.join(FILE);
+    let text = Zeroizing::new(std::fs::read_to_string(&path).unwrap_or_default());
+    let mut saved = text.lines().map(|line| Secret::read(line).ok());
+    let (api_key, operator_key) = (saved.next().flatten(), saved.next().flatten());
+    let is_new = state.operator_keys.is_empty();
+    let Some(operator_key) =
+        operator_key.or_else(|| is_new.then(|| Secret::mint(KeyKind::Operator)))
+    else {
+        return Ok(DevKeys::default());
+    };
+    let api_key = api_key.filter(|key| is_usable(key, state));
+    let api_key = api_key.unwrap_or_else(|| Secret::mint(KeyKind::ApiLive));
+    let lines = Zeroizing::new(format!("{}\n{}\n", api_key.expose(), operator_key.expose()));
+    if lines != text {
+        replace(&path, 0o600, lines.as_bytes())?;
+    }
+    let works = is_new || state.operator_keys.by_secret(&operator_key.hash()).is_some();
+    Ok(DevKeys { api_key: Some(api_key), operator_key: works.then_some(operator_key) })
+}
+
+/// Whether the API key works, or can still be created.
+fn is_usable(secret: &Secret, state: &State) -> bool {
+    let hash = secret.hash();
+    state.api_keys.by_secret(&hash).map_or(!state.retired_secrets.contains(&hash), |key| {
+        let is_current = key.secret_hash == hash && key.enabled;
+        let has_expired = key.expires_at.is_some_and(|at| at <= clock::now_ms());
+        is_current && !has_expired && !state.api_keys.is_suspended(key.id)
+    })
+}
