@@ -25,6 +25,8 @@ export interface components {
             fingerprint: string;
             /** @description The node's ID. Optional if the node is already waiting to be admitted. */
             node_id?: number | null;
+            /** @description Whether the node may take the place of the member with its ID. Defaults to false. */
+            replace?: boolean | null;
             /** @description Whether the node becomes a voter or a learner. */
             role: components["schemas"]["MemberRole"];
         };
@@ -1851,7 +1853,7 @@ export interface components {
             /**
              * @description On the leader only: members that have lost log entries they had acknowledged. A listed
              *     member that does not report `being_filled` is running on an old copy of its data directory.
-             *     Remove it, and join a new node with an empty directory.
+             *     Restart it with an empty directory, and run `authrai cluster replace`.
              */
             set_back: number[];
             /** @description The size of the latest snapshot, in bytes. */
@@ -2002,6 +2004,10 @@ export interface components {
         ClusterWaiting: components["schemas"]["ClusterAdmitted"] & {
             /** @description The address that other nodes can use to reach the node. */
             address: string;
+            /** @description Whether the responding node's `founding.members` lists this certificate. */
+            listed: boolean;
+            /** @description Whether the ID belongs to a member with a different data directory, as after a lost disk. */
+            replaces: boolean;
         };
         /**
          * @description An environment's objects. A section that is omitted is not managed. Within an entry, an omitted

@@ -503,6 +503,9 @@ export class Cluster extends Resource {
    * that case, `node_id` is required. A voter gets its vote and the key file once it has caught up.
    * To withdraw an admission, remove the node.
    *
+   * With `replace`, a node that lost its disk returns under the same ID: the old member is dropped,
+   * and the node joins like a new one.
+   *
    * Fails with 409 `conflict` if the cluster cannot admit the node in this role; `detail` gives the
    * reason.
    */
@@ -646,8 +649,8 @@ export class Cluster extends Resource {
    * Remove a node.
    *
    * Permanently removes a node from the cluster. Its ID and data directory cannot be reused. If the
-   * node was admitted but has not joined yet, this withdraws the admission. A leader transfers
-   * leadership before it is removed. You can send the request to any node.
+   * node was admitted but has not joined yet, this withdraws the admission and retires the ID. A
+   * leader transfers leadership before it is removed. You can send the request to any node.
    *
    * Fails with 409 `conflict` if too few responsive voters would remain.
    */

@@ -4076,7 +4076,7 @@ class ClusterNode(Model):
     """
     On the leader only: members that have lost log entries they had acknowledged. A listed
     member that does not report `being_filled` is running on an old copy of its data directory.
-    Remove it, and join a new node with an empty directory.
+    Restart it with an empty directory, and run `authrai cluster replace`.
     """
     snapshot_bytes: int
     """The size of the latest snapshot, in bytes."""
@@ -4176,6 +4176,10 @@ class ClusterWaiting(ClusterAdmitted):
 
     address: str
     """The address that other nodes can use to reach the node."""
+    listed: bool
+    """Whether the responding node's `founding.members` lists this certificate."""
+    replaces: bool
+    """Whether the ID belongs to a member with a different data directory, as after a lost disk."""
 
 
 class ConfiguredAgent(Model):

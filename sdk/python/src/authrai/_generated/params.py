@@ -1223,6 +1223,8 @@ class AdmitNodeParams(TypedDict):
     """The SHA-256 fingerprint of the node's certificate, in hex, as printed by the node."""
     node_id: NotRequired[int | None]
     """The node's ID. Optional if the node is already waiting to be admitted."""
+    replace: NotRequired[bool | None]
+    """Whether the node may take the place of the member with its ID. Defaults to false."""
     role: MemberRole
     """Whether the node becomes a voter or a learner."""
 

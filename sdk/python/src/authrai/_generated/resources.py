@@ -739,6 +739,9 @@ class Cluster(_Resource):
         that case, `node_id` is required. A voter gets its vote and the key file once it has caught up.
         To withdraw an admission, remove the node.
 
+        With `replace`, a node that lost its disk returns under the same ID: the old member is dropped,
+        and the node joins like a new one.
+
         Fails with 409 `conflict` if the cluster cannot admit the node in this role; `detail` gives the
         reason.
 
@@ -746,6 +749,7 @@ class Cluster(_Resource):
             directory: The ID of the node's data directory, in hex, as printed by the node.
             fingerprint: The SHA-256 fingerprint of the node's certificate, in hex, as printed by the node.
             node_id: The node's ID. Optional if the node is already waiting to be admitted.
+            replace: Whether the node may take the place of the member with its ID. Defaults to false.
             role: Whether the node becomes a voter or a learner.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -921,8 +925,8 @@ class Cluster(_Resource):
         """Remove a node.
 
         Permanently removes a node from the cluster. Its ID and data directory cannot be reused. If the
-        node was admitted but has not joined yet, this withdraws the admission. A leader transfers
-        leadership before it is removed. You can send the request to any node.
+        node was admitted but has not joined yet, this withdraws the admission and retires the ID. A
+        leader transfers leadership before it is removed. You can send the request to any node.
 
         Fails with 409 `conflict` if too few responsive voters would remain.
 
