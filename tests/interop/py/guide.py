@@ -43,7 +43,7 @@ class Guide(contextlib.ExitStack):
     def run(self, copied="…"):
         """Runs the next commands with `copied` in place of `apr_…`. Asserts their output, and returns it."""
         commands, shown = self.take("sh")
-        done = self.shell(commands.replace("apr_…", copied))
+        done = self.shell("exec 2>&1\n" + commands.replace("apr_…", copied))
         assert_shows(shown, done)
         return done.stdout
 

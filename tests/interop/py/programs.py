@@ -25,7 +25,7 @@ class Reader:
     def __init__(self, node, folder, language):
         self.folder, self.language, self.port = folder, language, free_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        self.env = dict(re.findall(r"(\w+)=(\S+)", node.export))
+        self.env = dict(re.findall(r"(AUTHRAI_\w+)=(\S+)", node.export))
         (folder / "node_modules").symlink_to(Path(os.environ["NODE_PACKAGES"]) / "node_modules")
 
     def save(self, text, name):

@@ -58,7 +58,7 @@ def test_three_empty_nodes_found_one_cluster_and_replace_a_lost_disk(site):
 
 
 @nightly
-@pytest.mark.parametrize("order", itertools.permutations((1, 2, 3)), ids=str)
+@pytest.mark.parametrize("order", list(itertools.permutations((1, 2, 3))), ids=str)
 def test_founding_waits_for_the_last_voter_in_any_order(site, order):
     *early, last = order
     for n in early:

@@ -32,7 +32,7 @@ const config :Workerd.Config = (
 @pytest.mark.parametrize("flag", ["nodejs_compat", pytest.param("no_nodejs_compat", marks=pytest.mark.nightly)])
 def test_concurrent_requests_share_a_client_in_workerd(flag, node, tmp_path):
     agent = node.agent()
-    env = dict(re.findall(r"(\w+)=(\S+)", node.export), TOKEN=node.token(agent["id"])["token"])
+    env = dict(re.findall(r"(AUTHRAI_\w+)=(\S+)", node.export), TOKEN=node.token(agent["id"])["token"])
     env |= {"AUTHRAI_CLIENT_ID": agent["id"], "AUTHRAI_CLIENT_SECRET": agent["secret_key"]}
     bindings = ", ".join(f'(name = "{name}", text = "{value}")' for name, value in env.items())
     (tmp_path / "config.capnp").write_text(WORKERD.format(flag=flag, bindings=bindings))
