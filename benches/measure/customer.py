@@ -32,7 +32,16 @@ CALL_RULES = [
     {"effect": "deny", "tools": ["delete_*"]},
     {"effect": "require_approval", "tools": ["pay"], "condition": f"call.arguments.cents > {CENTS_MAX}"},
     {"effect": "deny", "tools": ["send_mail"], "condition": "!call.arguments.to.endsWith('@example.com')"},
-    {"effect": "throttle", "tools": ["pay"], "cost": "call.arguments.cents", "limit": 10**12, "window_seconds": 3_600},
+    {
+        "effect": "throttle",
+        "name": "payments",
+        "tools": ["pay"],
+        "target_services": ["*"],
+        "per": "owner",
+        "cost": "call.arguments.cents",
+        "limit": 10**12,
+        "window_seconds": 3_600,
+    },
 ]
 
 

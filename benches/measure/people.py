@@ -50,7 +50,7 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
 def consented_token(node: Node, organization: str, api: Api, resource: str, scope: list[str]) -> str:
     """Signs in a new person and connects a new host to `resource`. Returns the host's token."""
     server = f"/o/{organization}/live"
-    every = [*api.call("GET", "/v1/api-keys")["data"][0]["permissions"], "billing:write"]
+    every = [*api.call("GET", "/v1/api-keys")["data"][-1]["permissions"], "billing:write"]
     body = {"name": "admin", "environment": "live", "permissions": every}
     admin = Api(node.port, node.operator.call("POST", f"/v1/organizations/{organization}/api-keys", body)["key"])
     link = admin.call("POST", "/v1/people", {"name": "Ada", "roles": ["member"]})["sign_in_url"]

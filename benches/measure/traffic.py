@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import random
 import select
 import socket
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
@@ -16,6 +18,9 @@ from urllib.parse import urlencode
 #: Seconds without an accepted request before a run fails.
 STALL_S = 120
 REJECTED = 429, 503
+RETRY_AFTER_S = 1
+#: A short run gets fewer connections, so that a debug build can keep up.
+REQUESTS_PER_CONNECTION_MIN = 20
 #: Headers that clients and proxies commonly add.
 USUAL_HEADERS = [
     {},
@@ -156,7 +161,7 @@ class Lane:
     """Requests that share some connections."""
 
     port: int
-    requests: Iterable[Request]
+    requests: Sequence[Request]
     connections: int
     protocol: type[Http1] = Http1
 
@@ -164,36 +169,40 @@ class Lane:
 def send(*lanes: Lane) -> int:
     """Sends all lanes at once, and fails on any unexpected response.
 
-    Requests that are rejected for overload are retried. Returns the number of such rejections.
+    Requests that are rejected for overload are retried after a pause. Returns the number of such rejections.
     """
-    rejections, progressed = 0, time.monotonic()
+    rejections, reason, progressed = 0, b"", time.monotonic()
+    in_flight, retries = {}, deque()
     with select.epoll() as ready:
-        in_flight = {}
         for lane in lanes:
             queue = iter(lane.requests)
-            for _, sent in zip(range(lane.connections), queue, strict=False):
-                connection = lane.protocol(lane.port)
+            for _ in range(min(lane.connections, math.ceil(len(lane.requests) / REQUESTS_PER_CONNECTION_MIN))):
+                connection, sent = lane.protocol(lane.port), next(queue)
                 connection.send(sent.raw)
                 ready.register(connection.socket, select.EPOLLIN)
                 in_flight[connection.socket.fileno()] = connection, sent, queue
         while in_flight:
-            for descriptor, _ in ready.poll(1):
+            for descriptor, _ in ready.poll(RETRY_AFTER_S / 10):
                 connection, sent, queue = in_flight[descriptor]
                 if not (response := connection.receive()):
                     continue
                 if response[0] in REJECTED:
-                    rejections += 1
-                else:
-                    _check(sent, *response)
-                    progressed, sent = time.monotonic(), next(queue, None)
-                if sent:
+                    rejections, reason = rejections + 1, response[1]
+                    retries.append((time.monotonic() + RETRY_AFTER_S, connection, sent))
+                    continue
+                _check(sent, *response)
+                progressed = time.monotonic()
+                if sent := next(queue, None):
                     connection.send(sent.raw)
                     in_flight[descriptor] = connection, sent, queue
                 else:
                     connection.socket.close()
                     del in_flight[descriptor]
+            while retries and retries[0][0] <= time.monotonic():
+                _, connection, sent = retries.popleft()
+                connection.send(sent.raw)
             if time.monotonic() - progressed > STALL_S:
-                raise RuntimeError(f"no request was accepted for {STALL_S} s; {rejections:,} were rejected")
+                raise RuntimeError(f"no request was accepted for {STALL_S} s. The last rejection: {reason!r}")
     return rejections
 
 

@@ -67,7 +67,7 @@ class Training:
     """The organizations of one cluster. `share` scales all sizes."""
 
     def __init__(self, node: Node, organizations: int, share: float) -> None:
-        self._share, ranks = share, range(1, max(2, self._scaled(organizations, share)) + 1)
+        self._share, ranks = share, range(1, max(6, self._scaled(organizations, share)) + 1)
         say(f"creating {len(ranks)} organizations")
         self.customers = [Customer(node.operator, it - 1, 3 + self._scaled(600 // it, share)) for it in ranks]
         self._weights = [1 / rank for rank in ranks]
@@ -310,8 +310,13 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     random.seed(0)
     with tempfile.TemporaryDirectory() as directory:
-        for workload in workloads[arguments.name]:
-            workload(arguments.binary.resolve(), Path(directory), arguments.share)
+        try:
+            for workload in workloads[arguments.name]:
+                workload(arguments.binary.resolve(), Path(directory), arguments.share)
+        except Exception:
+            for log in filter(Path.is_file, sorted(Path(directory).rglob("*log"))):
+                say(f"{log.relative_to(directory)} ends with:\n{log.read_text(errors='replace')[-3_000:]}")
+            raise
     say("trained")
 
 
