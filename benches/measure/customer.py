@@ -96,7 +96,7 @@ class Customer:
             if rules:
                 self.api.call("POST", "/v1/policies", {"name": name, "rules": rules})
         reviewer = {"name": "reviewer", "environment": "live", "permissions": ["approvals:read", "approvals:write"]}
-        self._reviewer = self.api.call("POST", "/v1/api-keys", reviewer)["key"]
+        self._reviewer = operator.call("POST", f"/v1/organizations/{self.id}/api-keys", reviewer)["key"]
 
     def _create_agent(self, number: int) -> tuple[str, str]:
         details = {"framework": "langgraph", "model_provider": "acme", "metadata": {"tier": "1", "region": "eu"}}
@@ -145,9 +145,9 @@ class Customer:
 
     def exchange(self, parent: Token) -> Request:
         """Exchanges a token for a narrower one."""
-        scopes = parent.scopes[:1]
+        agent, scopes = parent.agent, parent.scopes[:1]
         form = EXCHANGE | {"subject_token": parent.text, "scope": scopes[0], "resource": parent.service.url}
-        agent = parent.agent if parent.agent in self.secrets else self._agents[0]
+        form |= {"ttl": str(TTL_S)}
 
         def keep(response: Any) -> None:
             self.live.append(Token(response["access_token"], agent, parent.service, scopes))
@@ -261,7 +261,7 @@ class Customer:
             "/v1/stats",
             "/v1/search?q=assistant",
             "/v1/billing",
-            f"{self.server}/.well-known/jwks.json",
+            "/.well-known/jwks.json",
             "/readyz",
         ]
         return request(f"GET {random.choice(paths)}", key=self.api.key)

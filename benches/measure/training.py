@@ -52,6 +52,8 @@ READS: Mix = {Customer.read: 1}
 POOL_MAX = 40_000
 OVERLOAD_CONNECTIONS = 1_500
 JOIN_MAX_S = 300
+#: The MCP version before `VERSION`.
+OLDER_VERSION = "2025-11-25"
 TOOL = {
     "name": "pay",
     "inputSchema": {"type": "object", "properties": {"invoice": {"type": "string"}, "cents": {"type": "integer"}}},
@@ -90,12 +92,12 @@ class Training:
         each(lambda it: [it.issue(it.expired, ttl=1) for _ in self.times(40)])
         expiry = time.monotonic() + 2
         each(lambda it: [it.issue(it.live) for _ in range(3 * len(it.secrets) + len(self.times(800)))])
+        for _ in range(2):
+            each(lambda it: [it.exchange(parent) for parent in it.live[-len(self.times(60)) :]])
         for customer in self.customers[:4]:
             service = customer.services[0]
             text = people.consented_token(node, customer.id, customer.api, service.url, service.scopes)
             customer.live += [Token(text, "", service, service.scopes)] * len(self.times(100))
-        for _ in range(2):
-            each(lambda it: [it.exchange(parent) for parent in it.live[-len(self.times(60)) :] if parent.agent])
         each(lambda it: [it.issue(it.single_use, single_use=True) for _ in self.times(60)])
         each(lambda it: [it.consume(token) for token in it.single_use])
         each(lambda it: [it.issue(it.revoked) for _ in self.times(100)])
@@ -178,9 +180,11 @@ def _three_nodes(binary: Path, directory: Path, share: float) -> None:
         for number, node in enumerate(nodes, 1):
             _phase(f"issuing at node {number}, one client", Lane(node.port, requests(ISSUING, 5_000), 1))
         _phase("issuing at all nodes", *(Lane(node.port, requests(ISSUING, 25_000), 70) for node in nodes))
+        largest, doomed = training.customers[0], []
+        send(Lane(nodes[2].port, [largest.issue(doomed) for _ in training.times(1_000)], 8))
         mixes = (CHECKS, 50_000, 16), (UNIQUE, 4_000, 8), (READS, 200, 1)
         lanes = [Lane(node.port, requests(mix, count), clients) for node in nodes for mix, count, clients in mixes]
-        revocations = [it.revoke(token) for it in training.customers for token in it.expired + it.revoked]
+        revocations = [largest.revoke(token) for token in doomed]
         _phase("mixed traffic at all nodes", *lanes, Lane(nodes[1].port, revocations, 2))
         for node in reversed(nodes):
             _stop(node.process)
@@ -197,16 +201,21 @@ class Upstream(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         sent = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
         kind, text = "application/json", json.dumps({"orders": [{"id": it, "state": "done"} for it in range(20)]})
-        if self.path == "/mcp":
+        status = 200
+        if self.path == "/mcp" and "id" not in sent:
+            status, text = 202, ""
+        elif self.path == "/mcp":
+            server = {"capabilities": {"tools": {}}, "serverInfo": {"name": "bank", "version": "1"}}
             results = {
-                "server/discover": {"supportedVersions": [VERSION], "capabilities": {"tools": {}}},
+                "initialize": {"protocolVersion": OLDER_VERSION, **server},
+                "server/discover": {"supportedVersions": [VERSION], **server},
                 "tools/list": {"tools": [TOOL]},
                 "tools/call": {"content": [{"type": "text", "text": "done"}]},
             }
             text = json.dumps({"jsonrpc": "2.0", "id": sent["id"], "result": results[sent["method"]]})
             if random.random() < 0.5:
                 kind, text = "text/event-stream", f"event: message\ndata: {text}\n\n"
-        self.send_response(200)
+        self.send_response(status)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(text)))
         self.end_headers()
@@ -257,7 +266,7 @@ def _gateway_call(bank: list[str], shop: list[str]) -> Request:
     if kind < 0.3:
         return request(f"POST /shop/orders/{number}/notes", {"text": "Late"}, key=random.choice(shop), expected="done")
     method, params = "tools/call", {"name": "pay", "arguments": {"invoice": f"INV-{number}", "cents": number}}
-    headers = {"Accept": "application/json, text/event-stream", "MCP-Protocol-Version": "2025-11-25"}
+    headers = {"Accept": "application/json, text/event-stream", "MCP-Protocol-Version": OLDER_VERSION}
     if kind < 0.7:
         params |= {"_meta": META}
         headers |= {"MCP-Protocol-Version": VERSION, "Mcp-Method": method, "Mcp-Name": "pay"}
@@ -315,7 +324,7 @@ def main() -> None:
                 workload(arguments.binary.resolve(), Path(directory), arguments.share)
         except Exception:
             for log in filter(Path.is_file, sorted(Path(directory).rglob("*log"))):
-                say(f"{log.relative_to(directory)} ends with:\n{log.read_text(errors='replace')[-3_000:]}")
+                say(f"{log.relative_to(directory)} ends with:\n{log.read_text(errors='replace')[-1_500:]}")
             raise
     say("trained")
 
