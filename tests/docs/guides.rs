@@ -120,7 +120,11 @@ voters() {
 
 #[test]
 fn a_lost_node_is_replaced() {
-    let failure = format!("{VOTERS}stop 3 -KILL; rm -r node-3");
+    let failure = format!(
+        "{VOTERS}stop 3 -KILL; rm -r node-3
+        until authrai cluster status --json | jq -e '.leader == 1 or .leader == 2' &&
+          authrai health; do sleep 0.05; done"
+    );
     let printed = follow("docs/runbooks/lost-node.md", &failure, "voters 3");
     assert!(printed.ends_with("[1,2,3]\n"), "{printed}");
 }
