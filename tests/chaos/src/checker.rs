@@ -14,9 +14,12 @@
 pub mod calls;
 pub mod chains;
 mod final_state;
+pub mod gateways;
+pub mod leveling;
 pub mod people;
 pub mod promises;
 pub mod proofs;
+mod rule;
 mod tree;
 mod unavailability;
 
@@ -24,6 +27,8 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     fmt,
 };
+
+pub use rule::Rule;
 
 use crate::history::{Credential, Event, Outcome, Span, Target, VerifyResult};
 
@@ -35,89 +40,6 @@ pub const STALE_VERDICTS: &str = "stale verdicts";
 
 /// The name of an archive outage in the report's fault table.
 pub const OUTAGE: &str = "an outage of the archive's store";
-
-/// The rules that a history can violate.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Rule {
-    /// Reported valid, although the verification was sent after a revocation was acknowledged.
-    ValidAfterRevoke,
-    /// Reported valid after this node had reported it dead, or more than one lease after another
-    /// node had.
-    ValidAfterDead,
-    /// A stale verdict that is older than it claims, or than the request allows.
-    TooStale,
-    /// Reported dead before any revocation covering it was sent, or rejected as never issued.
-    LiveRejected,
-    /// An acknowledged write is missing at the end.
-    WriteLost,
-    /// A node did not respond to the final checks.
-    NotChecked,
-    /// Audit chains diverge or are broken.
-    Audit,
-    /// The archive is missing an event, or contains a duplicate.
-    Archive,
-    /// A checkpoint or proof does not match the final chain, or is not signed by the log key.
-    Fork,
-    /// One idempotency key created two objects.
-    CreatedTwice,
-    /// A code or single-use token was redeemed twice.
-    UsedTwice,
-    /// Concurrent refreshes returned different refresh tokens, leaving some of a host's processes
-    /// with an outdated one.
-    RefreshSplit,
-    /// A client read a value older than its own last write.
-    StaleRead,
-    /// A throttle or plan allowed more than its limit, or rejected requests below it.
-    LimitNotKept,
-    /// Calls spent more than their budget, or one was throttled although it fit.
-    BudgetNotKept,
-    /// An approval admitted two calls, or a call that needs one was admitted without.
-    NotApproved,
-    /// A call was admitted, although it was sent or logged after its token's revocation.
-    AdmittedAfterRevoke,
-    /// An admitted call has no event of its own in the archive.
-    CallWithoutEvent,
-    /// An event was never delivered to a webhook.
-    Undelivered,
-    /// A node returned only 503 for too long while no fault was active.
-    Unavailable,
-    /// The cluster did not recover.
-    NotRecovered,
-    /// A response that violates the API contract.
-    UnexpectedResponse,
-}
-
-impl Rule {
-    /// Every rule, with the report label for its violation.
-    pub const NAMES: [(Self, &'static str); 22] = [
-        (Self::ValidAfterRevoke, "valid after an acknowledged revoke"),
-        (Self::ValidAfterDead, "valid again after revoked or expired"),
-        (Self::TooStale, "a stale verdict older than stated or allowed"),
-        (Self::LiveRejected, "a live credential reported revoked or unknown"),
-        (Self::WriteLost, "an acknowledged write lost"),
-        (Self::NotChecked, "not checked at the end"),
-        (Self::Audit, "audit chains that differ or are broken"),
-        (Self::Archive, "an event missing or doubled in the archive"),
-        (Self::Fork, "a checkpoint or a proof of another log"),
-        (Self::CreatedTwice, "an idempotency key that created two things"),
-        (Self::UsedTwice, "a code or a single-use token that worked twice"),
-        (Self::RefreshSplit, "racing refreshes with different refresh tokens"),
-        (Self::StaleRead, "a read older than its client's own write"),
-        (Self::LimitNotKept, "a throttle or plan limit that was not exact"),
-        (Self::BudgetNotKept, "a budget that was not exact"),
-        (Self::NotApproved, "a call admitted without its own approval"),
-        (Self::AdmittedAfterRevoke, "a call admitted after its revocation"),
-        (Self::CallWithoutEvent, "an admitted call without its event"),
-        (Self::Undelivered, "an event never delivered to a webhook"),
-        (Self::Unavailable, "only 503 for 30 s without faults"),
-        (Self::NotRecovered, "the cluster did not recover"),
-        (Self::UnexpectedResponse, "a response that violates the contract"),
-    ];
-
-    fn name(self) -> &'static str {
-        Self::NAMES.iter().find(|(rule, _)| *rule == self).expect("every rule has a name").1
-    }
-}
 
 /// Operation counts by outcome.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -157,8 +79,11 @@ pub struct Verdict {
     pub lasted_ns: u64,
     /// Whether the run must include every kind of fault.
     pub every_kind: bool,
-    /// Whether the clients only issued tokens at a constant rate.
+    /// The kinds of fault that the binary or the run's options rule out.
+    pub skipped: Vec<String>,
+    /// Whether the load was steady, as with `--rate`.
     pub steady: bool,
+    pub gateways: u64,
     /// The number of checks for each of the other guarantees, by report label.
     pub promises: BTreeMap<&'static str, u64>,
     pub violations: BTreeMap<Rule, u64>,
@@ -225,6 +150,8 @@ pub fn check(history: &[Event]) -> Verdict {
     final_state::check(history, &mut known, &revokes, &mut verdict);
     calls::check(history, &mut verdict);
     chains::check(history, &mut verdict);
+    gateways::check(history, &mut verdict);
+    leveling::check(history, &mut verdict);
     people::check(history, &known, &mut verdict);
     promises::check(history, &mut verdict);
     unavailability::check(history, &mut verdict);
@@ -236,9 +163,10 @@ fn gather(history: &[Event], verdict: &mut Verdict) -> (HashMap<u32, Issued>, Re
     let (mut known, mut revokes, mut lease_ns) = (HashMap::new(), Revokes::new(), 0);
     for event in history {
         match event {
-            Event::Begun { lease_ms, every_kind, steady, .. } => {
+            Event::Begun { lease_ms, every_kind, skipped, steady, gateways, .. } => {
                 lease_ns = lease_ms * 1_000_000;
                 (verdict.every_kind, verdict.steady) = (*every_kind, *steady);
+                (verdict.skipped, verdict.gateways) = (skipped.clone(), *gateways);
             }
             Event::Final { at, .. } => verdict.lasted_ns = *at,
             Event::Issued { span, outcome, credential, .. } => {

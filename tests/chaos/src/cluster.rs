@@ -36,8 +36,12 @@ pub struct Size {
 pub struct Cluster {
     pub settings: Settings,
     pub nodes: Vec<Process>,
+    pub gateways: Vec<Process>,
+    pub organization: String,
     pub world: World,
     pub receiver: Receiver,
+    /// The server behind the gateways.
+    pub upstream: Receiver,
     next_id: u64,
 }
 
@@ -62,7 +66,8 @@ impl Cluster {
             admit(&api, &network, 1, &mut node).await.map_err(io::Error::other)?;
             processes.push(node);
         }
-        api.api_key = create_organization(&api, &network).await?;
+        let organization;
+        (organization, api.api_key) = create_organization(&api, &network).await?;
         create_policy(&api, &network).await?;
         let receiver = Receiver::start(network.receiver()).await?;
         let url = format!("http://{}/", network.receiver());
@@ -71,7 +76,9 @@ impl Cluster {
         let ids: Vec<_> = processes.iter().map(|node| node.id).collect();
         let next_id = ids.len() as u64 + 1;
         let world = World::new(api, recorder, network, ids);
-        Ok(Self { settings, nodes: processes, world, receiver, next_id })
+        let upstream = Receiver::start(settings.network.upstream()).await?;
+        let (nodes, gateways) = (processes, Vec::new());
+        Ok(Self { settings, nodes, gateways, organization, world, receiver, upstream, next_id })
     }
 
     pub fn ids(&self) -> Vec<u64> {
@@ -82,14 +89,19 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.voter).map(|node| node.id).collect()
     }
 
+    pub fn gateway_ids(&self) -> Vec<u64> {
+        self.gateways.iter().map(|gateway| gateway.id).collect()
+    }
+
+    /// Returns a node or a gateway.
     pub fn node(&mut self, id: u64) -> io::Result<&mut Process> {
-        let found = self.nodes.iter_mut().find(|node| node.id == id);
+        let found = self.nodes.iter_mut().chain(&mut self.gateways).find(|node| node.id == id);
         found.ok_or_else(|| io::Error::other(format!("no node {id}")))
     }
 
     /// Restarts `id` with the same configuration.
     pub fn start(&mut self, id: u64) -> io::Result<()> {
-        let found = self.nodes.iter_mut().find(|node| node.id == id);
+        let found = self.nodes.iter_mut().chain(&mut self.gateways).find(|node| node.id == id);
         let node = found.ok_or_else(|| io::Error::other(format!("no node {id}")))?;
         node.start(&self.settings, None)
     }
@@ -109,12 +121,12 @@ impl Cluster {
         Err(io::Error::other("no leader"))
     }
 
-    /// Waits until every node is ready. The error names the node that is not ready or exited
-    /// unexpectedly.
+    /// Waits until every node and gateway is ready. The error names the one that is not ready or
+    /// exited unexpectedly.
     pub async fn ready(&mut self) -> Result<(), String> {
         let api = self.world.api().clone();
         let network = self.world.network().clone();
-        let mut nodes: Vec<_> = self.nodes.iter_mut().collect();
+        let mut nodes: Vec<_> = self.nodes.iter_mut().chain(&mut self.gateways).collect();
         ready(&api, &network, &mut nodes, RECOVERY_MAX).await
     }
 
@@ -122,7 +134,7 @@ impl Cluster {
     pub fn record_failure(&mut self, why: String) -> io::Result<()> {
         let at = self.world.recorder().now();
         self.world.recorder().record(Event::Unwell { at, why });
-        for node in &mut self.nodes {
+        for node in self.nodes.iter_mut().chain(&mut self.gateways) {
             if !node.runs() {
                 node.start(&self.settings, None)?;
             }
@@ -193,10 +205,10 @@ impl Cluster {
         Ok(node)
     }
 
-    /// Records each node's disk and memory usage.
+    /// Records each node's and gateway's disk and memory usage.
     pub fn measure(&self) {
         let recorder = self.world.recorder();
-        for process in &self.nodes {
+        for process in self.nodes.iter().chain(&self.gateways) {
             let Some(footprint) = process.footprint() else { continue };
             recorder.record(Event::Measured { at: recorder.now(), node: process.id, footprint });
         }
@@ -232,11 +244,11 @@ async fn ready(
     for node in nodes {
         while !api.ready(network.api(node.id)).await {
             if !node.runs() {
-                let (id, ended) = (node.id, node.ended());
-                return Err(format!("node {id} has ended by itself: {ended:?}"));
+                let (name, ended) = (node.name(), node.ended());
+                return Err(format!("{name} has ended by itself: {ended:?}"));
             }
             if Instant::now() > deadline {
-                return Err(format!("node {} is not ready after {most:?}", node.id));
+                return Err(format!("{} is not ready after {most:?}", node.name()));
             }
             sleep(POLL_EVERY).await;
         }
@@ -266,8 +278,8 @@ pub async fn create(
     }
 }
 
-/// Creates the main organization, which most clients use, and returns its API key.
-async fn create_organization(api: &Api, network: &Network) -> io::Result<String> {
+/// Creates the main organization, which most clients use, and returns its id and API key.
+async fn create_organization(api: &Api, network: &Network) -> io::Result<(String, String)> {
     let missing = || io::Error::other("the organization was not created");
     let body = json!({"name": "chaos", "plan": "unlimited"});
     let organization = create(api, network, &api.operator_key, "/organizations", body).await?;
@@ -280,7 +292,7 @@ async fn create_organization(api: &Api, network: &Network) -> io::Result<String>
     all.as_array_mut().ok_or_else(missing)?.push("billing:write".into());
     let body = json!({"name": "all", "environment": "live", "permissions": all});
     let key = create(api, network, &api.operator_key, &path, body).await?;
-    key.text("key").ok_or_else(missing)
+    Ok((organization, key.text("key").ok_or_else(missing)?))
 }
 
 /// Adds a policy that throttles each agent owned by [`THROTTLED`], lets services call each

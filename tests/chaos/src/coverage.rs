@@ -6,6 +6,7 @@ use crate::{
         OUTAGE, STALE_VERDICTS, Verdict,
         calls::{ADMITTED_CALLS, APPROVALS, BUDGETS, CALLS_AFTER_REVOKE},
         chains::{ARCHIVED_WRITES, DURING_OUTAGES, OBJECTS, ON_PAGES, PRUNED},
+        gateways::{AFTER_REVOKE, DENIED, FORWARDED, STILL_FORWARDING},
         people::{
             CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES, SINGLE_USES,
         },
@@ -26,23 +27,28 @@ const AUDIT: [(&str, u64); 7] = [
     (ARCHIVED_WRITES, 1),
     (PRUNED, 100),
 ];
-/// The minimums for the other guarantees, which a constant-rate run does not test.
-const PROMISES: [(&str, u64); 15] = [
+/// The minimums for people and tool calls.
+const PEOPLE_AND_CALLS: [(&str, u64); 6] = [
+    (ENDED_WITH_PERSON, 1),
+    (ENDED_WITH_GRANT, 1),
+    (ADMITTED_CALLS, 10),
+    (BUDGETS, 1),
+    (APPROVALS, 1),
+    (CALLS_AFTER_REVOKE, 1),
+];
+/// The minimums for a run with gateways.
+const GATEWAYS: [(&str, u64); 3] = [(FORWARDED, 10), (DENIED, 1), (AFTER_REVOKE, 1)];
+/// The minimums for the other guarantees, which a steady run does not test.
+const PROMISES: [(&str, u64); 9] = [
     ("responses to idempotent requests", 1),
     ("reads no older than the client's own write", 1),
     (THROTTLES, 2),
     (PLANS, 2),
     ("events delivered to a webhook", 1),
     ("requests of the hostile tenant", 1),
-    (ENDED_WITH_PERSON, 1),
-    (ENDED_WITH_GRANT, 1),
     (CODES, 1),
     (SINGLE_USES, 1),
     (REFRESHES, 1),
-    (ADMITTED_CALLS, 10),
-    (BUDGETS, 1),
-    (APPROVALS, 1),
-    (CALLS_AFTER_REVOKE, 1),
 ];
 
 /// The minimums for guarantees that only some fault kinds exercise. The clock skew fault, for
@@ -52,8 +58,14 @@ const WITH_EVERY_KIND: [(&str, u64); 2] = [(STALE_VERDICTS, 1), (LARGE_SUSPENSIO
 /// Returns the run's coverage gaps, for the report.
 pub fn gaps(verdict: &Verdict) -> Vec<String> {
     let mut gaps = too_few(verdict, &AUDIT);
+    gaps.extend(too_few(verdict, &PEOPLE_AND_CALLS));
+    if verdict.gateways > 0 {
+        gaps.extend(too_few(verdict, &GATEWAYS));
+        gaps.extend(too_few(verdict, &[(STILL_FORWARDING, verdict.gateways)]));
+    }
     if verdict.every_kind {
         let kinds = Kind::all().map(Kind::name).chain([OUTAGE]);
+        let kinds = kinds.filter(|kind| !verdict.skipped.iter().any(|it| it == kind));
         let missing = kinds.filter(|kind| !verdict.faults.contains_key(*kind));
         gaps.extend(missing.map(|kind| format!("No fault of the kind {kind}.")));
         gaps.extend(too_few(verdict, &[(DURING_OUTAGES, 1)]));
@@ -96,7 +108,8 @@ mod tests {
     }
 
     fn promises() -> Vec<(&'static str, u64)> {
-        [&AUDIT[..], &PROMISES, &WITH_EVERY_KIND, &[(DURING_OUTAGES, 1)]].concat()
+        let others = [(DURING_OUTAGES, 1), (STILL_FORWARDING, 2)];
+        [&AUDIT[..], &PEOPLE_AND_CALLS, &GATEWAYS, &PROMISES, &WITH_EVERY_KIND, &others].concat()
     }
 
     /// Returns the result of a ten-second run with sufficient coverage.
@@ -109,6 +122,7 @@ mod tests {
             derived_dead: 1,
             lasted_ns: 10_000_000_000,
             every_kind: true,
+            gateways: 2,
             faults: kinds().map(|kind| (kind.into(), 1)).collect(),
             promises: promises().into_iter().collect(),
             ..Verdict::default()
@@ -122,7 +136,9 @@ mod tests {
             let mut verdict = sufficient();
             verdict.faults.remove(kind);
             assert_eq!(gaps(&verdict).len(), 1, "{kind:?}");
-            verdict.every_kind = false;
+            verdict.skipped = vec![kind.into()];
+            assert_eq!(gaps(&verdict), [""; 0]);
+            (verdict.every_kind, verdict.skipped) = (false, Vec::new());
             assert_eq!(gaps(&verdict), [""; 0]);
         }
     }
@@ -140,10 +156,10 @@ mod tests {
     }
 
     #[test]
-    fn a_run_at_a_constant_rate_must_only_test_the_audit_log() {
+    fn a_steady_run_must_only_test_the_audit_log_people_and_calls() {
         let mut steady = Verdict { steady: true, ..Verdict::default() };
-        assert_eq!(gaps(&steady).len(), AUDIT.len());
-        steady.promises.extend(AUDIT);
+        assert_eq!(gaps(&steady).len(), AUDIT.len() + PEOPLE_AND_CALLS.len());
+        steady.promises.extend(AUDIT.into_iter().chain(PEOPLE_AND_CALLS));
         assert_eq!(gaps(&steady), [""; 0]);
     }
 }

@@ -47,11 +47,13 @@ pub enum Kind {
     RestartOnFullDisk,
     FullDescriptors,
     TwoAtOnce,
+    KillGateway,
+    PauseGateway,
 }
 
 impl Kind {
     /// Every kind, with its report label.
-    const NAMES: [(Self, &'static str); 19] = [
+    const NAMES: [(Self, &'static str); 21] = [
         (Self::KillLeader, "SIGKILL of the leader"),
         (Self::KillFollower, "SIGKILL of a follower"),
         (Self::KillAll, "SIGKILL of all nodes"),
@@ -71,6 +73,8 @@ impl Kind {
         (Self::RestartOnFullDisk, "restarts while the disk is full"),
         (Self::FullDescriptors, "a full table of descriptors"),
         (Self::TwoAtOnce, "two faults at once"),
+        (Self::KillGateway, "SIGKILL of a gateway"),
+        (Self::PauseGateway, "SIGSTOP of a gateway"),
     ];
 
     pub fn all() -> impl Iterator<Item = Self> {
@@ -92,10 +96,11 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// Uses the kinds whose names contain `only`.
-    pub fn new(seed: u64, only: &str) -> Self {
+    /// Uses the kinds whose names contain `only`, except the `skipped` ones.
+    pub fn new(seed: u64, only: &str, skipped: &[Kind]) -> Self {
         let rng = fastrand::Rng::with_seed(seed);
-        let kinds = Kind::all().filter(|kind| kind.name().contains(only)).collect();
+        let is_wanted = |kind: &Kind| kind.name().contains(only) && !skipped.contains(kind);
+        let kinds = Kind::all().filter(is_wanted).collect();
         Self { rng, kinds, remaining: Vec::new(), rounds: 0 }
     }
 
@@ -142,8 +147,14 @@ impl Schedule {
                 self.kill(&[id], cluster).await
             }
             Kind::KillAll => self.kill(&cluster.ids(), cluster).await,
-            Kind::PauseShort => self.pause(300..1_600, cluster).await,
-            Kind::PauseLong => self.pause(2_500..6_000, cluster).await,
+            Kind::PauseShort => {
+                let id = self.victim(cluster).await?;
+                self.pause(id, 300..1_600, cluster).await
+            }
+            Kind::PauseLong => {
+                let id = self.victim(cluster).await?;
+                self.pause(id, 2_500..6_000, cluster).await
+            }
             Kind::Partition => self.cut(Link::Cut, Link::Cut, cluster).await,
             Kind::CutOutgoing => self.cut(Link::Cut, Link::Open, cluster).await,
             Kind::CutIncoming => self.cut(Link::Open, Link::Cut, cluster).await,
@@ -167,6 +178,16 @@ impl Schedule {
             Kind::ReplaceMember => self.replace(cluster).await,
             Kind::TransferLeader => self.transfer(cluster).await,
             Kind::RollingRestart => self.restart(cluster).await,
+            Kind::KillGateway => {
+                // If possible, the first gateway survives, so that its memory would show a leak.
+                let ids = cluster.gateway_ids();
+                let id = self.any(&ids[usize::from(ids.len() > 1)..]);
+                self.kill(&[id], cluster).await
+            }
+            Kind::PauseGateway => {
+                let id = self.any(&cluster.gateway_ids());
+                self.pause(id, 300..6_000, cluster).await
+            }
         }
     }
 
@@ -196,10 +217,10 @@ impl Schedule {
 
     async fn pause(
         &mut self,
+        id: u64,
         range: std::ops::Range<u64>,
         cluster: &mut Cluster,
     ) -> io::Result<String> {
-        let id = self.victim(cluster).await?;
         let duration = self.millis(range);
         cluster.node(id)?.signal(Signal::STOP)?;
         sleep(duration).await;

@@ -4,6 +4,7 @@
 //! sent, and `to` after the response arrives.
 
 pub mod calls;
+pub mod gateways;
 
 use std::{
     fs::File,
@@ -157,13 +158,17 @@ pub struct Footprint {
 #[serde(rename_all = "snake_case", tag = "event")]
 pub enum Event {
     /// The start of the run: the command that reproduces it, whether it must include every fault
-    /// kind, and whether its clients only issue tokens at a constant rate.
+    /// kind but the `skipped` ones, and whether its load is steady.
     Begun {
         seed: u64,
         lease_ms: u64,
         again: String,
         every_kind: bool,
+        skipped: Vec<String>,
         steady: bool,
+        gateways: u64,
+        /// Whether the run is steady and long enough that disk and memory usage must level off.
+        levels_off: bool,
     },
     /// A request for a credential. `credential` holds its number if one was received.
     Issued {
@@ -228,6 +233,10 @@ pub enum Event {
     Call {
         caller: usize,
         what: calls::CallEvent,
+    },
+    /// Part of the history of the calls through the gateways.
+    Gateway {
+        what: gateways::GatewayEvent,
     },
     /// A register's only client wrote `value`. Each value is written once.
     Wrote {
@@ -321,7 +330,7 @@ pub enum Event {
         node: u64,
         span: Span,
     },
-    /// A node's footprint after a fault.
+    /// A node's or gateway's footprint after a fault.
     Measured {
         at: u64,
         node: u64,

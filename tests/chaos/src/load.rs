@@ -7,6 +7,7 @@ mod attacks;
 mod auditing;
 pub mod calls;
 mod deriving;
+mod gateways;
 mod grants;
 mod hostile;
 pub mod limits;
@@ -118,9 +119,9 @@ impl World {
         self.0.stop.load(Ordering::Relaxed)
     }
 
-    /// Starts the clients. With a `rate`, the main organization only issues that many tokens per
-    /// second and reads its audit log.
-    pub fn start(&self, seed: u64, rate: Option<u64>) -> Load {
+    /// Starts the clients. With a `rate`, the load is steady: that many short-lived tokens per
+    /// second replace the clients whose records would pile up on the nodes.
+    pub fn start(&self, seed: u64, rate: Option<u64>, gateways: Vec<u64>) -> Load {
         let mut clients = JoinSet::new();
         let mut number = seed;
         let mut rng = || {
@@ -129,8 +130,17 @@ impl World {
         };
         clients.spawn(auditing::audit(self.clone(), rng()));
         clients.spawn(small::issue(self.clone(), rng()));
+        clients.spawn(calls::race(self.clone(), rng()));
+        if !gateways.is_empty() {
+            clients.spawn(gateways::call(self.clone(), gateways, rng()));
+        }
         if let Some(rate) = rate {
             clients.spawn(steady::issue(self.clone(), rate, rng()));
+            let (grants, pause) = (people::GRANTS[1], people::STEADY_PAUSE);
+            clients.spawn(people::come_and_leave(self.clone(), grants, pause, rng()));
+            for place in 0..self.nodes().len() {
+                clients.spawn(verifying::verify(self.clone(), place, rng()));
+            }
             return Load { world: self.clone(), clients };
         }
         for place in 0..self.nodes().len() {
@@ -150,11 +160,10 @@ impl World {
             clients.spawn(promises::read_back(self.clone(), register, rng()));
         }
         for grants in people::GRANTS {
-            clients.spawn(people::come_and_leave(self.clone(), grants, rng()));
+            clients.spawn(people::come_and_leave(self.clone(), grants, people::PAUSE, rng()));
         }
         clients.spawn(races::race(self.clone(), rng()));
         clients.spawn(hostile::attack(self.clone(), ATTACKERS, rng()));
-        clients.spawn(calls::race(self.clone(), rng()));
         Load { world: self.clone(), clients }
     }
 

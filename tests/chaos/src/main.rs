@@ -2,8 +2,9 @@
 //! run by `scripts/chaos`.
 //!
 //! [`load`] contains the clients, and [`history`] records their requests and responses. [`fault`]
-//! disrupts the nodes ([`process`]) and their connections ([`network`]), while the archive's
-//! [`store`] suffers outages. [`checker`] validates the history, and reads nothing else.
+//! disrupts the nodes and [`gateways`] ([`process`]) and the nodes' connections ([`network`]),
+//! while the archive's [`store`] suffers outages. [`checker`] validates the history, and reads
+//! nothing else.
 
 mod checker;
 mod client;
@@ -12,6 +13,7 @@ mod coverage;
 mod fault;
 mod figures;
 mod final_checks;
+mod gateways;
 mod growth;
 mod history;
 mod load;

@@ -89,6 +89,12 @@ impl Network {
         SocketAddr::new(self.receiver().ip(), PROXY_PORT)
     }
 
+    /// The address of the gateways' upstream.
+    pub fn upstream(&self) -> SocketAddr {
+        SocketAddr::new(self.receiver().ip(), PEER_PORT)
+    }
+
+    /// The address on which a node or gateway serves clients.
     pub fn api(&self, node: u64) -> SocketAddr {
         SocketAddr::new(self.ip(node), API_PORT)
     }

@@ -17,7 +17,7 @@ const CONCURRENCY: usize = 16;
 /// The shortest retention. Its chain is pruned during every fault.
 const SHORT_RETENTION_S: u64 = 1;
 /// Most organizations keep their events this many times longer than the cluster does.
-const LONG_RETENTION_FACTOR: u64 = 100;
+pub const LONG_RETENTION_FACTOR: u64 = 100;
 
 /// An organization with one API key and one agent.
 #[derive(Debug, Clone)]

@@ -1,5 +1,5 @@
-//! Configures, starts, signals and stops node processes, each with its own directory, clock rate
-//! and disk.
+//! Configures, starts, signals and stops nodes and gateways. Each node has its own directory, clock
+//! rate and disk.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -17,7 +17,7 @@ use rustix::process::{
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    history::Footprint,
+    history::{Footprint, gateways::FIRST_GATEWAY},
     network::Network,
     store::{ENDPOINT, Store},
 };
@@ -59,6 +59,11 @@ pub struct Archive {
 }
 
 impl Settings {
+    /// Returns the path of the configuration that all gateways share.
+    pub fn gateway_config(&self) -> PathBuf {
+        self.folder.join("gateway.yaml")
+    }
+
     pub fn certificates(&self, nodes: u64) -> io::Result<()> {
         let arguments = ["cluster", "certs", "--nodes", &nodes.to_string(), "--out"];
         self.run(&arguments, &self.folder.join("certs")).map(drop)
@@ -145,6 +150,22 @@ impl Process {
         Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, is_old: false })
     }
 
+    /// Prepares gateway `id`, without starting it.
+    pub fn gateway(settings: &Settings, id: u64) -> io::Result<Self> {
+        let folder = settings.folder.join(format!("gateway-{id}"));
+        fs::create_dir_all(folder.join("data"))?;
+        let (own_disk, voter, is_old) = (false, false, false);
+        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, is_old })
+    }
+
+    const fn is_gateway(&self) -> bool {
+        self.id >= FIRST_GATEWAY
+    }
+
+    pub fn name(&self) -> String {
+        format!("{} {}", if self.is_gateway() { "gateway" } else { "node" }, self.id)
+    }
+
     fn config(settings: &Settings, id: u64) -> PathBuf {
         settings.folder.join(format!("node-{id}.toml"))
     }
@@ -158,17 +179,26 @@ impl Process {
         key.map(str::to_owned).ok_or_else(|| io::Error::other("init printed no operator key"))
     }
 
-    /// Starts the node. With `via`, the node joins the cluster of that node.
+    /// Starts the process. With `via`, a node joins the cluster of that node.
     pub fn start(&mut self, settings: &Settings, via: Option<u64>) -> io::Result<()> {
         let mut command = self.program(settings);
+        let mut config = Self::config(settings, self.id);
         match via {
+            None if self.is_gateway() => {
+                config = settings.gateway_config();
+                // A gateway should write no files. If it does, they count toward its footprint.
+                let data = self.folder.join("data");
+                command.current_dir(&data).envs([("HOME", &data), ("TMPDIR", &data)]);
+                let address = settings.network.api(self.id).to_string();
+                command.args(["gateway", "run", "--listen", &address])
+            }
             None => command.arg("serve"),
             Some(via) => {
                 command.args(["cluster", "join", &format!("{via}@{}", settings.network.proxy(via))])
             }
         };
-        let log = self.log(settings)?;
-        command.arg("--config").arg(Self::config(settings, self.id)).stdin(Stdio::null());
+        let log = self.log()?;
+        command.arg("--config").arg(config).stdin(Stdio::null());
         command.env("AUTHRAI_TEST_CLOCK_PPM", self.clock_ppm.to_string());
         command.stdout(log.try_clone()?).stderr(log);
         self.child = Some(command.spawn()?);
@@ -192,8 +222,8 @@ impl Process {
         command
     }
 
-    fn log(&self, settings: &Settings) -> io::Result<File> {
-        let path = settings.folder.join(format!("node-{}.log", self.id));
+    fn log(&self) -> io::Result<File> {
+        let path = self.folder.with_extension("log");
         let mut log = OpenOptions::new().create(true).append(true).open(path)?;
         writeln!(log, "--- start, clock {} ppm", self.clock_ppm)?;
         Ok(log)
@@ -238,13 +268,15 @@ impl Process {
                 self.child = None;
                 return match status.success() {
                     true => Ok(()),
-                    false => Err(io::Error::other(format!("{status} after SIGTERM"))),
+                    false => {
+                        Err(io::Error::other(format!("{}: {status} after SIGTERM", self.name())))
+                    }
                 };
             }
             sleep(Duration::from_millis(20)).await;
         }
         self.kill()?;
-        Err(io::Error::other("the node did not exit within a minute after SIGTERM"))
+        Err(io::Error::other(format!("{} did not exit within a minute after SIGTERM", self.name())))
     }
 
     /// Fills the disk by shrinking the node's dedicated disk to its contents or, if it has none, by

@@ -1,10 +1,11 @@
-//! A webhook receiver that accepts most deliveries and rejects some.
+//! A server that accepts most requests and rejects some, and records the `id` in each body. One
+//! receives the webhook, and another is the gateways' upstream.
 
 use std::{
-    collections::HashSet,
+    collections::HashMap,
     io,
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use serde_json::Value;
@@ -18,9 +19,15 @@ const BODY_MAX_BYTES: usize = 1024 * 1024;
 /// One in this many requests is rejected.
 const REJECT_ONE_IN: u32 = 8;
 
-/// The ids of the accepted events.
+/// The requests by id.
 #[derive(Clone, Default)]
-pub struct Receiver(Arc<Mutex<HashSet<String>>>);
+pub struct Receiver(Arc<Mutex<HashMap<String, Received>>>);
+
+#[derive(Default)]
+struct Received {
+    times: u64,
+    is_accepted: bool,
+}
 
 impl Receiver {
     /// Listens on `address` until the runtime shuts down.
@@ -37,7 +44,16 @@ impl Receiver {
     }
 
     pub fn has_received(&self, event: &str) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(event)
+        self.received().get(event).is_some_and(|it| it.is_accepted)
+    }
+
+    /// Returns how often each id arrived, whether or not it was accepted.
+    pub fn arrivals(&self) -> Vec<(String, u64)> {
+        self.received().iter().map(|(id, it)| (id.clone(), it.times)).collect()
+    }
+
+    fn received(&self) -> MutexGuard<'_, HashMap<String, Received>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn serve(&self, stream: TcpStream) -> io::Result<()> {
@@ -64,9 +80,7 @@ impl Receiver {
             stream.read_exact(&mut body).await?;
             let rejected = fastrand::u32(0..REJECT_ONE_IN) == 0;
             let status = if rejected { "500 Not Now" } else { "204 No Content" };
-            if !rejected {
-                self.record(&body);
-            }
+            self.record(&body, !rejected);
             let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
             // RFC 9110: a 204 has no Content-Length.
             let answer =
@@ -75,10 +89,11 @@ impl Receiver {
         }
     }
 
-    fn record(&self, body: &[u8]) {
-        let event: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
-        if let Some(event) = event["id"].as_str() {
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(event.to_owned());
-        }
+    fn record(&self, body: &[u8], is_accepted: bool) {
+        let body: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
+        let mut all = self.received();
+        let received = all.entry(body["id"].as_str().unwrap_or_default().into()).or_default();
+        received.times += 1;
+        received.is_accepted |= is_accepted;
     }
 }

@@ -21,8 +21,11 @@ type Row = (String, u64);
 
 fn faults(verdict: &Verdict) -> Vec<Row> {
     let times = |kind: &str| verdict.faults.get(kind).copied().unwrap_or(0);
-    let mut rows: Vec<Row> =
-        Kind::all().map(|kind| (kind.name().to_owned(), times(kind.name()))).collect();
+    let row = |kind: &str| match verdict.skipped.iter().any(|it| it == kind) {
+        true => (format!("{kind} (skipped)"), times(kind)),
+        false => (kind.to_owned(), times(kind)),
+    };
+    let mut rows: Vec<Row> = Kind::all().map(Kind::name).map(row).collect();
     let is_known = |kind: &str| Kind::all().any(|known| known.name() == kind);
     let others = verdict.faults.iter().filter(|(kind, _)| !is_known(kind));
     rows.extend(others.map(|(kind, times)| (kind.clone(), *times)));

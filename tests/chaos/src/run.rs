@@ -16,10 +16,10 @@ use crate::{
     cluster::{Cluster, Size},
     coverage,
     fault::{Kind, Schedule},
-    figures, final_checks, growth,
+    figures, final_checks, gateways, growth,
     history::{self, Event, Recorder},
     network::Network,
-    organizations,
+    organizations::{self, LONG_RETENTION_FACTOR},
     process::{Archive, SNAPSHOT_EVERY, Settings},
     report,
     store::Store,
@@ -37,6 +37,8 @@ const SNAPSHOT_EVERY_PER_MINUTE: u64 = 40;
 /// The default retention: several upload intervals, but shorter than many store outages.
 const RETENTION_S: u64 = 6;
 const ORGANIZATIONS: usize = 100;
+/// The shortest warm-up after which usage must level off. It outlasts every short-lived token.
+const WARM_UP_MIN_S: u64 = 600;
 
 /// The options of a run.
 #[derive(Debug, Args)]
@@ -53,6 +55,10 @@ pub struct Options {
     /// Number of additional learners
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=5))]
     learners: u64,
+    /// Number of gateways, through which clients call a tool
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    #[arg(value_parser = clap::value_parser!(u64).range(0..=5))]
+    gateways: u64,
     /// Constant round-trip time between any two nodes, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0)]
     round_trip_ms: u64,
@@ -65,7 +71,7 @@ pub struct Options {
     /// Only inject faults whose names contain this string
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
-    /// Instead of the usual clients, issue this many short-lived tokens per second
+    /// Run a steady load: this many short-lived tokens per second, plus people and calls
     #[arg(long, value_name = "N")]
     rate: Option<u64>,
     /// Number of small organizations besides the main one, with skewed sizes and their own
@@ -82,9 +88,13 @@ pub struct Options {
     /// The binary under test
     #[arg(long, value_name = "FILE", env = "AUTHRAI_BIN")]
     binary: PathBuf,
-    /// Start with a rolling upgrade under load, to a test-only version
+    /// Start with a rolling upgrade under load, to a test-only version if the binary has one
     #[arg(long)]
     upgrade: bool,
+    /// The binary was built without the skewed-clock feature, so it has neither adjustable clocks
+    /// nor a test-only version
+    #[arg(long, hide = true)]
+    no_test_hooks: bool,
     /// Give each node its own temporary disk (tmpfs)
     #[arg(long, hide = true)]
     own_disks: bool,
@@ -98,12 +108,30 @@ impl Options {
         self.only.is_none() && self.kill_cycles.is_none()
     }
 
+    /// Returns the kinds of fault that this run cannot inject.
+    fn skipped(&self) -> Vec<Kind> {
+        let is_skipped = |kind: &Kind| match kind {
+            Kind::SkewedClocks => self.no_test_hooks,
+            Kind::KillGateway | Kind::PauseGateway => self.gateways == 0,
+            _ => false,
+        };
+        Kind::all().filter(is_skipped).collect()
+    }
+
+    /// Returns whether disk and memory usage must level off: the load is steady, and every audit
+    /// chain reaches its retention within the first third of the run.
+    fn levels_off(&self) -> bool {
+        let warm_up_s = (self.retention * LONG_RETENTION_FACTOR).max(WARM_UP_MIN_S);
+        self.rate.is_some() && self.kill_cycles.is_none() && self.minutes * 60 >= 3 * warm_up_s
+    }
+
     /// Returns the command that reproduces the run.
     fn again(&self, seed: u64) -> String {
         let (build, nodes, learners) = (&self.build, self.nodes, self.learners);
         let mut command = vec!["scripts/chaos".to_owned()];
         command.extend(build.split_whitespace().map(str::to_owned));
         command.push(format!("--seed {seed} --nodes {nodes} --learners {learners}"));
+        command.extend((self.gateways > 0).then(|| format!("--gateways {}", self.gateways)));
         command.extend(self.upgrade.then(|| "--upgrade".to_owned()));
         if self.round_trip_ms > 0 {
             command.push(format!("--round-trip-ms {}", self.round_trip_ms));
@@ -141,13 +169,15 @@ pub async fn run(options: Options) -> io::Result<bool> {
     let (recorder, written) = Recorder::create(&history)?;
     let again = options.again(seed);
     println!("{again}\nEverything is in {}", folder.display());
-    let (every_kind, steady) = (options.every_kind(), options.rate.is_some());
     recorder.record(Event::Begun {
         seed,
         lease_ms: LEASE_MS,
         again: again.clone(),
-        every_kind,
-        steady,
+        every_kind: options.every_kind(),
+        skipped: options.skipped().iter().map(|kind| kind.name().into()).collect(),
+        steady: options.rate.is_some(),
+        gateways: options.gateways,
+        levels_off: options.levels_off(),
     });
 
     let started = Instant::now();
@@ -160,6 +190,13 @@ pub async fn run(options: Options) -> io::Result<bool> {
         options.learners,
         elapsed.as_secs()
     );
+    if options.no_test_hooks {
+        println!("The binary lacks the skewed-clock feature, so no clock was skewed.");
+        if options.upgrade {
+            println!("It also has no test-only version, so the upgrade was a rolling restart.");
+        }
+        println!();
+    }
     // The history is checked even if the run failed.
     let mut passed = check(&history)?;
     if let Err(error) = outcome {
@@ -219,25 +256,27 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
         None => Store::folder(folder)?,
     };
     let archive = Some(Archive { store: store.clone(), retention_s: options.retention });
-    let (folder, upgrade) = (folder.to_owned(), options.upgrade);
+    let (folder, upgrade) = (folder.to_owned(), options.upgrade && !options.no_test_hooks);
     let settings =
         Settings { binary, upgrade, folder, network, own_disks, snapshot_every, archive };
     let mut cluster = Box::pin(Cluster::create(settings, size, recorder.clone())).await?;
     Box::pin(organizations::create_all(&cluster, options.organizations, options.retention)).await?;
-    let load = cluster.world.start(seed, options.rate);
+    let _forwarders = Box::pin(gateways::start(&mut cluster, options.gateways)).await?;
+    let load = cluster.world.start(seed, options.rate, cluster.gateway_ids());
     if options.rate.is_none() {
         cluster.world.await_many_grants().await;
     }
     let injecting = Box::pin(inject(options, &mut cluster, seed));
     let injected = store.fail_during(injecting, &recorder, seed).await;
     load.stop().await;
+    let stopped = gateways::stop(&mut cluster).await;
     let checked = Box::pin(final_checks::run(&cluster, &store)).await;
-    injected.and(checked)
+    injected.and(stopped).and(checked)
 }
 
 /// Injects all faults and upgrades while clients use the cluster.
 async fn inject(options: &Options, cluster: &mut Cluster, seed: u64) -> io::Result<()> {
-    if cluster.settings.upgrade {
+    if options.upgrade {
         upgrade(cluster).await?;
     }
     match options.kill_cycles {
@@ -245,18 +284,23 @@ async fn inject(options: &Options, cluster: &mut Cluster, seed: u64) -> io::Resu
         None => {
             let until = Duration::from_secs(options.minutes * 60);
             let only = options.only.as_deref().unwrap_or_default();
-            Box::pin(schedule(cluster, until, Schedule::new(seed, only))).await
+            Box::pin(schedule(cluster, until, Schedule::new(seed, only, &options.skipped()))).await
         }
     }
 }
 
-/// Performs a rolling upgrade under load, learners first, then activates the new state machine
-/// version. After each step, the mixed-version cluster serves clients for a while.
+/// Performs a rolling upgrade under load, learners first and gateways last, then activates the new
+/// state machine version, if any. After each step, the cluster serves clients for a while.
 async fn upgrade(cluster: &mut Cluster) -> io::Result<()> {
     sleep(MIXED_FOR).await;
     let recorder = cluster.world.recorder().clone();
     let (mut ids, voters) = (cluster.ids(), cluster.voters());
     ids.sort_by_key(|id| voters.contains(id));
+    ids.extend(cluster.gateway_ids());
+    let kind = match cluster.settings.upgrade {
+        true => "upgrade of a process",
+        false => "restart instead of an upgrade",
+    };
     for id in &ids {
         recorder.record(Event::FaultBegins { at: recorder.now() });
         let node = cluster.node(*id)?;
@@ -264,9 +308,13 @@ async fn upgrade(cluster: &mut Cluster) -> io::Result<()> {
         node.is_old = false;
         cluster.start(*id)?;
         let (at, detail) = (recorder.now(), id.to_string());
-        recorder.record(Event::Fault { at, kind: "upgrade of a node".into(), detail });
+        recorder.record(Event::Fault { at, kind: kind.into(), detail });
         until_recovered(cluster).await?;
         sleep(MIXED_FOR).await;
+    }
+    if !cluster.settings.upgrade {
+        println!("      restarted {ids:?} one by one, on the same version");
+        return Ok(());
     }
     cluster.write_as_operator(Method::POST, "/cluster/version", None, None).await?;
     let (api, leader) = (cluster.world.api(), cluster.leader().await?);
@@ -289,7 +337,7 @@ async fn schedule(
     let start = Instant::now();
     sleep(schedule.millis(CALM_MS)).await;
     while start.elapsed() < until || schedule.rounds == 0 {
-        let no_kind = || io::Error::other("no fault has such a name");
+        let no_kind = || io::Error::other("no fault that this run can inject has such a name");
         let kind = schedule.next().ok_or_else(no_kind)?;
         let recorder = cluster.world.recorder().clone();
         recorder.record(Event::FaultBegins { at: recorder.now() });
@@ -364,6 +412,26 @@ mod tests {
         options: Options,
     }
 
+    fn options(more: &str) -> Options {
+        let arguments = ["chaos", "--binary", "a"].into_iter().chain(more.split_whitespace());
+        Parsed::parse_from(arguments).options
+    }
+
+    #[test]
+    fn only_impossible_faults_are_skipped() {
+        assert_eq!(options("--gateways 1").skipped(), []);
+        assert_eq!(options("--gateways 1 --no-test-hooks").skipped(), [Kind::SkewedClocks]);
+        assert_eq!(options("").skipped(), [Kind::KillGateway, Kind::PauseGateway]);
+    }
+
+    #[test]
+    fn usage_must_level_off_in_a_steady_run_that_outlasts_its_retentions() {
+        assert!(options("--rate 9 --minutes 90 --retention 18").levels_off());
+        assert!(!options("--rate 9 --minutes 90 --retention 19").levels_off());
+        assert!(!options("--rate 9 --minutes 29 --retention 1").levels_off());
+        assert!(!options("--minutes 90").levels_off());
+    }
+
     #[test]
     fn the_command_that_reproduces_a_run_contains_all_its_options() {
         let again = |more: &[&str]| {
@@ -377,7 +445,8 @@ mod tests {
             again(&["--round-trip-ms", "9"]),
             format!("{start} --round-trip-ms 9 --minutes 2")
         );
-        let long = "--rate 9 --organizations 5 --retention 60 --archive-url s3://a/b --minutes 3";
+        let long = "--gateways 2 --rate 9 --organizations 5 --retention 60 --archive-url s3://a/b \
+                    --minutes 3";
         assert_eq!(again(&long.split(' ').collect::<Vec<_>>()), format!("{start} {long}"));
         assert_eq!(again(&["--kill-cycles", "9"]), format!("{start} --kill-cycles 9"));
         assert_eq!(

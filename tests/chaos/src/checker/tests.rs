@@ -18,7 +18,10 @@ fn history(events: Vec<Event>) -> Vec<Event> {
             lease_ms: 2_000,
             again: String::new(),
             every_kind: true,
+            skipped: Vec::new(),
             steady: false,
+            gateways: 0,
+            levels_off: false,
         },
         made(7),
         Event::Issued {

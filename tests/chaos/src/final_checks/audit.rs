@@ -11,6 +11,7 @@ use super::FinalChecks;
 use crate::history::{
     ChainLink, Event,
     calls::{Admission, CallEvent},
+    gateways::GatewayEvent,
 };
 
 /// How long the audit chain heads may take to converge.
@@ -38,6 +39,7 @@ pub struct Logged {
 struct CallData {
     cost: Option<u64>,
     approval_id: Option<IgnoredAny>,
+    arguments: Option<Value>,
 }
 
 impl Logged {
@@ -55,6 +57,14 @@ impl Logged {
 
     fn link(&self) -> ChainLink {
         ChainLink { seq: self.seq, before: self.prev_hash.clone(), hash: self.hash.clone() }
+    }
+
+    /// Returns the id of the call through a gateway that this event admits.
+    fn gateway_call(&self) -> Option<String> {
+        let arguments = self.data.arguments.as_ref().filter(|_| self.event == "call.allowed")?;
+        // Events record an object as a JSON string.
+        let body: Value = serde_json::from_str(arguments["body"].as_str()?).ok()?;
+        body["id"].as_str().map(str::to_owned)
     }
 
     /// Returns the name of the write that this event records, as in [`Event::Acknowledged`].
@@ -134,8 +144,12 @@ impl FinalChecks<'_> {
         Ok(all)
     }
 
-    /// Records each caller's admitted calls, and the revocation of its token.
+    /// Records each caller's admitted calls and the revocation of its token, and the calls
+    /// admitted for the gateways.
     pub(super) fn calls(&self, events: &[Logged]) {
+        for id in events.iter().filter_map(Logged::gateway_call) {
+            self.world.recorder().record(Event::Gateway { what: GatewayEvent::Archived { id } });
+        }
         let callers = self.world.pool().callers.clone();
         let mut found: HashMap<&String, (Vec<Admission>, Option<u64>)> =
             callers.iter().map(|id| (id, (Vec::new(), None))).collect();

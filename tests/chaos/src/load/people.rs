@@ -30,7 +30,9 @@ const TABS: usize = 4;
 /// The maximum number of tokens derived from a chain's root.
 const DEPTH_MAX: usize = 2;
 /// The pause between people, per consent. It bounds how many grants the final checks must refresh.
-const PAUSE: Duration = Duration::from_millis(250);
+pub const PAUSE: Duration = Duration::from_millis(250);
+/// The same in a steady run. People and their tokens outlive it, so there must be few of them.
+pub const STEADY_PAUSE: Duration = Duration::from_secs(2);
 
 impl World {
     /// Waits up to a minute for the first hundred grants. Faults can lose so many consents that a
@@ -48,7 +50,12 @@ impl World {
 
 /// Repeatedly creates a person who consents `consents` times and is then suspended, until the load
 /// stops.
-pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rng) {
+pub async fn come_and_leave(
+    world: World,
+    consents: usize,
+    pause: Duration,
+    mut rng: fastrand::Rng,
+) {
     let Some(host) = world.host(&mut rng).await else { return };
     while let Some(person) = world.person(&mut rng).await {
         let mut grants = consent(&world, &host, &person, consents, &mut rng).await;
@@ -67,7 +74,7 @@ pub async fn come_and_leave(world: World, consents: usize, mut rng: fastrand::Rn
         }
         end(&world, &suspension, &grants, &mut rng).await;
         for _ in (0..consents).take_while(|_| !world.stopped()) {
-            sleep(PAUSE).await;
+            sleep(pause).await;
         }
     }
 }
