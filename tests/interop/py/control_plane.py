@@ -35,11 +35,12 @@ class ControlPlane(contextlib.ExitStack):
     def __init__(self, folder):
         super().__init__()
         self.folder, self.port = folder, free_port()
+        self.session = self.enter_context(requests.Session())
         self.certificate, self.key = folder / "server.pem", folder / "server.key"
 
     def start(self):
-        request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kubernetes -addext subjectAltName=IP:127.0.0.1"
-        files = ["-out", self.certificate, "-keyout", self.key]
+        request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kubernetes"
+        files = ["-addext", "subjectAltName=IP:127.0.0.1", "-out", self.certificate, "-keyout", self.key]
         subprocess.run([*request.split(), *files], check=True, capture_output=True)
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
         etcd = f"http://127.0.0.1:{free_port()}"
@@ -92,7 +93,9 @@ class ControlPlane(contextlib.ExitStack):
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": kind}
         url = f"https://127.0.0.1:{self.port}{path}"
-        return requests.request(method, url, json=body, headers=headers, verify=self.certificate, timeout=DEADLINE_S)
+        return self.session.request(
+            method, url, json=body, headers=headers, verify=self.certificate, timeout=DEADLINE_S
+        )
 
     def expect(self, method, path, body=None):
         """Sends a request, asserts that it succeeds, and returns the body."""

@@ -27,6 +27,7 @@ from pathlib import Path
 import requests
 
 from conftest import free_port
+from control_plane import until
 
 MACHINES = ["a", "b", "c"]
 IS_ROOT = os.geteuid() == 0
@@ -49,7 +50,7 @@ class Kubelet(contextlib.ExitStack):
         self.plane, self.namespace, self.api = plane, namespace, f"/api/v1/namespaces/{namespace}"
         # Every pod that was ever scheduled, by UID.
         self.pods = {}
-        self.slices, self.errors, self.stopped = [], [], threading.Event()
+        self.services, self.slices, self.errors, self.stopped = {}, [], [], threading.Event()
         self.port_of = functools.cache(lambda pod, port: free_port())
         self.address_of = functools.cache(self._proxy)
         self.lock = threading.Lock()
@@ -105,7 +106,9 @@ class Kubelet(contextlib.ExitStack):
 
     def _synchronize(self):
         slices = f"/apis/discovery.k8s.io/v1/namespaces/{self.namespace}/endpointslices"
-        while not self.stopped.wait(0.5):
+        while not self.stopped.wait(1):
+            services = self.plane.expect("GET", f"{self.api}/services")["items"]
+            self.services = {it["metadata"]["name"]: it["spec"] for it in services}
             self.slices = self.plane.expect("GET", slices)["items"]
             for claim in self.plane.expect("GET", f"{self.api}/persistentvolumeclaims")["items"]:
                 if "volumeName" not in claim["spec"]:
@@ -130,16 +133,17 @@ class Kubelet(contextlib.ExitStack):
         assert response.status_code in (201, 409), response.text
 
     def _proxy(self, host, port):
-        """Returns the local address for `SERVICE` or `HOSTNAME.SERVICE`, and one of the Service's ports."""
+        """Returns the local address of a Service's port."""
         server = socketserver.ThreadingTCPServer(("127.0.0.1", free_port()), Relay)
-        server.targets = functools.partial(self._targets, host, port)
+        server.socket.listen(128)
+        server.endpoints = functools.partial(self.endpoints, host, port)
         self._serve(server)
         return f"127.0.0.1:{server.server_address[1]}"
 
-    def _targets(self, host, port):
-        """Returns the local ports of the endpoints that Kubernetes publishes for a name."""
+    def endpoints(self, host, port):
+        """Returns the local ports that Kubernetes publishes for `SERVICE` or `HOSTNAME.SERVICE`."""
         hostname, _, name = host.rpartition(".")
-        service = self.plane.call("GET", f"{self.api}/services/{name}").json().get("spec", {})
+        service = self.services.get(name, {})
         names = [it["name"] for it in service.get("ports", []) if it["port"] == port]
         return [
             self.port_of(endpoint["targetRef"]["name"], target["port"])
@@ -175,11 +179,15 @@ class Logs(BaseHTTPRequestHandler):
 
 
 class Relay(socketserver.BaseRequestHandler):
-    """Relays a connection to a random endpoint, or closes it if there is none."""
+    """Relays a connection to a random endpoint. It waits for one, because on a busy machine no node may be ready."""
+
+    def connect(self):
+        with contextlib.suppress(ConnectionError, IndexError):
+            return socket.create_connection(("127.0.0.1", random.choice(self.server.endpoints())))
 
     def handle(self):
-        with contextlib.suppress(OSError, IndexError):
-            with socket.create_connection(("127.0.0.1", random.choice(self.server.targets()))) as target:
+        with contextlib.suppress(OSError):
+            with until(self.connect, "an endpoint") as target:
                 other = {self.request: target, target: self.request}
                 for side in other:
                     side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -200,8 +208,8 @@ class Pod:
         self.name, self.ip = self.metadata["name"], next(self.addresses)
         self.folder = kubelet.folder / f"{self.name}-{self.metadata['uid']}"
         self.is_deleted = self.is_ready = False
-        # The exit code of each process, the paths that the last one saw, and the pods that were ready as it stopped.
-        self.exits, self.mounts, self.ready_at_stop = [], {}, None
+        # The exit code of each process, what the last one saw, and the pods that were ready when it was stopped.
+        self.exits, self.mounts, self.variables, self.ready_at_stop = [], {}, {}, None
         self.thread = kubelet.spawn(self._live)
 
     def _live(self):
@@ -268,9 +276,14 @@ class Pod:
 
     def _localize(self, text):
         kubelet = self.kubelet
+
+        def local(pod, port):
+            return f"127.0.0.1:{kubelet.port_of(pod, int(port))}"
+
         with kubelet.lock:
-            text = re.sub(r"0\.0\.0\.0:(\d+)", lambda it: f"127.0.0.1:{kubelet.port_of(self.name, int(it[1]))}", text)
-            text = re.sub(r"([\w-]+\.[\w-]+-peers):(\d+)", lambda it: kubelet.address_of(it[1], int(it[2])), text)
+            text = re.sub(r"0\.0\.0\.0:(\d+)", lambda it: local(self.name, it[1]), text)
+            # Peers connect directly, because a relay would delay their heartbeats on a busy machine.
+            text = re.sub(r"([\w-]+)\.[\w-]+-peers:(\d+)", lambda it: local(it[1], it[2]), text)
             text = re.sub(r"(?<=http://)[a-z-]+(?![\w.:-])", lambda it: kubelet.address_of(it[0], 80), text)
         for path, folder in self.mounts.items():
             text = re.sub(rf"(?<![\w/.-]){re.escape(path)}(?![\w.-])", str(folder), text)
@@ -278,7 +291,7 @@ class Pod:
 
     def _run(self, container, volumes):
         """Runs a container until it exits or the pod is deleted, and returns whether it succeeded."""
-        variables = self._variables(container)
+        variables = self.variables = self._variables(container)
         self.mounts = {
             it["mountPath"]: volumes[it["name"]] / expand(it.get("subPathExpr", ""), variables)
             for it in container["volumeMounts"]

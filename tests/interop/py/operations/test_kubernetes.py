@@ -83,8 +83,8 @@ class Reader:
         done = self.attempt(script)
         assert done.returncode != 0 and message in done.stdout, done.stdout
 
-    def install(self, flags="--set config.server.drain_ms=2000"):
-        """Follows the first section, with more flags for Helm. A shorter drain speeds up every later rollout."""
+    def install(self, flags="--set config.server.drain_ms=2000,config.peers.round_trip_max_ms=300"):
+        """Follows the first section. The default flags speed up rollouts, and tolerate a busy machine."""
         install, first_key = steps("Install")
         self.notes = self.run(f"{install.rstrip()} {flags}")
         shown = self.run(first_key.replace("127.0.0.1:8080", self.address))
@@ -106,7 +106,7 @@ class Reader:
 
     def token(self):
         agent = self.call("POST", "/v1/agents", {"name": uuid.uuid4().hex, "owner": "tests"})
-        return self.call("POST", "/v1/tokens", {"agent_id": agent["id"], "scope": ["a"], "ttl_seconds": 3600})["token"]
+        return self.call("POST", "/v1/tokens", {"agent_id": agent["id"], "scope": ["a"], "ttl": 3600})["token"]
 
     def verifies(self, token, pods):
         urls = [self.kubelet.pod(name).url("http") for name in pods]
@@ -166,6 +166,10 @@ def test_a_node_that_lost_its_disk_returns_only_after_one_command(reader):
     until(lambda: "authrai cluster replace 3" in reader.attempt("kubectl logs authrai-3").stdout, "the node's advice")
     new = reader.kubelet.pod("authrai-3")
     assert new.mounts["/var/lib/authrai"] != old.mounts["/var/lib/authrai"] and not new.is_ready
+    # Its peers can resolve its name, but clients do not reach it.
+    name, port = new.variables["AUTHRAI_PEERS__ADVERTISE"].split(":")
+    until(lambda: reader.kubelet.endpoints(name, int(port)), "a DNS record")
+    until(lambda: len(reader.kubelet.endpoints("authrai", 80)) == 2, "two endpoints")
     reader.run(replace)
     reader.wait_for_members([1, 2, 3])
     assert reader.verifies(token, VOTERS) and new.exits == []
