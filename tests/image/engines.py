@@ -5,6 +5,7 @@ A project is the output of `docker compose config`. Each engine keeps its files 
 
 import json
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -129,8 +130,11 @@ class Buildah:
             self.start(name)
 
     def down(self):
-        for process in self.processes.values():
-            process.terminate()
+        # buildah would turn the signal into SIGKILL, so send it to the container's process.
+        for name in self.processes:
+            for pid in run("ip", "netns", "pids", name).split():
+                if Path(f"/proc/{pid}/comm").read_text().strip() == self.config["Entrypoint"][0]:
+                    os.kill(int(pid), signal.Signals[self.config["StopSignal"]])
         for name, process in self.processes.items():
             assert process.wait(TIMEOUT_S) == 0, self.logs(name)
 
