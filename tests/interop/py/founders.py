@@ -6,14 +6,23 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 import requests
 
 from conftest import TIMEOUT_S, free_port
-from gateways import eventually
 
 #: Every site has certificates for these ids, whether or not it lists them.
 IDS = range(1, 6)
+
+
+def eventually(check, what):
+    """Polls until `check` returns a true value, and returns it. The deadline allows for several elections."""
+    deadline = time.monotonic() + 4 * TIMEOUT_S
+    while not (found := check()):
+        assert time.monotonic() < deadline, what()
+        time.sleep(0.1)
+    return found
 
 
 def authrai(*arguments, **env):
@@ -132,7 +141,13 @@ class Site(contextlib.AbstractContextManager):
         return None
 
     def operate(self, n, *arguments):
-        return authrai("cluster", *arguments, "--url", self.urls[n], AUTHRAI_OPERATOR_KEY=self.key)
+        """Runs an operator command, again if an election makes the node ask for a retry."""
+
+        def attempt():
+            done = authrai("cluster", *arguments, "--url", self.urls[n], AUTHRAI_OPERATOR_KEY=self.key)
+            return "Retry shortly" not in done.stderr and done
+
+        return eventually(attempt, lambda: f"node {n} stays unavailable")
 
     def serves(self, n):
         """Returns whether node `n` serves requests. Fails if it does so as part of a second cluster."""
@@ -149,8 +164,14 @@ class Site(contextlib.AbstractContextManager):
         self.marker = self.marker or (created and created["id"])
         return bool(created)
 
+    def get(self, n, path):
+        return eventually(lambda: self.call(n, "GET", path), lambda: f"node {n} does not serve {path}")
+
     def status(self, n):
-        return eventually(lambda: self.call(n, "GET", "/v1/cluster"), lambda: f"node {n} has no status")
+        return self.get(n, "/v1/cluster")
+
+    def leader(self):
+        return eventually(lambda: self.status(1)["leader"], lambda: "there is no leader")
 
     def wait_until_complete(self):
         """Waits until every listed node serves in its role, and has the marker."""
@@ -179,5 +200,5 @@ class Site(contextlib.AbstractContextManager):
 
     def events(self, name):
         """Returns the node ids in the cluster's audit events of one type."""
-        found = self.call(self.voters[0], "GET", f"/v1/audit?event=cluster.{name}")
+        found = self.get(self.voters[0], f"/v1/audit?event=cluster.{name}")
         return [it["data"]["node_id"] for it in found["data"]]

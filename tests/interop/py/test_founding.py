@@ -14,8 +14,7 @@ import pytest
 import requests
 
 from conftest import TIMEOUT_S
-from founders import Site, authrai
-from gateways import eventually
+from founders import Site, authrai, eventually
 
 nightly = pytest.mark.nightly
 
@@ -27,18 +26,15 @@ def site(tmp_path):
 
 
 def meanwhile(check):
-    """Repeats `check` for as long as an undisturbed cluster takes to form, lose a node, and replace it."""
-    with tempfile.TemporaryDirectory() as folder, Site(Path(folder)) as control:
+    """Repeats `check` until a lone founder has logged its second reminder, after dozens of attempts to found."""
+    with tempfile.TemporaryDirectory() as folder, Site(Path(folder)) as lone:
 
-        def checked(condition):
-            eventually(lambda: (check(), condition())[1], lambda: "the control cluster is stuck")
+        def is_over():
+            check()
+            return lone.log(1).count("waiting to found") >= 2
 
-        control.start(1, 2, 3)
-        checked(lambda: all(map(control.serves, (1, 2, 3))))
-        control.wipe(3)
-        control.start(3)
-        control.replace(3)
-        check()
+        lone.start(1)
+        eventually(is_over, lambda: "the lone founder logs no reminders")
 
 
 def assert_stay_out(site, *nodes):
@@ -137,7 +133,7 @@ def test_wiped_voters_found_a_new_cluster_unless_a_listed_learner_is_running(tmp
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_wiped_node_votes_only_after_each_replacement(site, role):
     site.found()
-    leader = site.status(1)["leader"]
+    leader = site.leader()
     lost = leader if role == "leader" else leader % 3 + 1
     kept, stopped = (n for n in site.voters if n != lost)
     for _ in range(2):
@@ -190,7 +186,7 @@ def test_the_old_disk_of_a_replaced_node_never_votes_again(site):
 @nightly
 def test_replace_rejects_a_running_node(site):
     site.found()
-    leader = site.status(1)["leader"]
+    leader = site.leader()
     for n in (leader, leader % 3 + 1):
         done = site.operate(6 - leader - (leader % 3 + 1), "replace", n, "--yes")
         assert done.returncode != 0 and "running" in done.stderr, done.stderr
