@@ -47,7 +47,9 @@ pub async fn start(cluster: &mut Cluster, count: u64) -> io::Result<JoinSet<()>>
     let issuer = format!("http://chaos.test/o/{organization}/live");
     let config = json!({
         "public_url": PUBLIC_URL, "allow_http": true,
-        "authrai": {"urls": urls, "issuer": issuer, "organization": organization, "environment": "live"},
+        "authrai": {
+            "urls": urls, "issuer": issuer, "organization": organization, "environment": "live",
+        },
         "upstreams": {UPSTREAM: {"url": format!("http://{upstream}"), "protocol": "http"}},
     });
     fs::write(settings.gateway_config(), config.to_string())?;
