@@ -243,7 +243,7 @@ mod tests {
     const WORDS: &str = "\
 dev
 serve
-cluster init certs join status admit remove transfer-leader raise-version confirm-clock replace-operator-key
+cluster init certs join status admit remove transfer-leader raise-version confirm-clock replace replace-operator-key
 gateway add pin run
 backup create verify restore suspended lift
 audit verify monitor checkpoint proof consistency keys export

@@ -16,6 +16,7 @@ use super::operator::{Target, connect, texts};
 
 /// How long the node has to start and ask for its place.
 const ASKS_WITHIN: Duration = Duration::from_secs(60);
+const ELECTION_WITHIN: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `authrai cluster replace`
@@ -62,9 +63,18 @@ async fn waiting_node(
         Some(given) => node["fingerprint"] == given.to_ascii_lowercase(),
         None => node["listed"] == true,
     };
-    let (until, mut has_noted) = (Instant::now() + ASKS_WITHIN, false);
+    let (started, mut has_noted) = (Instant::now(), false);
     loop {
-        let status = client.send(&Request::get("/v1/cluster")).await?;
+        let status = match client.send(&Request::get("/v1/cluster")).await {
+            // If the lost node was the leader, the others are holding an election.
+            Err(Failure { exit: Exit::TryAgain | Exit::Unavailable, .. })
+                if started.elapsed() < ELECTION_WITHIN =>
+            {
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
+            status => status?,
+        };
         let with_id = |list: &str| {
             Vec::from_iter(
                 status[list].as_array().into_iter().flatten().filter(|it| it["id"] == id),
@@ -82,7 +92,7 @@ async fn waiting_node(
                 "node {id} is still running on its data directory. To replace it, restart it with \
                  an empty one first"
             ),
-            _ if Instant::now() >= until => format!(
+            _ if started.elapsed() >= ASKS_WITHIN => format!(
                 "node {id} has not asked to return. Start it with an empty data directory, and \
                  check its log"
             ),

@@ -167,3 +167,12 @@ async fn a_development_node_has_one_administrator_and_undoes_no_suspension() {
     assert_eq!(node.api.get(&path).await.expect(200)["status"], "suspended");
     node.stop().await;
 }
+
+#[tokio::test]
+async fn sign_in_needs_no_organization_id_while_there_is_only_one() {
+    let node = TestNode::start_with(&[("oauth.root_organization", "")]).await;
+    let browser = node.api.with_key(None);
+    assert_eq!(browser.get("/sign-in").await.status, 200);
+    node.operator.post("/v1/organizations", &json!({"name": "second"})).await.expect(201);
+    assert_eq!(browser.get("/sign-in").await.status, 404);
+}

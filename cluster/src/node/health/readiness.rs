@@ -146,8 +146,8 @@ pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
                 {
                     let address = &core.desired.address;
                     tracing::info!(
-                        "not ready: this node has not joined yet; the leader must be able to \
-                         reach it at {address}"
+                        "not ready: this node is not a member yet; the other nodes must be able \
+                         to reach it at {address}"
                     );
                 }
                 Some(reason) => tracing::warn!(reason = reason.name(), "not ready: {reason}"),

@@ -27,7 +27,8 @@ impl Agreement {
         digest: Digest,
         own: &RecentDigests,
     ) -> bool {
-        match own.at(index) {
+        // A node reports index 0 both before and after it applies the first entry.
+        match own.at(index).filter(|_| index > 0) {
             Some(own) if own == digest => {
                 if self.diverged.remove(&node) {
                     log_limited!(
@@ -93,6 +94,13 @@ mod tests {
             let got = agreement.agrees(2, index, Digest(digest), &own);
             assert_eq!(got, agrees, "{index} {digest}");
         }
+    }
+
+    #[test]
+    fn a_founder_that_has_applied_nothing_is_not_diverged() {
+        let own = RecentDigests::default();
+        own.restart(0, Digest(1));
+        assert!(Agreement::default().agrees(2, 0, Digest(0), &own));
     }
 
     #[test]

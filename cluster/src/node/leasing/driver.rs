@@ -302,8 +302,8 @@ impl<M: Machine> Driver<M> {
                     tracing::error!(
                         leader = self.leader,
                         "this node's state differs from the leader's, so it gets no lease and \
-                         serves no requests: remove it from the cluster and replace it with a \
-                         new node"
+                         serves no requests: restart it with an empty data directory, and run \
+                         `authrai cluster replace`"
                     );
                 }
                 self.holder.refused(nonce, reason);

@@ -195,7 +195,11 @@ impl<M: Machine> Core<M> {
         let proposed = Proposed::Admit(Admit { node, admitted, by, at_ms });
         match timeout(CHANGE_MAX, self.raft.client_write(proposed)).await {
             Ok(Ok(_)) => {
-                tracing::info!(node, ?admitted, "a node's admission has changed");
+                tracing::info!(
+                    node,
+                    admitted = admitted.is_some(),
+                    "a node's admission has changed"
+                );
                 ChangeResponse::Done
             }
             Ok(Err(error)) => {

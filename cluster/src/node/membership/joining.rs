@@ -68,7 +68,9 @@ pub(crate) async fn wait_until_member<M: Machine>(
                 if last_answer.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
                     return Err(StartError::NotAdmitted { detail });
                 }
-                if last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
+                // A leader is briefly busy with every change, including this node's own.
+                let is_brief = detail == BUSY && last_answer.elapsed() < JOIN_REMINDER;
+                if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
                     let exists = if core.pledge.get().is_some() { CLUSTER_EXISTS } else { "" };
                     tracing::warn!("{exists}cannot join yet; retrying: {detail}");
                     last_warning = Some(Instant::now());

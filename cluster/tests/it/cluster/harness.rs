@@ -149,7 +149,7 @@ impl Cluster {
         let machine = Counter::default();
         let through = self.running().first().map(|id| self.handle(*id));
         let admitting = through.map(|handle| tokio::spawn(admit(handle, id)));
-        let node = Node::join(config, machine.clone(), targets, |_| {}).await;
+        let node = Box::pin(Node::join(config, machine.clone(), targets, |_| {})).await;
         let node =
             node.inspect_err(|_| admitting.iter().for_each(tokio::task::JoinHandle::abort))?;
         self.set_running(id, node, machine);

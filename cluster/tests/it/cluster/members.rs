@@ -142,7 +142,7 @@ async fn a_node_removed_while_unreachable_reports_its_removal_on_return() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_wiped_node_must_join_under_a_new_id() {
+async fn a_wiped_node_is_not_the_member_whose_id_it_has() {
     let mut cluster = Cluster::start(3).await;
     cluster.handle(1).transfer_leader(1, DEADLINE).await.expect("leads");
     propose(&cluster.handle(1), 1).await;
@@ -151,10 +151,7 @@ async fn a_wiped_node_must_join_under_a_new_id() {
     let address = cluster.places[&3].address;
     let got = Node::start(cluster.config(3, address), Counter::default(), false).await.map(|_| ());
     assert!(matches!(got, Err(StartError::NotInitialized { .. })), "{got:?}");
-    let got = cluster.join(3, |_| {}).await;
-    assert!(matches!(got, Err(StartError::NotAdmitted { .. })), "{got:?}");
     // A node bootstrapped under the old id is not the known member, and gets no data.
-    std::fs::remove_dir_all(cluster.data_dir(3)).expect("removes");
     let config = cluster.config(3, address);
     let impostor = Node::start(config, Counter::default(), true).await.expect("founds");
     impostor.handle().ready().await;

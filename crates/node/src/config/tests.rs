@@ -228,7 +228,7 @@ fn a_dev_only_key_is_an_error_in_production() {
 }
 
 #[test]
-fn dev_has_the_same_plans_and_another_default() {
+fn commercial_limits_are_opt_in() {
     let dev = |env: &[(&str, &str)]| sources(Profile::Dev, None, env).resolve().unwrap().config;
     let serve = resolve("", &[]).unwrap().config;
     let config = dev(&[]);
@@ -238,7 +238,7 @@ fn dev_has_the_same_plans_and_another_default() {
     assert_eq!(serve.plans.offered.0[0].limits.agents, Some(25));
     assert_eq!(
         (serve.plans.default.0.as_str(), config.plans.default.0.as_str()),
-        ("free", "unlimited")
+        ("unlimited", "unlimited")
     );
     let free = dev(&[("AUTHRAI_DEV__PLAN", "free")]);
     assert_eq!(
@@ -250,9 +250,9 @@ fn dev_has_the_same_plans_and_another_default() {
 #[test]
 fn plans_are_tables_in_the_file_and_inline_in_the_environment() {
     let file = "[[plans.offered]]\nname = 'free'\nprice = '0, for now'\nrequests_per_second = 5\n\
-                [[plans.offered]]\nname = 'big'\nprice = 'x'\nagents = 1_000\nrequests_per_second = 9";
+                [[plans.offered]]\nname = 'unlimited'\nprice = 'x'\nagents = 1_000\nrequests_per_second = 9";
     let inline = "[{ name = 'free', price = '0, for now', requests_per_second = 5 }, \
-                  { name = 'big', price = 'x', agents = 1000, requests_per_second = 9 }]";
+                  { name = 'unlimited', price = 'x', agents = 1000, requests_per_second = 9 }]";
     let from_file = resolve(file, &[]).unwrap().config.plans.offered;
     let from_env = resolve("", &[("AUTHRAI_PLANS__OFFERED", inline)]).unwrap().config.plans.offered;
     assert_eq!(from_file, from_env);
@@ -274,7 +274,7 @@ fn the_plans_in_other_keys_must_exist() {
                 "AUTHRAI_PLANS__OFFERED",
                 "[{ name = 'gold', price = 'x', requests_per_second = 1 }]",
             )],
-            "default: `plans.default` is \"free\", but it must be the name of a plan in \
+            "default: `plans.default` is \"unlimited\", but it must be the name of a plan in \
              `plans.offered`",
         ),
         (
