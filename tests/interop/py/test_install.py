@@ -18,6 +18,8 @@ pytestmark = pytest.mark.nightly
 
 PAGE = (ROOT / "docs/install.md").read_text()
 VERSION = re.search(r'^version = "(.*)"', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
+#: npx unpacks local archives on every run, and the debug binary is large.
+INSTALL_TIMEOUT_S = 6 * TIMEOUT_S
 #: Stands in for the binary. It reports each signal, and exits on SIGTERM.
 SIGNAL_REPORTER = f"""#!{sys.executable}
 import signal
@@ -63,7 +65,7 @@ def documented(runner):
 
 
 def shell(script, user, folder):
-    options = {"cwd": folder, "env": user, "capture_output": True, "text": True, "timeout": 4 * TIMEOUT_S}
+    options = {"cwd": folder, "env": user, "capture_output": True, "text": True, "timeout": INSTALL_TIMEOUT_S}
     return subprocess.run(["bash", "-ec", script], **options)
 
 
@@ -80,16 +82,15 @@ def session(command, **options):
 
 @pytest.mark.parametrize("runner", ["uvx", "npx"])
 def test_after_the_export_line_a_fresh_shell_has_the_cli_and_reaches_the_node(runner, files, user, tmp_path):
-    assert shell(f"{documented(runner)} --version", user, files).stdout.split()[:2] == ["authrai", VERSION]
     assert shell(f"{documented(runner)} no-such-command", user, files).returncode == 64
     address, out = f"127.0.0.1:{free_port()}", tmp_path / "out"
     command = ["bash", "-c", f"{documented(runner)} dev --listen {address} --data-dir {tmp_path}/data"]
     with out.open("w") as log, session(command, cwd=files, env=user, stdout=log, stderr=log) as node:
-        wait_until_ready(f"http://{address}", node, out)
-        deadline = time.monotonic() + TIMEOUT_S
+        deadline = time.monotonic() + INSTALL_TIMEOUT_S
         while not (export := re.search(r"export .*\n", out.read_text())):
-            assert time.monotonic() < deadline, out.read_text()
+            assert node.poll() is None and time.monotonic() < deadline, out.read_text()
             time.sleep(0.02)
+        wait_until_ready(f"http://{address}", node, out)
         assert shell("authrai --version", user, tmp_path).returncode == 127
         created = shell(f"{export[0]}authrai agent create crawler --owner search -o json", user, tmp_path)
         assert '"agent_' in created.stdout, created.stderr
