@@ -67,6 +67,7 @@ class Reader:
         self.address = kubelet.address_of(tunnel[1], int(tunnel[2]))
 
     def attempt(self, script):
+        script = script.replace("127.0.0.1:8080", self.address)
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 2 * DEADLINE_S}
         return subprocess.run(["bash", "-eo", "pipefail", "-c", script], cwd=self.folder, env=self.env, **options)
 
@@ -87,7 +88,7 @@ class Reader:
         """Follows the first section. The default flags speed up rollouts, and tolerate a busy machine."""
         install, first_key = steps("Install")
         self.notes = self.run(f"{install.rstrip()} {flags}")
-        shown = self.run(first_key.replace("127.0.0.1:8080", self.address))
+        shown = self.run(first_key)
         operator_key = (self.folder / "certs/operator.key").read_text().strip()
         self.node = Node(f"http://{self.address}", re.search(r"rai_pk_live_\S+", shown)[0], operator_key)
 
@@ -233,12 +234,12 @@ def test_a_new_cluster_is_restored_from(reader, source):
     reader.call("GET", f"/v1/agents/{agent['id']}", url=reader.kubelet.pod("authrai-1").url("http"))
     reader.rejects(f"{UPGRADE} --set restore.file=monday.backup", "Restore into a new release")
 
-    restore, start = steps("Restore")
+    restore, start, suspended = steps("Restore")
     if source == "survivor":
         values = re.search(r"`(restore.file=\S+)`", (DOCS / "kubernetes.md").read_text())[1]
         restore = restore.replace("restore.file=monday.backup", values)
     reader.node.operator_key = re.search(r"rai_op_[\w-]+", reader.run(restore))[0]
-    reader.run(start.replace("rai_op_…", reader.node.operator_key) + "authrai backup lift --all")
+    reader.run(start + suspended.replace("rai_op_…", reader.node.operator_key) + "authrai backup lift --all")
     reader.wait_for_members([4, 5, 6])
     assert reader.verifies(reader.token(), ["authrai-4", "authrai-5", "authrai-6"])
     names = {it["name"] for it in reader.call("GET", "/v1/agents")["data"]}
