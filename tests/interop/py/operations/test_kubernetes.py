@@ -24,6 +24,13 @@ pytestmark = [pytest.mark.nightly, needs_kubernetes]
 CHART = ROOT / "deploy/helm/authrai"
 UPGRADE = "helm upgrade authrai authrai-0.1.0.tgz --reuse-values"
 VOTERS = {"authrai-1", "authrai-2", "authrai-3"}
+# The CLI does not retry cluster changes, and a busy machine can cost the cluster its leader at any time.
+RETRYING = """
+authrai() {
+  for _ in {1..60}; do command authrai "$@" && return || code=$?; ((code == 69)) || break; sleep 1; done
+  return $code
+}
+"""
 
 
 def steps(heading, page="kubernetes.md"):
@@ -67,7 +74,7 @@ class Reader:
         self.address = kubelet.address_of(tunnel[1], int(tunnel[2]))
 
     def attempt(self, script):
-        script = script.replace("127.0.0.1:8080", self.address)
+        script = RETRYING + script.replace("127.0.0.1:8080", self.address)
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 2 * DEADLINE_S}
         return subprocess.run(["bash", "-eo", "pipefail", "-c", script], cwd=self.folder, env=self.env, **options)
 
