@@ -123,10 +123,10 @@ def test_wiped_voters_found_a_new_cluster_unless_a_listed_learner_is_running(tmp
         site.wipe(1, 2, 3)
         site.start(1, 2, 3)
         assert_stay_out(site, 1, 2, 3)
-        site.wipe(4)
+        site.wipe(1, 2, 3, 4)
         # This also shows that the other tests would notice a second cluster.
         with pytest.raises(AssertionError, match="second cluster"):
-            site.wait_until_complete()
+            site.found()
 
 
 @nightly
