@@ -68,10 +68,10 @@ class Reader:
         path = [PROGRAMS, Path(os.environ["AUTHRAI_BIN"]).parent, os.environ["PATH"]]
         config = kubelet.plane.kubeconfig(kubelet.namespace)
         self.env = {"PATH": ":".join(map(str, path)), "HOME": str(folder), "KUBECONFIG": str(config)}
-        self.run(f"tar --dereference -czf authrai-0.1.0.tgz -C {CHART.parent} authrai")
         # This replaces the guide's tunnel, which needs a real kubelet.
         tunnel = re.search(r"port-forward service/(\S+) 8080:(\d+)", (DOCS / "kubernetes.md").read_text())
         self.address = kubelet.address_of(tunnel[1], int(tunnel[2]))
+        self.run(f"tar --dereference -czf authrai-0.1.0.tgz -C {CHART.parent} authrai")
 
     def attempt(self, script):
         script = RETRYING + script.replace("127.0.0.1:8080", self.address)
