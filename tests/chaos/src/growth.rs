@@ -2,14 +2,13 @@
 //! [`leveling`] decides whether the usage levels off.
 
 use crate::{
-    checker::leveling::{self, GROWTH_MAX_PERCENT, SERIES},
+    checker::leveling::{self, GROWTH_MAX_MB, GROWTH_MAX_PERCENT, MEGABYTE, SERIES},
     history::Event,
 };
 
 /// The number of periods into which the table divides a run.
 const PERIODS: u64 = 10;
 const SECOND_NS: u64 = 1_000_000_000;
-const MEGABYTE: u64 = 1_000_000;
 
 /// Returns a Markdown table of the peak values per period, and of the medians that are compared.
 pub fn table(history: &[Event], lasted_ns: u64) -> String {
@@ -34,7 +33,7 @@ pub fn table(history: &[Event], lasted_ns: u64) -> String {
     }
     columns.push(("join, s".into(), peaks(&join, SECOND_NS)));
     let conclusion = match leveling::is_required(history) {
-        true => format!("No median may grow by more than {GROWTH_MAX_PERCENT}%."),
+        true => format!("A median may grow by {GROWTH_MAX_PERCENT}% or {GROWTH_MAX_MB} MB."),
         false => "Leveling off was not checked: that takes --rate and a longer run.".into(),
     };
     format!("{}\n{conclusion}\n", markdown(&columns))

@@ -6,8 +6,11 @@
 use super::{Rule, Verdict};
 use crate::history::{Event, Footprint, gateways::FIRST_GATEWAY};
 
-/// The tolerated growth. People, agents and approvals outlive a run, so some is legitimate.
+/// The tolerated growth is the larger of these. People, agents and approvals outlive a run, and add
+/// a few megabytes however small the rest is.
 pub const GROWTH_MAX_PERCENT: u64 = 15;
+pub const GROWTH_MAX_MB: u64 = 5;
+pub const MEGABYTE: u64 = 1_000_000;
 
 /// A measured quantity.
 pub struct Series {
@@ -51,6 +54,10 @@ pub fn is_required(history: &[Event]) -> bool {
     matches!(history.first(), Some(Event::Begun { levels_off: true, .. }))
 }
 
+fn tolerance(bytes: u64) -> u64 {
+    (bytes * GROWTH_MAX_PERCENT / 100).max(GROWTH_MAX_MB * MEGABYTE)
+}
+
 pub(super) fn check(history: &[Event], verdict: &mut Verdict) {
     if !is_required(history) {
         return;
@@ -59,7 +66,7 @@ pub(super) fn check(history: &[Event], verdict: &mut Verdict) {
         match series.medians(history, verdict.lasted_ns) {
             None if *of_gateways && verdict.gateways == 0 => {}
             None => verdict.violation(Rule::NotChecked, || format!("{name} was not measured")),
-            Some([before, after]) if after * 100 <= before * (100 + GROWTH_MAX_PERCENT) => {}
+            Some([before, after]) if after <= before + tolerance(before) => {}
             Some([before, after]) => verdict.violation(Rule::KeptGrowing, || {
                 format!("the median of {name} grew from {before} to {after} bytes")
             }),
@@ -72,7 +79,7 @@ mod tests {
     use super::*;
 
     /// Checks a run that measures node 1 and the first gateway nine times, and returns the broken
-    /// rules. `process` has the given memory usage, and everything else is constant.
+    /// rules. `process` has the given memory usage in MB, and everything else is constant.
     fn broken(levels_off: bool, process: u64, memory: &[u64]) -> Vec<Rule> {
         let mut history = vec![Event::Begun {
             seed: 1,
@@ -84,9 +91,9 @@ mod tests {
             gateways: 1,
             levels_off,
         }];
-        for (at, bytes) in (0..).step_by(10).zip(memory) {
+        for (at, megabytes) in (0..).step_by(10).zip(memory) {
             history.extend([1, FIRST_GATEWAY].map(|node| {
-                let memory_bytes = if node == process { *bytes } else { 100 };
+                let memory_bytes = MEGABYTE * if node == process { *megabytes } else { 100 };
                 let footprint = Footprint { disk_bytes: 9, journal_bytes: 0, memory_bytes };
                 Event::Measured { at: at + 5, node, footprint }
             }));
@@ -104,6 +111,8 @@ mod tests {
             assert_eq!(broken(true, process, &growing), [Rule::KeptGrowing]);
             assert_eq!(broken(false, process, &growing), []);
         }
+        assert_eq!(broken(true, 1, &[1, 1, 1, 2, 2, 2, 7, 7, 7]), []);
+        assert_eq!(broken(true, 1, &[1, 1, 1, 2, 2, 2, 8, 8, 8]), [Rule::KeptGrowing]);
         assert_eq!(broken(true, 1, &growing[..6]), [Rule::NotChecked]);
     }
 }
