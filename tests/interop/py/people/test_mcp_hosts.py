@@ -153,7 +153,7 @@ def test_finance_approves_claude_codes_large_refund_and_the_budget_caps_the_sum(
 
 
 def test_the_settings_for_editors_name_the_registered_server():
-    (resource,) = re.findall(r"resource create (\S+)", blocks("sh", PAGE)[0])
+    (resource,) = re.findall(r"identifier: (\S+)", blocks("sh", PAGE)[0])
     for settings in blocks("json", PAGE):
         (servers,) = json.loads(settings).values()
         assert servers["files"]["url"] == resource

@@ -20,7 +20,7 @@ def analyst(node, tmp_path_factory):
     script = "".join(blocks("sh", "sdks.md")) + "env | grep ^AUTHRAI_CLIENT_"
     done = run_shell(node, script, tmp_path_factory.mktemp("analyst"))
     assert done.returncode == 0, done.stderr
-    return dict(line.split("=") for line in done.stdout.splitlines())
+    return dict(line.split("=") for line in done.stdout.splitlines() if line.startswith("AUTHRAI_CLIENT_"))
 
 
 def programs(language):
