@@ -186,7 +186,7 @@ def test_a_node_that_lost_its_disk_returns_only_after_one_command(reader):
 def test_the_cluster_outlives_its_release_and_its_volumes_grow(reader):
     reader.install()
     token = reader.token()
-    reader.run("helm uninstall authrai --cascade=foreground --wait")
+    reader.run("helm uninstall authrai; kubectl delete pods --all")
     reader.run(steps("Install")[0][steps("Install")[0].index("helm install") :])
     pods = dict(reader.kubelet.pods)
     reader.rejects(f"{UPGRADE} --set voters.storage.size=50Gi", "cannot change voters.storage in place")
