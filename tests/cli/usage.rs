@@ -156,7 +156,7 @@ async fn corrupt_data_is_reported_and_prevents_startup() {
 }
 
 #[tokio::test]
-async fn dev_prints_new_keys_once_and_accepts_a_fixed_key() {
+async fn every_start_of_dev_prints_keys_that_work() {
     let folder = tempfile::tempdir().expect("a folder");
     let data_dir = folder.path().join("data");
     let mut node = Node::dev(&data_dir, &[]).ready().await;
@@ -166,9 +166,20 @@ async fn dev_prints_new_keys_once_and_accepts_a_fixed_key() {
 
     let mut node = Node::dev(&data_dir, &[]).ready().await;
     let printed = node.printed();
-    assert!(!printed.contains(&first) && !printed.contains(&operator), "{printed}");
-    assert!(printed.contains("key generate"), "{printed}");
-    node.caller(&first).get("/v1/agents").await.expect(200);
+    assert!(printed.contains(&format!("AUTHRAI_KEY={first}")), "{printed}");
+    assert_eq!(node.shown_key("rai_op_"), operator);
+    assert_eq!(mode(&data_dir.join("dev-keys")), 0o600);
+    let keys = node.caller(&first).get("/v1/api-keys").await.expect(200);
+    let id = keys["data"][0]["id"].as_str().expect("an id");
+    let spare = serde_json::json!({"name": "spare", "environment": "live"});
+    node.caller(&first).post("/v1/api-keys", &spare).await.expect(201);
+    node.caller(&first).delete(&format!("/v1/api-keys/{id}")).await.expect(200);
+    node.stop();
+
+    // A deleted key is replaced, never restored.
+    let mut node = Node::dev(&data_dir, &[]).ready().await;
+    node.api().get("/v1/agents").await.expect(200);
+    node.caller(&first).get("/v1/agents").await.expect(401);
     node.stop();
 
     let fixed = out(&run(&["key", "generate"], &[]));

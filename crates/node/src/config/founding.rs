@@ -6,7 +6,7 @@ use authrai_cluster::ListedNode;
 use serde::Deserialize;
 use toml::de::ValueDeserializer;
 
-use super::{addresses::HostPort, schema::Config, setting::Setting};
+use super::{addresses::HostPort, setting::Setting};
 use crate::limits::{LISTED_NODES_MAX, LISTED_VOTERS_MAX};
 
 /// The nodes in `founding.members`.
@@ -50,27 +50,6 @@ impl NodeTable {
             address: HostPort::parse(&self.address)?.0,
             certificate: PathBuf::parse(&self.certificate_file)?,
             voter: self.voter.unwrap_or(true),
-        })
-    }
-}
-
-impl Config {
-    /// Returns this node's entry in `founding.members`.
-    pub fn listed_self(&self) -> Option<&ListedNode> {
-        self.founding.members.0.iter().find(|node| node.id == self.node_id)
-    }
-
-    /// Returns a contradiction between `founding.members` and another key.
-    pub(super) fn founding_conflict(&self) -> Option<String> {
-        let (id, own) = (self.node_id, self.listed_self());
-        if !self.founding.members.0.is_empty() && self.peers.listen.is_none() {
-            return Some("needs `peers.listen` and this node's certificate; set them too".into());
-        }
-        own.filter(|own| own.voter != self.peers.voter).map(|own| {
-            let voter = own.voter;
-            format!(
-                "has `voter = {voter}` for node {id}, but `peers.voter` differs; make them equal"
-            )
         })
     }
 }

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use authrai_cluster::ListedNode;
 use authrai_sys::spelling::nearest;
 use serde::Deserialize;
 use toml::{
@@ -291,11 +292,20 @@ impl Layers {
         }
     }
 
+    /// Checks that `founding.members` agrees with the `[peers]` section.
     fn check_founding(&mut self, config: &Config) {
-        let key = "founding.members";
-        if let Some((why, given)) = config.founding_conflict().zip(self.given.get(key)) {
-            self.problems.push(format!("{}: `{key}` {why}", given.origin));
-        }
+        let Some(given) = self.given.get("founding.members") else { return };
+        let why = match config.listed_self() {
+            _ if config.founding.members.0.is_empty() => return,
+            _ if config.peers.listen.is_none() => {
+                "needs `peers.listen` and this node's certificate; set them too".to_owned()
+            }
+            Some(ListedNode { id, voter, .. }) if *voter != config.peers.voter => format!(
+                "has `voter = {voter}` for node {id}, but `peers.voter` differs; make them equal"
+            ),
+            Some(_) | None => return,
+        };
+        self.problems.push(format!("{}: `founding.members` {why}", given.origin));
     }
 
     /// Checks that the plans referenced by other keys exist in `plans.offered`.
@@ -384,6 +394,11 @@ impl Config {
     /// port may differ from the configured one.
     pub fn local_url(&self, address: SocketAddr) -> String {
         local_url(address, self.tls.certificate_file.is_some())
+    }
+
+    /// Returns this node's entry in `founding.members`.
+    pub fn listed_self(&self) -> Option<&ListedNode> {
+        self.founding.members.0.iter().find(|node| node.id == self.node_id)
     }
 }
 
