@@ -22,7 +22,8 @@ const NO_LEADER: &str =
     "it does not know of a leader. Check that a majority of the voters is running";
 const BUSY: &str =
     "the leader cannot change the membership right now. Check `authrai cluster status`";
-const CLUSTER_EXISTS: &str = "this node is empty, but its cluster already exists, and it ";
+const CLUSTER_EXISTS: &str = ". This node is empty, but its cluster already exists. If most voters \
+                              lost their disks, see docs/runbooks/lost-quorum.md";
 
 /// A cluster member that a new node sends its join request to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +73,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
                 let is_brief = detail == BUSY && last_answer.elapsed() < JOIN_REMINDER;
                 if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
                     let exists = if core.pledge.get().is_some() { CLUSTER_EXISTS } else { "" };
-                    tracing::warn!("{exists}cannot join yet; retrying: {detail}");
+                    tracing::warn!("cannot join yet; retrying: {detail}{exists}");
                     last_warning = Some(Instant::now());
                 }
             }
