@@ -44,7 +44,8 @@ async fn a_damaged_snapshot_is_reported_with_a_remedy_and_a_damaged_identity_is_
     let got = try_start(config.clone(), 0).await.map(|_| ());
     assert!(is_damaged(&got), "{got:?}");
     let message = got.expect_err("damaged").to_string();
-    for part in [&*snapshot.to_string_lossy(), "`authrai cluster join ", "`authrai backup restore "]
+    for part in
+        [&*snapshot.to_string_lossy(), "`authrai cluster replace ", "`authrai backup restore "]
     {
         assert!(message.contains(part), "{message}");
     }
