@@ -84,7 +84,7 @@ def test_every_other_guide_asks_for_an_empty_node():
 def test_nothing_installs_our_package_names_from_a_registry():
     ours = r"""['"`]?(authrai(\[|-client(?! --path)|['"`]?$)|@authrai/)"""
     for page in [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("examples/*/*.md"), *ROOT.glob("sdk/*/*.md")]:
-        assert not re.search(rf"([Ii]nstall|add|npx|uvx) {ours}", page.read_text(), re.MULTILINE), page
+        assert not re.search(rf"\b([Ii]nstall|add|npx|uvx) {ours}", page.read_text(), re.MULTILINE), page
     for file in ROOT.glob("examples/*/requirements.txt"):
         assert not re.search("^authrai", file.read_text(), re.MULTILINE), file
     for file in ROOT.glob("examples/*/package.json"):
