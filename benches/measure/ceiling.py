@@ -169,7 +169,7 @@ def _versus_etcd(place: str, many: Sequence[_Runs], lone: Sequence[_Runs]) -> li
     """Returns the rows that compare us with etcd, with many clients and with one."""
     what = f"Issue, {place}, {CLIENTS} clients"
     return [
-        *_compare(what, "etcd", many, 1.1),
+        *_compare(what, "etcd", many, 1.2),
         compared(f"{what}, p50 vs. etcd", (many[0].p50, many[1].p50), None),
         compared(f"Issue, {place}, one client, p50 vs. etcd", (lone[0].p50, lone[1].p50), ("≤", 1)),
     ]

@@ -95,7 +95,7 @@ def issue(session: Session) -> list[Row]:
         compared(
             "Overload: verifications vs. without it",
             (Spread(loaded, Unit.PER_SECOND), Spread(quiet, Unit.PER_SECOND)),
-            ("≥", 0.5),
+            ("≥", 0.6),
         ),
         limited("Overload: time to recover", _recovery(after, rate), 1),
         Row(
