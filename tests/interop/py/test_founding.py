@@ -117,11 +117,15 @@ def test_two_wiped_nodes_never_found_or_serve(site, survivor):
 
 
 @nightly
-def test_wiped_voters_found_a_new_cluster_unless_a_listed_learner_is_running(tmp_path):
+def test_wiped_voters_found_no_new_cluster_while_a_listed_learner_has_its_disk(tmp_path):
     with Site(tmp_path, learners=[4]) as site:
         site.found()
+        site.kill(4)
         site.wipe(1, 2, 3)
         site.start(1, 2, 3)
+        site.wait_for_log(1, "waiting to found the cluster: node 4")
+        assert_stay_out(site, 1, 2, 3)
+        site.start(4)
         assert_stay_out(site, 1, 2, 3)
         site.wipe(1, 2, 3, 4)
         # This also shows that the other tests would notice a second cluster.

@@ -1,7 +1,7 @@
 //! Founds a cluster from empty nodes, without an operator.
 //!
-//! 1. Once every listed voter reports that it is empty, the one with the lowest id proposes a
-//!    *roster* of their data directories.
+//! 1. Once every listed node reports that it is empty, the voter with the lowest id proposes a
+//!    *roster* of the voters' data directories.
 //! 2. A directory durably *pledges* itself to the first roster that it hears of, and never to
 //!    another.
 //! 3. Once every listed voter is pledged to the same roster, the directories in it start Raft with
@@ -121,7 +121,10 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
         Some(_) => {}
     }
     let voters = || polled.iter().filter(|it| it.voter);
-    let missing: Vec<String> = voters().filter_map(|it| obstacle(mine, it)).collect();
+    // A learner that does not respond may have the only surviving disk of an earlier cluster.
+    let is_needed = |it: &&Polled| it.voter || mine.pledge.is_none() && it.report.is_err();
+    let missing: Vec<String> =
+        polled.iter().filter(is_needed).filter_map(|it| obstacle(mine, it)).collect();
     if !missing.is_empty() {
         return Step::Wait(missing.join("; "));
     }
@@ -139,7 +142,7 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
     }
 }
 
-/// Explains how the `other` voter differs from this node, if it does.
+/// Explains how the `other` node differs from this node, if it does.
 fn obstacle(mine: &FoundingReport, other: &Polled) -> Option<String> {
     let why = match &other.report {
         Err(cause) => cause,

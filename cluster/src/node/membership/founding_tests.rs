@@ -27,7 +27,7 @@ fn step(own: u64, reports: &[Option<FoundingReport>]) -> Step {
 }
 
 #[test]
-fn founding_needs_every_voter_to_be_empty_and_then_pledged() {
+fn founding_needs_every_node_to_be_empty_and_every_voter_to_be_pledged() {
     let wait = |why: &str| Step::Wait(why.to_owned());
     let (e, p) = (|id| Some(empty(id)), |id| Some(pledged(id)));
     let member = |id| Some(FoundingReport { has_joined: true, ..pledged(id) });
@@ -35,7 +35,9 @@ fn founding_needs_every_voter_to_be_empty_and_then_pledged() {
     let other = Some(FoundingReport { settings: [2; 32], ..empty(20) });
     for (own, reports, expected) in [
         (1, vec![e(10), e(20), e(30)], Step::Pledge(roster())),
-        (1, vec![e(10), e(20), e(30), None], Step::Pledge(roster())),
+        (1, vec![e(10), e(20), e(30), None], wait("node 4 is down")),
+        (1, vec![e(10), e(20), e(30), other.clone()], Step::Pledge(roster())),
+        (1, vec![p(10), p(20), p(30), None], Step::Found(roster())),
         (1, vec![e(10), e(20), e(30), stranger.clone()], Step::Pledge(Roster::default())),
         (1, vec![e(10), e(20), None], wait("node 3 is down")),
         (1, vec![e(10), other, e(30)], wait(&format!("node 2 {OTHER_SETTINGS}"))),
