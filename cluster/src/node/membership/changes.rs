@@ -79,7 +79,10 @@ impl<M: Machine> Core<M> {
             None if admitted.is_some() => {
                 self.waiting.remove(join.node, fingerprint);
                 let nodes = BTreeMap::from([(join.node, desired)]);
-                self.commit(ChangeMembers::AddNodes(nodes)).await.map(|()| JoinResponse::Learner)
+                let description = format!("add node {} as a learner", join.node);
+                self.commit(ChangeMembers::AddNodes(nodes), description)
+                    .await
+                    .map(|()| JoinResponse::Learner)
             }
             // The configuration admits an id only once: it then has an admission, is a member, or
             // was removed.
@@ -107,7 +110,10 @@ impl<M: Machine> Core<M> {
                     return JoinResponse::Busy;
                 }
                 let nodes = BTreeMap::from([(join.node, desired)]);
-                self.commit(ChangeMembers::SetNodes(nodes)).await.map(|()| JoinResponse::Busy)
+                let description = format!("update node {}", join.node);
+                self.commit(ChangeMembers::SetNodes(nodes), description)
+                    .await
+                    .map(|()| JoinResponse::Busy)
             }
             Some(_) if membership.voter_ids().any(|voter| voter == join.node) => {
                 Ok(JoinResponse::Voter)
@@ -119,7 +125,10 @@ impl<M: Machine> Core<M> {
             Some(_) if join.voter && can_get_vote(&metrics, join.node) => {
                 self.waiting.remove(join.node, fingerprint);
                 let ids = BTreeSet::from([join.node]);
-                self.commit(ChangeMembers::AddVoterIds(ids)).await.map(|()| JoinResponse::Voter)
+                let description = format!("make node {} a voter", join.node);
+                self.commit(ChangeMembers::AddVoterIds(ids), description)
+                    .await
+                    .map(|()| JoinResponse::Voter)
             }
             Some(_) => Ok(JoinResponse::Learner),
         };
@@ -214,9 +223,12 @@ impl<M: Machine> Core<M> {
         }
     }
 
-    /// Commits one change and waits until it is applied locally.
-    async fn commit(&self, change: ChangeMembers<u64, Member>) -> Result<(), ChangeFailed> {
-        let description = format!("{change}");
+    /// Commits one change and waits until it is applied locally. `description` is for the log.
+    async fn commit(
+        &self,
+        change: ChangeMembers<u64, Member>,
+        description: String,
+    ) -> Result<(), ChangeFailed> {
         // `false` removes the node entirely instead of demoting it to a learner.
         match timeout(CHANGE_MAX, self.raft.change_membership(change, false)).await {
             Ok(Ok(_)) => {
@@ -307,7 +319,10 @@ impl<M: Machine> Core<M> {
         let voter = membership.voter_ids().any(|voter| voter == node);
         let change =
             if voter { ChangeMembers::RemoveVoters(ids) } else { ChangeMembers::RemoveNodes(ids) };
-        self.commit(change).await.map_or(ChangeResponse::Retry, |()| ChangeResponse::Done)
+        let description = format!("remove node {node}");
+        self.commit(change, description)
+            .await
+            .map_or(ChangeResponse::Retry, |()| ChangeResponse::Done)
     }
 
     async fn transfer(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
@@ -346,7 +361,8 @@ pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
             // If the lock is taken, another task is changing the membership.
             if let Ok(_turn) = core.changes.try_lock() {
                 // Adding no voters makes the engine commit the new configuration on its own.
-                let _ = core.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await;
+                let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
+                let _ = core.commit(no_change, "finish an interrupted change".into()).await;
             }
             sleep(RETRY_PAUSE_MAX).await;
         } else if metrics.changed().await.is_err() {
