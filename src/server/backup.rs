@@ -22,7 +22,7 @@ use authrai_node::{
 };
 use authrai_sys::{
     clock, mint,
-    secrets::{KeyFile, KeyKind, Secret},
+    secrets::{KeyFile, KeyHash, KeyKind, Secret},
 };
 
 use super::{SIGNING_KEYS, StartError, open::storage, permissions};
@@ -107,6 +107,7 @@ fn activate_newest_key(
 
 fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Command {
     let Contents { origin, sha256, .. } = contents;
+    let name = "first operator after the restore".into();
     let restore = Restore {
         cluster,
         backup: BackupOrigin {
@@ -115,7 +116,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
             at: origin.at_ms,
             sha256: *sha256,
         },
-        operator_key: new_operator_key("first operator after the restore".into(), operator_key),
+        operator_key: new_operator_key(name, KeyHash::of(operator_key)),
     };
     Command {
         actor: Actor::Setup(()),

@@ -10,7 +10,7 @@ use authrai_core::{
 };
 use authrai_sys::{
     mint,
-    secrets::{KeyKind, Secret},
+    secrets::{KeyHash, KeyKind, Secret},
 };
 
 use super::{Requests, WithSecret};
@@ -42,14 +42,10 @@ impl NewApiKey {
     }
 }
 
-/// Returns the command that creates an operator key with this secret.
-pub fn new_operator_key(name: String, secret: &Secret) -> CreateOperatorKey {
-    CreateOperatorKey {
-        id: OperatorKeyId::from_ulid(mint::ulid()),
-        name,
-        secret_hash: secret.hash(),
-        last_four: secret.last_four().to_owned(),
-    }
+/// Returns the command that creates an operator key.
+pub fn new_operator_key(name: String, key: KeyHash) -> CreateOperatorKey {
+    let KeyHash { hash: secret_hash, last_four } = key;
+    CreateOperatorKey { id: OperatorKeyId::from_ulid(mint::ulid()), name, secret_hash, last_four }
 }
 
 impl Requests {
@@ -99,7 +95,8 @@ impl Requests {
         name: String,
     ) -> ProposalResult<WithSecret<OperatorKey>> {
         let secret = Secret::mint(KeyKind::Operator);
-        self.propose_with_secret(context, new_operator_key(name, &secret), &secret).await
+        let create = new_operator_key(name, KeyHash::of(&secret));
+        self.propose_with_secret(context, create, &secret).await
     }
 
     /// Proposes a command whose reply contains `secret`.

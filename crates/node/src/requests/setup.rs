@@ -11,7 +11,7 @@ use authrai_core::{
     audit::SetAuditSettings,
     billing::{ChangePlan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
-    operator_key::{CreateOperatorKey, ReplaceOperatorKey},
+    operator_key::ReplaceOperatorKey,
     organization::CreateOrganization,
     person::{Person, PersonStatus},
 };
@@ -48,12 +48,7 @@ pub async fn first_operator_key(
 /// Creates the first operator key from its hash, unless the cluster has one.
 pub async fn hashed_operator_key(requests: &Requests, key: &KeyHash) -> Result<(), CommandError> {
     if requests.views().load().state.operator_keys.is_empty() {
-        let create = CreateOperatorKey {
-            id: OperatorKeyId::from_ulid(mint::ulid()),
-            name: "first operator".into(),
-            secret_hash: key.hash,
-            last_four: key.last_four.clone(),
-        };
+        let create = new_operator_key("first operator".into(), key.clone());
         when_ready(requests.propose(context(), create)).await?;
     }
     Ok(())
@@ -69,7 +64,7 @@ pub async fn replace_operator_key(
 ) -> Result<(), CommandError> {
     let secret = Secret::mint(KeyKind::Operator);
     show(&secret).map_err(CommandError::Failed)?;
-    let new = new_operator_key("replacement of a lost key".into(), &secret);
+    let new = new_operator_key("replacement of a lost key".into(), KeyHash::of(&secret));
     when_ready(requests.propose(context(), ReplaceOperatorKey { lost, new })).await?;
     Ok(())
 }
