@@ -40,7 +40,8 @@ def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peer
 
 def _optimize(target: Path, name: str) -> Path:
     subprocess.run([ROOT / "scripts/optimize", name], check=True, stdout=sys.stderr)
-    return target / "pgo" / name
+    # `--account` needs the symbols.
+    return target / "pgo" / f"{name}-symbols"
 
 
 def _cargo(*what: str) -> None:
