@@ -137,11 +137,10 @@ fn token_with_an_invalid_parent_is_rejected() {
     assert_eq!(invalid_field(result), "subject_token");
 }
 
-/// Races an exchange against a revocation, in either log order. Build with `AUTHRAI_RACES=100000`
-/// to set the number of races.
+/// Races an exchange against a revocation, in either log order, 128 times per `PROPTEST_CASES`.
 #[test]
 fn no_race_leaves_a_valid_child_of_a_revoked_token() {
-    let races = option_env!("AUTHRAI_RACES").map_or(20_000, |races| races.parse().unwrap());
+    let races = 128 * u128::from(proptest::test_runner::Config::default().cases);
     let mut world = world();
     for round in 0..races {
         let (parent, child) = (100 + 2 * round, 101 + 2 * round);
