@@ -228,11 +228,11 @@ pub const SUMMARY_LOOK_EVERY_MS: u64 = 500;
 pub const TOKEN_REQUESTS_MIN: usize = 512;
 /// How long a token request may wait in a long queue before it gets a 503.
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
-/// The rate at which an overloaded node sends rejections of token requests. Each costs about as
-/// much CPU time as two verifications.
-pub const TOKEN_REJECTIONS_PER_SECOND: u64 = 1_000;
-/// The longest that a rejection is delayed to keep to that rate.
-pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 2_000;
+/// The rate at which an overloaded node sends rejections of token requests, per worker thread. Each
+/// costs about as much CPU time as four verifications.
+pub const TOKEN_REJECTIONS_PER_THREAD_SECOND: u64 = 500;
+/// The longest that a rejection is delayed to keep to that rate. A gateway waits for 5 s.
+pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 4_000;
 /// How long a token request may wait in a short queue, where the only cause of delay is a brief
 /// stall, such as a slow disk.
 pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
@@ -247,10 +247,9 @@ pub const TOKEN_BATCHES_IN_FLIGHT: usize = 3;
 pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
 /// The token window: maximum token requests across all in-flight batches.
 pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
-/// The floor for the token window, on a node whose verifications are waiting for a thread.
-pub const TOKENS_IN_FLIGHT_MIN: usize = 4;
-/// The token rate that a node sustains even at the minimum window, regardless of commit latency.
-pub const TOKENS_PER_SECOND_MIN: u64 = 1_000;
+/// The token rate per worker thread that a node sustains while its window is closed, regardless of
+/// commit latency.
+pub const TOKENS_PER_THREAD_SECOND_MIN: u64 = 500;
 /// Maximum requests in a batch dispatched only to sustain the minimum token rate. Signing them
 /// takes about [`TASK_WAIT_MAX_US`].
 pub const TOKEN_PACED_BATCH_MAX_REQUESTS: usize = 32;

@@ -7,7 +7,8 @@
 //!
 //! A window alone would limit a node far from the leader to a few tokens per round trip, even
 //! though a request awaiting its commit uses no CPU. So small batches may exceed the window, at a
-//! fixed minimum rate. The number in flight then scales with commit latency.
+//! minimum rate. The number in flight then scales with commit latency. That rate is per thread, so
+//! that it takes the same share of a small node as of a large one.
 //!
 //! By Little's law, a request waits as long as the node takes to serve the requests ahead of it. So
 //! the node admits only as many as it can complete in [`limits::TOKEN_WAIT_MAX_MS`].
@@ -26,13 +27,20 @@ pub(super) struct AdaptiveLimit {
     in_flight: usize,
     /// Requests completed per second.
     per_second: f64,
+    /// The token rate that is sustained regardless of the window.
+    per_second_min: u64,
 }
 
 impl AdaptiveLimit {
-    pub(super) const MOST: Self = Self {
-        in_flight: limits::TOKENS_IN_FLIGHT_MAX,
-        per_second: limits::TOKEN_REQUESTS.total as f64 * 1000.0 / limits::TOKEN_WAIT_MAX_MS as f64,
-    };
+    /// Returns the highest limits, for a node with this many worker threads.
+    pub(super) fn new(threads: u64) -> Self {
+        let requests = limits::TOKEN_REQUESTS.total as f64;
+        Self {
+            in_flight: limits::TOKENS_IN_FLIGHT_MAX,
+            per_second: requests * 1000.0 / limits::TOKEN_WAIT_MAX_MS as f64,
+            per_second_min: threads * limits::TOKENS_PER_THREAD_SECOND_MIN,
+        }
+    }
 
     /// Returns the capacity updated with a new sample. `rate` is the number of requests completed
     /// per second, given only if the node was saturated. Otherwise the rate says nothing about
@@ -43,8 +51,9 @@ impl AdaptiveLimit {
             false => self.in_flight + limits::TOKENS_IN_FLIGHT_STEP,
         };
         Self {
-            in_flight: in_flight.clamp(limits::TOKENS_IN_FLIGHT_MIN, limits::TOKENS_IN_FLIGHT_MAX),
+            in_flight: in_flight.min(limits::TOKENS_IN_FLIGHT_MAX),
             per_second: self.per_second + rate.map_or(0.0, |it| NEWEST * (it - self.per_second)),
+            ..self
         }
     }
 
@@ -54,13 +63,13 @@ impl AdaptiveLimit {
     pub(super) fn batch_size(self, batches: usize, in_flight: usize, gap: Duration) -> usize {
         use limits::{
             TOKEN_BATCH_GAP_MAX_MS, TOKEN_BATCH_MAX_REQUESTS, TOKEN_BATCHES_IN_FLIGHT,
-            TOKEN_PACED_BATCH_MAX_REQUESTS, TOKENS_IN_FLIGHT_MAX, TOKENS_PER_SECOND_MIN,
+            TOKEN_PACED_BATCH_MAX_REQUESTS, TOKENS_IN_FLIGHT_MAX,
         };
         let in_window = self.in_flight.saturating_sub(in_flight).min(TOKEN_BATCH_MAX_REQUESTS);
         if gap < Duration::from_millis(TOKEN_BATCH_GAP_MAX_MS) {
             return if batches < TOKEN_BATCHES_IN_FLIGHT { in_window } else { 0 };
         }
-        let earned = (gap.as_secs_f64() * TOKENS_PER_SECOND_MIN as f64) as usize;
+        let earned = (gap.as_secs_f64() * self.per_second_min as f64) as usize;
         let room = TOKENS_IN_FLIGHT_MAX.saturating_sub(in_flight);
         in_window.max(earned.min(TOKEN_PACED_BATCH_MAX_REQUESTS).min(room))
     }
@@ -79,7 +88,7 @@ mod tests {
     use super::*;
     use crate::limits::{
         PACE_MEASURED_EVERY_MS, TOKEN_PACED_BATCH_MAX_REQUESTS, TOKENS_IN_FLIGHT_MAX,
-        TOKENS_PER_SECOND_MIN,
+        TOKENS_PER_THREAD_SECOND_MIN,
     };
 
     /// The result of simulating a node saturated with verifications for [`SIMULATED_S`].
@@ -95,8 +104,8 @@ mod tests {
 
     /// Simulates such a node in 1 ms steps. Like the actor, it starts batches only when a request
     /// arrives, a batch finishes, or a measurement completes (late, on a busy node).
-    fn simulate(requests_per_second: u64, commit_ms: u64) -> Outcome {
-        let pace = after(AdaptiveLimit::MOST, 100, true, None);
+    fn simulate(threads: u64, requests_per_second: u64, commit_ms: u64) -> Outcome {
+        let pace = after(AdaptiveLimit::new(threads), 100, true, None);
         let (mut queue, mut batches) = (VecDeque::new(), VecDeque::<(u64, usize)>::new());
         let (mut outcome, mut last_batch_ms) = (Outcome::default(), 0);
         for now in 0..SIMULATED_S * 1_000 {
@@ -126,8 +135,8 @@ mod tests {
     #[test]
     fn busy_node_sustains_a_modest_rate_at_any_latency() {
         for commit_ms in [2, 30, 150, 300, 600] {
-            for rate in [100, 800] {
-                let outcome = simulate(rate, commit_ms);
+            for (threads, rate) in [(1, 100), (2, 800)] {
+                let outcome = simulate(threads, rate, commit_ms);
                 assert!(outcome.longest_wait_ms <= 30, "{rate}/s, {commit_ms} ms: {outcome:?}");
                 assert!(outcome.started >= rate * SIMULATED_S * 99 / 100, "{outcome:?}");
             }
@@ -136,12 +145,10 @@ mod tests {
 
     #[test]
     fn a_flood_of_token_requests_gets_a_bounded_share_of_a_busy_node() {
-        for commit_ms in [30, 150, 2_000] {
-            let outcome = simulate(20_000, commit_ms);
-            assert!(
-                outcome.started <= TOKENS_PER_SECOND_MIN * SIMULATED_S * 11 / 10,
-                "{outcome:?}"
-            );
+        for (threads, commit_ms) in [(1, 2), (1, 30), (2, 150), (64, 2_000)] {
+            let outcome = simulate(threads, 20_000, commit_ms);
+            let share = threads * TOKENS_PER_THREAD_SECOND_MIN * SIMULATED_S;
+            assert!(outcome.started <= share, "{outcome:?}");
             assert!(outcome.largest_batch <= TOKEN_PACED_BATCH_MAX_REQUESTS, "{outcome:?}");
             assert!(outcome.most_in_flight <= TOKENS_IN_FLIGHT_MAX, "{outcome:?}");
         }
@@ -157,10 +164,10 @@ mod tests {
     }
 
     #[test]
-    fn window_shrinks_while_verifications_are_delayed() {
-        let verifying = after(AdaptiveLimit::MOST, 100, true, None);
-        assert_eq!(verifying.in_flight, limits::TOKENS_IN_FLIGHT_MIN);
-        assert_eq!(after(verifying, 10_000, false, None), AdaptiveLimit::MOST);
+    fn window_closes_while_verifications_are_delayed() {
+        let verifying = after(AdaptiveLimit::new(1), 100, true, None);
+        assert_eq!(verifying.in_flight, 0);
+        assert_eq!(after(verifying, 10_000, false, None), AdaptiveLimit::new(1));
     }
 
     #[test]
@@ -170,10 +177,10 @@ mod tests {
             (4_000.0, 4 * limits::TOKEN_WAIT_MAX_MS as usize),
             (0.0, limits::TOKEN_REQUESTS_MIN),
         ] {
-            let admitted = after(AdaptiveLimit::MOST, 2_000, false, Some(rate)).requests();
+            let admitted = after(AdaptiveLimit::new(1), 2_000, false, Some(rate)).requests();
             assert!(admitted.abs_diff(expected) <= 1, "{rate}: {admitted}");
         }
-        let idle = after(AdaptiveLimit::MOST, 2_000, false, None);
+        let idle = after(AdaptiveLimit::new(1), 2_000, false, None);
         assert_eq!(idle.requests(), limits::TOKEN_REQUESTS.total);
     }
 }

@@ -19,7 +19,7 @@ use std::{
 
 use authrai_core::id::OrgId;
 use authrai_sys::fair::{Full, Limiter, Permit};
-use tokio::time::sleep;
+use tokio::{runtime::Handle, time::sleep};
 
 use crate::limits;
 
@@ -85,7 +85,8 @@ impl Admission {
     /// Delays the rejection of a request that has already `waited`.
     pub(super) async fn delay(&self, org: OrgId, waited: Duration) {
         let Ok(_delayed) = self.rejections.enter(org) else { return };
-        let ms = self.rejections.used() as u64 * 1_000 / limits::TOKEN_REJECTIONS_PER_SECOND;
+        let per_second = worker_threads() * limits::TOKEN_REJECTIONS_PER_THREAD_SECOND;
+        let ms = self.rejections.used() as u64 * 1_000 / per_second;
         let ms = ms.clamp(limits::TOKEN_WAIT_MAX_MS, limits::TOKEN_REJECTION_DELAY_MAX_MS);
         sleep(Duration::from_millis(ms).saturating_sub(waited)).await;
     }
@@ -116,6 +117,11 @@ impl Admission {
     }
 }
 
+/// Returns the number of threads that serve requests.
+pub(super) fn worker_threads() -> u64 {
+    Handle::current().metrics().num_workers() as u64
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -133,7 +139,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn clients_that_retry_immediately_get_a_bounded_rate_of_rejections() {
-        const SECONDS: u64 = 10;
+        const SECONDS: u64 = 60;
         for clients in [500, 2_000] {
             let (admission, org) = (Admission::default(), OrgId::from_ulid(1));
             admission.resize(1);
@@ -149,7 +155,8 @@ mod tests {
             let clients = (0..clients).map(|_| client(admission.clone()));
             let all = tokio::task::JoinSet::from_iter(clients).join_all().await;
             let per_second = all.iter().sum::<u64>() / SECONDS;
-            assert!(per_second <= limits::TOKEN_REJECTIONS_PER_SECOND * 11 / 10, "{per_second}");
+            let most = limits::TOKEN_REJECTIONS_PER_THREAD_SECOND * 11 / 10;
+            assert!(per_second <= most, "{per_second}");
         }
     }
 }

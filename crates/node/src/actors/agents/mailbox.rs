@@ -15,7 +15,7 @@ use tokio::{sync::oneshot, task::yield_now, time::sleep};
 use tracing::{Instrument, Span};
 
 use super::{
-    admission::Admission,
+    admission::{Admission, worker_threads},
     batch::{self, PendingRequest},
 };
 use crate::{
@@ -87,7 +87,7 @@ impl Actor for AgentsActor {
             keys,
             admission,
             queue: RoundRobin::default(),
-            pace: AdaptiveLimit::MOST,
+            pace: AdaptiveLimit::new(worker_threads()),
             batches: 0,
             in_flight: 0,
             last_batch_at: Instant::now(),
