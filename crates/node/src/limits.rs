@@ -259,6 +259,10 @@ pub const TOKENS_IN_FLIGHT_STEP: usize = 4;
 pub const PACE_MEASURED_EVERY_MS: u64 = 10;
 /// How long a verification may wait for a thread before the node shrinks the window.
 pub const TASK_WAIT_MAX_US: u64 = 700;
+/// The number of verifications in one measurement that counts as a steady stream.
+pub const VERIFICATIONS_STEADY: u64 = 10;
+/// How busy the threads may be during such a stream before the node shrinks the window.
+pub const THREADS_BUSY_MAX_PERCENT: u64 = 80;
 
 /// Timeout for a delivery attempt, from DNS lookup to the end of the response.
 pub const WEBHOOK_TIMEOUT_S: u64 = 15;

@@ -12,15 +12,16 @@ use std::{
     num::NonZeroUsize,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use authrai_core::id::OrgId;
 use authrai_sys::fair::{Full, Limiter, Permit};
-use tokio::{runtime::Handle, time::sleep};
+use tokio::time::sleep;
 
+use super::load::worker_threads;
 use crate::limits;
 
 /// A permit for one token request, released when the last clone is dropped.
@@ -41,7 +42,8 @@ pub(in crate::actors) struct Admission {
     rejections: Limiter<OrgId>,
     /// Keeps one person or agent from filling their organization's share with calls.
     callers: Limiter<[u8; 16]>,
-    has_verified: Arc<AtomicBool>,
+    /// Recent verifications, counted up to [`limits::VERIFICATIONS_STEADY`].
+    verifications: Arc<AtomicU64>,
 }
 
 impl Default for Admission {
@@ -50,7 +52,7 @@ impl Default for Admission {
             requests: Limiter::new(limits::TOKEN_REQUESTS),
             rejections: Limiter::new(limits::TOKEN_REJECTIONS),
             callers: Limiter::new(limits::CALLS),
-            has_verified: Arc::default(),
+            verifications: Arc::default(),
         }
     }
 }
@@ -105,21 +107,16 @@ impl Admission {
     }
 
     pub(super) fn note_verification(&self) {
-        // All threads share this flag, so avoid writing it unless it changes.
-        if !self.has_verified.load(Ordering::Relaxed) {
-            self.has_verified.store(true, Ordering::Relaxed);
+        // All threads share this counter, so they stop writing it as soon as they can.
+        if self.verifications.load(Ordering::Relaxed) < limits::VERIFICATIONS_STEADY {
+            self.verifications.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Returns whether the node has verified a token since the last call.
-    pub(super) fn take_has_verified(&self) -> bool {
-        self.has_verified.swap(false, Ordering::Relaxed)
+    /// Returns the count of verifications since the last call.
+    pub(super) fn take_verifications(&self) -> u64 {
+        self.verifications.swap(0, Ordering::Relaxed)
     }
-}
-
-/// Returns the number of threads that serve requests.
-pub(super) fn worker_threads() -> u64 {
-    Handle::current().metrics().num_workers() as u64
 }
 
 #[cfg(test)]

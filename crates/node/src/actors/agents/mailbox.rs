@@ -3,20 +3,18 @@
 //!
 //! It never signs or waits for a commit, so each message takes only a few microseconds.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Instant};
 
 use authrai_core::id::OrgId;
 use authrai_sys::fair::RoundRobin;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use tokio::{sync::oneshot, task::yield_now, time::sleep};
+use tokio::sync::oneshot;
 use tracing::{Instrument, Span};
 
 use super::{
-    admission::{Admission, worker_threads},
+    admission::Admission,
     batch::{self, PendingRequest},
+    load::{Load, worker_threads},
 };
 use crate::{
     actors::{
@@ -33,8 +31,7 @@ pub(in crate::actors) enum AgentsMessage {
     Change(Box<Change>),
     /// A batch with this many requests has finished.
     BatchEnded(usize),
-    /// A sample of the scheduling delay: how long a task waited for a thread.
-    Measured(Duration),
+    Measured(Load),
 }
 
 /// An admitted agent mutation.
@@ -105,8 +102,8 @@ impl Actor for AgentsActor {
             AgentsMessage::Token(waiting) => state.queue.push(waiting.permit.org(), waiting),
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),
             AgentsMessage::BatchEnded(requests) => state.end_batch(requests),
-            AgentsMessage::Measured(task_wait) => {
-                state.adapt(task_wait);
+            AgentsMessage::Measured(load) => {
+                state.adapt(load);
                 state.shed();
             }
         }
@@ -156,11 +153,10 @@ impl AgentsState {
         }
     }
 
-    fn adapt(&mut self, task_wait: Duration) {
+    fn adapt(&mut self, load: Load) {
         let Some((since, completed)) = self.measurement.take() else { return };
         let rate = completed as f64 / since.elapsed().as_secs_f64();
-        let is_slow = task_wait > Duration::from_micros(limits::TASK_WAIT_MAX_US);
-        let delays_verifications = self.admission.take_has_verified() && is_slow;
+        let delays_verifications = load.delays(self.admission.take_verifications());
         // A short queue does not imply saturation: it also forms on a node with spare capacity.
         let is_saturated = self.queue.len() >= limits::TOKEN_BATCH_MAX_REQUESTS;
         self.pace = self.pace.next(delays_verifications, is_saturated.then_some(rate));
@@ -190,11 +186,9 @@ impl Drop for InFlight {
     }
 }
 
-/// Sleeps, then reports the scheduling delay to the actor.
+/// Reports the load of the next interval to the actor.
 async fn measure(actor: ActorRef<AgentsMessage>) {
-    sleep(Duration::from_millis(limits::PACE_MEASURED_EVERY_MS)).await;
-    let ready = Instant::now();
-    yield_now().await;
+    let load = Load::sample().await;
     // Fails if the actor has stopped.
-    let _ = actor.send_message(AgentsMessage::Measured(ready.elapsed()));
+    let _ = actor.send_message(AgentsMessage::Measured(load));
 }

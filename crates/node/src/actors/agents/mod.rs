@@ -20,6 +20,7 @@ mod adaptive_limit;
 mod admission;
 mod batch;
 mod changes;
+mod load;
 mod mailbox;
 mod outcome;
 
