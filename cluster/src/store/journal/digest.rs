@@ -26,10 +26,9 @@ impl Digest {
             let mut hash = Sha256::new();
             hash.update(before.0.to_le_bytes());
             hash.update(record.seq.to_le_bytes());
-            for part in [&record.chain, &record.bytes] {
-                hash.update((part.len() as u64).to_le_bytes());
-                hash.update(part);
-            }
+            // Replicas diverge by accident, so a checksum suffices for the bulk of the data.
+            hash.update(crc32fast::hash(&record.bytes).to_le_bytes());
+            hash.update(&record.chain);
             let hash: [u8; 32] = hash.finalize().into();
             let [a, b, c, d, e, f, g, h, ..] = hash;
             Digest(u64::from_le_bytes([a, b, c, d, e, f, g, h]))

@@ -1,5 +1,6 @@
 //! Writes a segment in one pass. Only the postings and the directory stay in memory until the end.
 
+use std::collections::HashMap;
 use std::io::{BufWriter, Write};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -69,16 +70,24 @@ impl SegmentWriter {
                 self.entries.push(Entry { chain, created_by, first, count, fingerprint });
             }
         }
-        records.iter().try_for_each(|record| self.push(chain, record))
+        // Most tags recur, and looking one up is much faster than hashing it.
+        let mut keys: HashMap<&[u8], u64> = HashMap::new();
+        for record in records {
+            let ordinal = self.footer.records;
+            for tag in &record.tags {
+                let key = *keys.entry(tag).or_insert_with(|| index::key(chain, tag));
+                self.postings.push(Posting { key, ordinal });
+            }
+            self.push(record)?;
+        }
+        Ok(())
     }
 
-    fn push(&mut self, chain: &[u8], record: &SharedRecord) -> Result<(), Fatal> {
-        let (ordinal, weight) = (self.footer.records, record.weight());
+    fn push(&mut self, record: &SharedRecord) -> Result<(), Fatal> {
+        let weight = record.weight();
         if self.block_weight + weight > JOURNAL_BLOCK_BYTES {
             self.write_block()?;
         }
-        let keys = record.tags.iter().map(|tag| index::key(chain, tag));
-        self.postings.extend(keys.map(|key| Posting { key, ordinal }));
         self.block.push(record.clone());
         self.block_weight += weight;
         self.footer.records += 1;
