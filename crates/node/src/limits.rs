@@ -250,6 +250,9 @@ pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
 /// The token rate per worker thread that a node sustains while its window is closed, regardless of
 /// commit latency.
 pub const TOKENS_PER_THREAD_SECOND_MIN: u64 = 500;
+/// The minimum time between batches that only sustain that rate. A commit costs as much CPU time as
+/// several tokens.
+pub const TOKEN_PACED_BATCH_GAP_MS: u64 = 20;
 /// Maximum requests in a batch dispatched only to sustain the minimum token rate. Signing them
 /// takes about [`TASK_WAIT_MAX_US`].
 pub const TOKEN_PACED_BATCH_MAX_REQUESTS: usize = 32;

@@ -69,6 +69,9 @@ impl AdaptiveLimit {
         if gap < Duration::from_millis(TOKEN_BATCH_GAP_MAX_MS) {
             return if batches < TOKEN_BATCHES_IN_FLIGHT { in_window } else { 0 };
         }
+        if gap < Duration::from_millis(limits::TOKEN_PACED_BATCH_GAP_MS) {
+            return in_window;
+        }
         let earned = (gap.as_secs_f64() * self.per_second_min as f64) as usize;
         let room = TOKENS_IN_FLIGHT_MAX.saturating_sub(in_flight);
         in_window.max(earned.min(TOKEN_PACED_BATCH_MAX_REQUESTS).min(room))
