@@ -1,8 +1,7 @@
 //! Samples the load on the worker threads, to tell whether token requests delay verifications.
 //!
-//! A verification waits for every task that is ahead of it. With many clients, that wait is long
-//! enough to measure. A few clients that send one request after another never form a long queue, but
-//! they still lose whatever CPU time the token requests take, unless the threads have time to spare.
+//! With many clients, a delay shows up as scheduling latency. A few sequential clients never form a
+//! long run queue, so for them the signal is high thread utilization.
 
 use std::time::{Duration, Instant};
 
