@@ -214,3 +214,21 @@ test("an operator sees cluster health and rotates a signing key", async ({ page,
   await button(page, "Done").click();
   await expect(keys).toContainText("retired");
 });
+
+test("a node that lost its disk shows the command that replaces it, and cannot be admitted", async ({
+  page,
+  visit,
+}) => {
+  const node = { role: "voter", address: "10.0.0.3:7600", fingerprint: "ab".repeat(32), directory: "01", listed: true };
+  const waiting = [
+    { ...node, id: 3, replaces: true },
+    { ...node, id: 4, replaces: false },
+  ];
+  await page.route("**/v1/cluster", async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), waiting } });
+  });
+  await visit("/cluster", "operator");
+  const joining = page.getByRole("region", { name: "Joining nodes" });
+  await expect(joining).toContainText("authrai cluster replace 3");
+  await expect(joining.getByRole("button", { name: /^Admit/ })).toHaveAccessibleName("Admit node 4");
+});

@@ -1,6 +1,6 @@
 // Nodes waiting to join the cluster, and the form that admits them.
 
-import { Button, NumberInput, Radio, Stack, Text, TextInput } from "@mantine/core";
+import { Button, Code, NumberInput, Radio, Stack, Text, TextInput } from "@mantine/core";
 import { useForm } from "@mantine/form";
 import type { Schema } from "../api/client";
 import { ActionMenu, confirm } from "../ui/actions";
@@ -84,18 +84,28 @@ export function Joining({ cluster: { waiting, admitted } }: { cluster: Cluster }
             key={`${node.id} ${node.directory} ${node.fingerprint}`}
             before={<Status status="waiting" />}
             after={
-              <Button
-                size="compact-sm"
-                variant="default"
-                aria-label={`Admit node ${node.id}`}
-                onClick={() => admitNode(node)}
-              >
-                Admit…
-              </Button>
+              !node.replaces && (
+                <Button
+                  size="compact-sm"
+                  variant="default"
+                  aria-label={`Admit node ${node.id}`}
+                  onClick={() => admitNode(node)}
+                >
+                  Admit…
+                </Button>
+              )
             }
           >
-            <b>Node {node.id}</b> at <Untrusted text={node.address} most={80} /> wants to join as a {node.role}, with
-            certificate <Id id={node.fingerprint} />
+            <b>Node {node.id}</b> at <Untrusted text={node.address} most={80} />{" "}
+            {node.replaces ? (
+              <>
+                has a new, empty data directory. If it lost its disk, run <Code>authrai cluster replace {node.id}</Code>
+              </>
+            ) : (
+              <>
+                wants to join as a {node.role}, with certificate <Id id={node.fingerprint} />
+              </>
+            )}
           </Row>
         ))}
         {admitted.map((node) => (
