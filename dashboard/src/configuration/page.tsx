@@ -51,10 +51,10 @@ function useExport() {
   const omitsAgents = mustCount && (agents.data?.total ?? 0) > AGENTS_SHOWN_MAX;
   const shown = sections.filter(({ value }) => !(omitsAgents && value === "agents"));
   const only = section ?? shown.map(({ value }) => value).join();
-  const enabled = !(mustCount && agents.isPending);
+  const enabled = !mustCount || agents.data !== undefined;
   const query = useGet("/v1/configuration", { query: { only } }, { enabled, every: EVERY.never });
   const text = useMemo(() => query.data && toYaml(query.data), [query.data]);
-  return { query, text, sections, section, setSection, omitsAgents };
+  return { query: enabled ? query : agents, text, sections, section, setSection, omitsAgents };
 }
 
 /** Plans `text` on the server. Never returns the plan or the errors of an earlier text. */
@@ -154,7 +154,7 @@ export function ConfigurationPage() {
       <div className="configuration">
         <Panel title={isEdited ? "Your document" : "Current configuration"} action={source}>
           {!isEdited && (
-            <Loaded query={exported.query} what="the configuration" height={320}>
+            <Loaded<unknown> query={exported.query} what="the configuration" height={320}>
               {() => null}
             </Loaded>
           )}
