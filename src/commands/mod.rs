@@ -132,14 +132,9 @@ pub fn run() -> ExitCode {
     CompleteEnv::with_factory(command).complete();
     let arguments = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let arguments: Vec<String> = arguments.collect();
-    // A server does not need the generated commands, and `openapi` must work while the document that
-    // they are generated from is out of date.
-    let words = Vec::from_iter(arguments.iter().map(String::as_str));
-    let is_local = matches!(words[..], ["dev" | "serve" | "openapi", ..] | ["gateway", "run", ..]);
-    let program = if is_local { help::add_to(Cli::command()) } else { command() };
-    let matches = match program.clone().try_get_matches() {
+    let matches = match parser_for(arguments.first().map_or("", String::as_str)).try_get_matches() {
         Ok(matches) => matches,
-        Err(error) => return report_unparsed(error, &program, &arguments),
+        Err(error) => return report_unparsed(error, &arguments),
     };
     match matches.subcommand() {
         Some(("token", flags)) if flags.subcommand().is_none() => {
@@ -179,7 +174,19 @@ pub fn run() -> ExitCode {
 
 /// Builds the full command tree.
 fn command() -> clap::Command {
-    let program = remote::extend(Cli::command())
+    command_with(None)
+}
+
+/// Builds enough of the tree to parse a command line that starts with `word`.
+fn parser_for(word: &str) -> clap::Command {
+    let program = command_with(Some(word));
+    // Anything else is an alias, a flag or a typo.
+    let is_command = program.get_subcommands().any(|it| it.get_name() == word);
+    if is_command { program } else { command() }
+}
+
+fn command_with(only: Option<&str>) -> clap::Command {
+    let program = remote::extend(Cli::command(), only)
         .subcommand(agent::delegate_command())
         .subcommand(agent::call::command())
         .mut_subcommand("token", agent::with_flags)
@@ -189,11 +196,11 @@ fn command() -> clap::Command {
 }
 
 /// Prints the help, the version or a usage error, and returns the exit code.
-fn report_unparsed(error: clap::Error, program: &clap::Command, arguments: &[String]) -> ExitCode {
+fn report_unparsed(error: clap::Error, arguments: &[String]) -> ExitCode {
     let code = match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => ExitCode::SUCCESS,
         ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => ExitCode::from(Exit::Usage as u8),
-        _ => return report(Err(usage::failure(error, program, arguments))),
+        _ => return report(Err(usage::failure(error, &command(), arguments))),
     };
     // The stream may be closed; the exit code still reports the result.
     let _ = error.print();
@@ -277,6 +284,19 @@ openapi
         }
         all.push((path, command));
         all
+    }
+
+    #[test]
+    fn every_command_and_alias_is_parsed_as_in_the_full_tree() {
+        // A command's position depends on how many come before it.
+        let described = |it: &clap::Command| format!("{:?}", it.clone().display_order(0));
+        for full in command().get_subcommands() {
+            for word in full.get_all_aliases().chain([full.get_name()]) {
+                let parser = parser_for(word);
+                let partial = parser.find_subcommand(word).unwrap();
+                assert!(described(partial) == described(full), "{word}");
+            }
+        }
     }
 
     #[test]

@@ -41,8 +41,9 @@ const COMBINED: [Combined; 4] = [
     ("webhook", follow::listen_command),
 ];
 
-/// Adds this module's commands to `program`.
-pub fn extend(program: Command) -> Command {
+/// Adds this module's commands to `program`. Generating commands takes most of the CLI's startup
+/// time, so `only` can limit the generated ones to a noun.
+pub fn extend(program: Command, only: Option<&str>) -> Command {
     let mut program = program
         .subcommand(login::command())
         .subcommand(login::logout_command())
@@ -54,7 +55,8 @@ pub fn extend(program: Command) -> Command {
         .subcommand(configuration::apply_command())
         .subcommand(configuration::export_command())
         .subcommand(configuration::schema_command());
-    let single = operations::all().map(|it| (it.noun, call::command(it)));
+    let wanted = operations::all().filter(|it| only.is_none_or(|noun| it.noun == noun));
+    let single = wanted.map(|it| (it.noun, call::command(it)));
     let combined = COMBINED.iter().map(|(noun, command)| (*noun, flags::with_flags(command())));
     for (noun, command) in single.chain(combined) {
         program = match program.find_subcommand(noun) {
