@@ -223,12 +223,14 @@ test("a node that lost its disk shows the command that replaces it, and cannot b
   const waiting = [
     { ...node, id: 3, replaces: true },
     { ...node, id: 4, replaces: false },
+    { ...node, id: 5, replaces: true, listed: false },
   ];
   await page.route("**/v1/cluster", async (route) => {
     await route.fulfill({ json: { ...(await (await route.fetch()).json()), waiting } });
   });
   await visit("/cluster", "operator");
   const joining = page.getByRole("region", { name: "Joining nodes" });
-  await expect(joining).toContainText("authrai cluster replace 3");
+  await expect(joining.getByRole("listitem").filter({ hasText: "Node 3" })).toContainText(/authrai cluster replace 3$/);
+  await expect(joining).toContainText("authrai cluster replace 5 with the --fingerprint");
   await expect(joining.getByRole("button", { name: /^Admit/ })).toHaveAccessibleName("Admit node 4");
 });

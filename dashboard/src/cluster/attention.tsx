@@ -107,7 +107,7 @@ function ofCluster({ audit, waiting, restored, version_available }: Cluster) {
     ),
     waiting.length > 0 && (
       <Item key="waiting">
-        <b>{count(waiting.length, "node is", "nodes are")}</b> waiting to be admitted.
+        <b>{count(waiting.length, "node is", "nodes are")}</b> waiting to join.
       </Item>
     ),
     suspended > 0 && (

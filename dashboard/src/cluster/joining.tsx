@@ -100,6 +100,7 @@ export function Joining({ cluster: { waiting, admitted } }: { cluster: Cluster }
             {node.replaces ? (
               <>
                 has a new, empty data directory. If it lost its disk, run <Code>authrai cluster replace {node.id}</Code>
+                {!node.listed && " with the --fingerprint from that node's log"}
               </>
             ) : (
               <>

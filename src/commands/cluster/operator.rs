@@ -225,11 +225,13 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
         let names = ["id", "address", "fingerprint", "directory", "role"];
         let [id, address, fingerprint, directory, role] = texts(node, names);
         if node["replaces"] == true {
-            let named = format!(" --fingerprint {fingerprint}");
-            let named = if node["listed"] == true { "" } else { &named };
+            let (check, flag) = match node["listed"] == true {
+                true => ("", String::new()),
+                false => (" and printed the same command", format!(" --fingerprint {fingerprint}")),
+            };
             out.push_str(&format!(
-                "\nnode {id} at {address} has a new, empty data directory. If it lost its disk, \
-                 run:\n  authrai cluster replace {id}{named}\n"
+                "\nnode {id} at {address} has a new, empty data directory. If it lost its \
+                 disk{check}, run:\n  authrai cluster replace {id}{flag}\n"
             ));
             continue;
         }
