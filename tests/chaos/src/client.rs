@@ -119,6 +119,13 @@ impl Api {
             | (StatusCode::TOO_MANY_REQUESTS, "policy_throttled" | "rate_limited") => {
                 Outcome::Refused
             }
+            // Writes pile up during an outage, until they fill the organization's share of a queue.
+            // The clients should reach no other limit.
+            (StatusCode::TOO_MANY_REQUESTS, "limit_reached")
+                if text.contains("No changes were made") =>
+            {
+                Outcome::Refused
+            }
             _ => {
                 let unexpected = Some(format!("{path}: {status} {text}"));
                 return Written { outcome: Outcome::Unknown, body, unexpected, code, index };
