@@ -119,10 +119,10 @@ impl Api {
             | (StatusCode::TOO_MANY_REQUESTS, "policy_throttled" | "rate_limited") => {
                 Outcome::Refused
             }
-            // Writes pile up during an outage, until they fill the organization's share of a queue.
-            // The clients should reach no other limit.
+            // During an outage, writes can fill the organization's share of a learner's queue. The
+            // clients should reach no other limit.
             (StatusCode::TOO_MANY_REQUESTS, "limit_reached")
-                if text.contains("No changes were made") =>
+                if text.contains("your limit for forwarded writes") =>
             {
                 Outcome::Refused
             }
