@@ -377,7 +377,8 @@ def test_nothing_is_forwarded_when_the_decision_is_lost(pay, client, upstream):
     with pay.replica_behind_relay() as (move, relay):
         relay.handler = lambda request: request.path == "/v1/calls" or pay.relay(request)
         assert move(client).call("lookup").status_code == 503
-    assert relay.requests[-1].path == "/v1/calls" and not upstream.requests
+    # The gateway's readiness probes pass through the relay too, at any time.
+    assert "/v1/calls" in [it.path for it in relay.requests] and not upstream.requests
 
 
 def test_an_unreachable_upstream_is_a_502_that_says_nothing_was_sent(pay, client):
