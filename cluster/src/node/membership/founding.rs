@@ -10,6 +10,9 @@
 //! A cluster therefore exists only after every founder's disk has recorded it, and any one of those
 //! disks prevents a second cluster. A wiped node has a new directory that is not in the roster, so
 //! it cannot vote until an operator replaces the member.
+//!
+//! Learners are not trusted. Their reports can hold up the proposal, but never supply or confirm a
+//! roster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +38,8 @@ const OTHER_SETTINGS: &str = "has other voters in founding.members, or another f
 const OTHER_ROSTER: &str = "is bound to other founders, because a disk was replaced during the \
                             founding. If no node has ever served a request, stop all voters, and \
                             empty their data directories";
+const NOT_EMPTY: &str = "belongs to an existing cluster. Start its other voters. If they have all \
+                         lost their disks, see docs/runbooks/restore.md";
 
 /// A listed node's report, or the reason why there is none.
 #[derive(Debug, Clone)]
@@ -100,7 +105,8 @@ async fn poll<M: Machine>(core: &Core<M>, listed: &ListedNode) -> Polled {
 
 /// Decides the next step of node `own`, whose own report is among those `polled`.
 fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
-    let reports = || polled.iter().filter_map(|it| Some((it.node, it.report.as_ref().ok()?)));
+    let voters = || polled.iter().filter(|it| it.voter);
+    let reports = || voters().filter_map(|it| Some((it.node, it.report.as_ref().ok()?)));
     let Some((_, mine)) = reports().find(|(node, _)| *node == own) else {
         return Step::Wait("this node is not in founding.members".into());
     };
@@ -120,9 +126,9 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
         }
         Some(_) => {}
     }
-    let voters = || polled.iter().filter(|it| it.voter);
-    // A learner that does not respond may have the only surviving disk of an earlier cluster.
-    let is_needed = |it: &&Polled| it.voter || mine.pledge.is_none() && it.report.is_err();
+    // A learner may have the only surviving disk of an earlier cluster.
+    let is_empty = |it: &Polled| it.report.as_ref().is_ok_and(|report| report.pledge.is_none());
+    let is_needed = |it: &&Polled| it.voter || mine.pledge.is_none() && !is_empty(it);
     let missing: Vec<String> =
         polled.iter().filter(is_needed).filter_map(|it| obstacle(mine, it)).collect();
     if !missing.is_empty() {
@@ -146,6 +152,7 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
 fn obstacle(mine: &FoundingReport, other: &Polled) -> Option<String> {
     let why = match &other.report {
         Err(cause) => cause,
+        Ok(_) if !other.voter => NOT_EMPTY,
         Ok(report) if mine.pledge.is_none() && report.settings != mine.settings => OTHER_SETTINGS,
         Ok(report) if report.pledge == mine.pledge => return None,
         Ok(FoundingReport { pledge: None, .. }) => "has not confirmed yet. Check its log",
@@ -191,10 +198,12 @@ impl<M: Machine> Core<M> {
 
     pub(crate) fn founding_report(&self) -> FoundingReport {
         let has_joined = self.has_joined();
+        // A node that is catching up has entries before it becomes a member.
+        let has_data = has_joined || self.metrics().last_log_index.is_some();
         FoundingReport {
             directory: self.identity.directory,
             settings: self.listed.settings,
-            pledge: self.pledge.get().cloned().or_else(|| has_joined.then(Roster::default)),
+            pledge: self.pledge.get().cloned().or_else(|| has_data.then(Roster::default)),
             has_joined,
         }
     }

@@ -38,7 +38,9 @@ fn founding_needs_every_node_to_be_empty_and_every_voter_to_be_pledged() {
         (1, vec![e(10), e(20), e(30), None], wait("node 4 is down")),
         (1, vec![e(10), e(20), e(30), other.clone()], Step::Pledge(roster())),
         (1, vec![p(10), p(20), p(30), None], Step::Found(roster())),
-        (1, vec![e(10), e(20), e(30), stranger.clone()], Step::Pledge(Roster::default())),
+        (1, vec![e(10), e(20), e(30), member(40)], wait(&format!("node 4 {NOT_EMPTY}"))),
+        (1, vec![e(11), None, p(30), member(40)], Step::Pledge(roster())),
+        (1, vec![p(10), p(20), None, member(40)], wait("node 3 is down")),
         (1, vec![e(10), e(20), None], wait("node 3 is down")),
         (1, vec![e(10), other, e(30)], wait(&format!("node 2 {OTHER_SETTINGS}"))),
         (2, vec![e(10), e(20), e(30)], wait("node 1 has not begun. Check its log")),
@@ -58,6 +60,8 @@ fn founding_needs_every_node_to_be_empty_and_every_voter_to_be_pledged() {
 enum Event {
     /// The first node receives the second's report, and may act on it much later.
     Poll(usize, usize),
+    /// The node receives an honest learner's report, or a compromised one's.
+    PollLearner(usize, bool),
     Decide(usize),
     Wipe(usize),
 }
@@ -65,9 +69,18 @@ enum Event {
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         20 => (0..3_usize, 0..3_usize).prop_map(|(node, other)| Event::Poll(node, other)),
+        8 => (0..3_usize, prop::bool::weighted(0.2))
+            .prop_map(|(node, lies)| Event::PollLearner(node, lies)),
         8 => (0..3_usize).prop_map(Event::Decide),
         1 => (0..3_usize).prop_map(Event::Wipe),
     ]
+}
+
+/// Claims to be a member of the cluster that the victim is pledged to, or else of one with it.
+fn lie(victim: u64, its: &FoundingReport) -> FoundingReport {
+    let directories = [(victim, its.directory), (4, 40)].into();
+    let pledge = its.pledge.clone().or(Some(Roster { directories, ..roster() }));
+    FoundingReport { pledge, has_joined: true, ..empty(40) }
 }
 
 proptest! {
@@ -76,12 +89,16 @@ proptest! {
         events in prop::collection::vec(event(), 0..600),
     ) {
         let mut disks = [0, 1, 2].map(empty);
-        let mut heard: [[Option<FoundingReport>; 3]; 3] = Default::default();
+        let mut heard: [[Option<FoundingReport>; 4]; 3] = Default::default();
         // Each founded roster, with the disks that were pledged to it at the time.
         let mut clusters: Vec<(Roster, Vec<u64>)> = Vec::new();
         for (fresh, event) in (3..).zip(events) {
             match event {
                 Event::Poll(node, other) => heard[node][other] = Some(disks[other].clone()),
+                Event::PollLearner(node, lies) => {
+                    let report = if lies { lie(node as u64 + 1, &disks[node]) } else { empty(40) };
+                    heard[node][3] = Some(report);
+                }
                 Event::Wipe(node) => (disks[node], heard[node]) = (empty(fresh), Default::default()),
                 Event::Decide(node) => {
                     let (id, own) = (node as u64 + 1, disks[node].directory);
@@ -89,6 +106,7 @@ proptest! {
                     match step(id, &heard[node]) {
                         Step::Pledge(roster) => disks[node].pledge = Some(roster),
                         Step::Found(roster) if roster.contains(id, own) => {
+                            prop_assert!(roster.directories.keys().eq(&[1, 2, 3]), "{roster:?}");
                             let bound = disks.iter().filter(|it| it.pledge.as_ref() == Some(&roster));
                             let mut bound: Vec<u64> = bound.map(|it| it.directory).collect();
                             bound.extend(roster.directories.values());
