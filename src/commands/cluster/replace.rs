@@ -80,7 +80,9 @@ async fn waiting_node(
                 status[list].as_array().into_iter().flatten().filter(|it| it["id"] == id),
             )
         };
-        let (waiting, members) = (with_id("waiting"), with_id("members"));
+        let (mut waiting, members) = (with_id("waiting"), with_id("members"));
+        // The same list has requests for a promotion, which only `cluster admit` may grant.
+        waiting.retain(|node| node["replaces"] == true);
         let why = match (waiting.iter().copied().find(is_meant), members.first()) {
             (Some(node), _) => return Ok(node.clone()),
             _ if !waiting.is_empty() => format!(

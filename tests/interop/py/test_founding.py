@@ -197,6 +197,31 @@ def test_replace_rejects_a_running_node(site):
     site.wait_until_complete()
 
 
+@nightly
+def test_replace_never_promotes_a_learner(tmp_path):
+    with Site(tmp_path, learners=[4]) as site:
+
+        def ask_for_a_vote(replaces):
+            site.start(4)
+            eventually(lambda: (4, replaces) in requests_of(site), lambda: site.status(1))
+            return site.operate(1, "replace", 4, "--yes")
+
+        site.found()
+        site.kill(4)
+        # Only node 4 restarts with this list.
+        site.voters, site.learners = [1, 2, 3, 4], []
+        assert "still running" in ask_for_a_vote(replaces=False).stderr
+        site.wipe(4)
+        assert "as a learner" in ask_for_a_vote(replaces=True).stdout
+        eventually(lambda: (4, False) in requests_of(site), lambda: site.status(1))
+        assert [it["id"] for it in site.status(1)["members"] if it["voter"]] == [1, 2, 3]
+
+
+def requests_of(site):
+    """Returns the id of each waiting node, and whether it asks for a member's place."""
+    return [(it["id"], it["replaces"]) for it in site.status(1)["waiting"]]
+
+
 def second_certificate(site, n):
     """Returns another certificate and key for node `n`, from the same CA."""
     other = shutil.copytree(site.certs, site.folder / "other")

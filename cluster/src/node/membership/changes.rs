@@ -7,7 +7,8 @@
 //! to retry.
 //!
 //! A node that replaces a member is admitted in the same way. The old member is evicted first, so
-//! nothing that it acknowledged is credited to the new data directory.
+//! nothing that it acknowledged is credited to the new data directory. The replacement keeps the
+//! member's role, so that a learner cannot get a vote by claiming to have lost its disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -48,13 +49,13 @@ impl<M: Machine> Core<M> {
         if !has_applied_earlier_terms(&metrics) {
             return JoinResponse::Busy;
         }
-        let waiting = |replaces| WaitingNode {
+        let waiting = || WaitingNode {
             id: join.node,
             address: join.address.clone(),
             directory: join.directory,
             fingerprint,
             voter: join.voter,
-            replaces,
+            replaces: false,
         };
         if !is_address(&join.address) {
             return JoinResponse::Refused(Rejection::InvalidAddress);
@@ -70,6 +71,7 @@ impl<M: Machine> Core<M> {
             return JoinResponse::Refused(Rejection::TooOld);
         }
         let membership = metrics.membership_config.membership();
+        let votes = membership.voter_ids().any(|voter| voter == join.node);
         let desired = Member::new(join.address.clone(), join.directory);
         let fits = |admitted: &&Admitted| {
             (admitted.fingerprint, admitted.directory) == (fingerprint, join.directory)
@@ -95,14 +97,15 @@ impl<M: Machine> Core<M> {
                 as_step(written)
             }
             None => {
-                self.waiting.add(waiting(false));
+                self.waiting.add(waiting());
                 Ok(JoinResponse::Waiting)
             }
             Some(member) if member.directory != join.directory && admitted.is_some() => {
                 as_step(self.evict(&metrics, join.node).await)
             }
             Some(member) if member.directory != join.directory => {
-                self.waiting.add(waiting(true));
+                let voter = join.voter && votes;
+                self.waiting.add(WaitingNode { voter, replaces: true, ..waiting() });
                 Ok(JoinResponse::WaitingToReplace)
             }
             Some(member) if member.address != join.address => {
@@ -115,11 +118,9 @@ impl<M: Machine> Core<M> {
                     .await
                     .map(|()| JoinResponse::Busy)
             }
-            Some(_) if membership.voter_ids().any(|voter| voter == join.node) => {
-                Ok(JoinResponse::Voter)
-            }
+            Some(_) if votes => Ok(JoinResponse::Voter),
             Some(_) if join.voter && !admitted.is_some_and(|admitted| admitted.voter) => {
-                self.waiting.add(waiting(false));
+                self.waiting.add(waiting());
                 Ok(JoinResponse::Learner)
             }
             Some(_) if join.voter && can_get_vote(&metrics, join.node) => {
@@ -161,6 +162,9 @@ impl<M: Machine> Core<M> {
             Some(member) if member.directory != directory => {
                 if !admit.replace {
                     return ChangeResponse::Refused(Rejection::IdTaken);
+                }
+                if voter != votes {
+                    return ChangeResponse::Refused(Rejection::OtherRole);
                 }
                 if node == metrics.id
                     || self.ask_status(&Target::member(node, member)).await.is_ok()

@@ -128,6 +128,12 @@ stored_tags! {
              node an id of its own"
         )]
         14 => StillRunning,
+        /// The replacement would have a different role from the member.
+        #[error(
+            "a replacement keeps the member's role, voter or learner; set peers.voter on the node \
+             to match, and admit it in that role"
+        )]
+        15 => OtherRole,
     }
 }
 
@@ -206,7 +212,7 @@ pub struct WaitingNode {
     pub directory: u64,
     /// The SHA-256 hash of the certificate (DER) that the node presented.
     pub fingerprint: Fingerprint,
-    /// Whether the node wants to be a voter.
+    /// Whether the node wants to be a voter. Always false for a learner's replacement.
     pub voter: bool,
     /// Whether the id belongs to a member with a different data directory.
     pub replaces: bool,

@@ -72,6 +72,11 @@ fn rejection_tags_are_stable() {
         (Rejection::NoPeers, 8),
         (Rejection::TooOld, 9),
         (Rejection::VersionUnknown, 10),
+        (Rejection::TooManyAdmitted, 11),
+        (Rejection::OtherNode, 12),
+        (Rejection::LearnerOnly, 13),
+        (Rejection::StillRunning, 14),
+        (Rejection::OtherRole, 15),
     ] {
         golden(&JoinResponse::Refused(refusal), &[1, 5, 0, tag]);
         golden(&ChangeResponse::Refused(refusal), &[1, 3, tag]);
@@ -81,7 +86,7 @@ fn rejection_tags_are_stable() {
 #[test]
 fn unknown_tags_are_rejected() {
     assert!(JoinResponse::from_wire(&[1, 9, 0, 0]).is_err());
-    assert!(JoinResponse::from_wire(&[1, 5, 0, 15]).is_err());
+    assert!(JoinResponse::from_wire(&[1, 5, 0, 16]).is_err());
     assert!(Change::from_wire(&[1, 4, 0]).is_err());
     assert!(ChangeResponse::from_wire(&[1, 4, 0]).is_err());
     assert!(StatusResponse::from_wire(&[1, 0, 2, 9, 8, 7, 0, 6, 200, 0]).is_err());

@@ -1,31 +1,48 @@
 //! A node that lost its disk returns under its id, but never with its old vote.
 
-use authrai_cluster::{JoinTarget, MemberError, MemberRejection, Node};
+use authrai_cluster::{
+    Admission, Handle, JoinTarget, MemberError, MemberRejection, Node, WaitingNode,
+};
 
-use crate::cluster::harness::{Cluster, DEADLINE, admission, propose_retrying, until};
+use crate::cluster::harness::{
+    Cluster, DEADLINE, admission, propose_retrying, until, until_async, waiting,
+};
 use crate::toy::Counter;
 
-/// Wipes node `id`, and replaces it through another node.
+/// Wipes node `id`, restarts it asking for a vote, and replaces it through another node.
 async fn replace(cluster: &mut Cluster, id: u64) {
     cluster.stop(id).await;
     std::fs::remove_dir_all(cluster.data_dir(id)).expect("removes");
     let handle = cluster.handle(cluster.leader().await);
+    let had_vote = handle.is_voter(id);
     let target = |node| JoinTarget { node, address: cluster.places[&node].address.to_string() };
     let targets = cluster.running().into_iter().map(target).collect();
     let (config, machine) = (cluster.config(id, cluster.places[&id].address), Counter::default());
-    let (report, reported) = tokio::sync::oneshot::channel();
-    let report = move |request: &_| drop(report.send(Clone::clone(request)));
-    let joining = tokio::spawn(Node::join(config, machine.clone(), targets, report));
-    let request = reported.await.expect("the node waits");
-    assert!(request.replaces);
+    let joining = tokio::spawn(Node::join(config, machine.clone(), targets, |_| {}));
+    let request = request_of(&handle, id, true).await;
+    assert_eq!(request.voter, had_vote, "the role that `cluster replace` confirms");
     let admitted = handle.admit_member(admission(&request), "operator", DEADLINE).await;
     assert_eq!(admitted, Err(MemberError::Refused(MemberRejection::IdTaken)));
+    let other_role = Admission { voter: !had_vote, ..admission(&request) };
+    let replaced = handle.replace_member(other_role, "operator", DEADLINE).await;
+    assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::OtherRole)));
     handle.replace_member(admission(&request), "operator", DEADLINE).await.expect("replaces");
     cluster.set_running(id, joining.await.expect("ends").expect("joins"), machine);
     let own = cluster.handle(id);
-    until("the vote", || own.is_voter(id)).await;
+    until("its role", || own.is_voter(id) == had_vote).await;
     cluster.ready(id).await;
     cluster.voters(3).await;
+}
+
+/// Waits for node `id` to ask for a member's place, or else for a promotion.
+async fn request_of(handle: &Handle<Counter>, id: u64, replaces: bool) -> WaitingNode {
+    let mut request = None;
+    until_async("the node's request", async || {
+        request = waiting(handle, id).await.filter(|it| it.replaces == replaces);
+        request.is_some()
+    })
+    .await;
+    request.expect("was found")
 }
 
 /// Node 1 created the cluster, so its replacement replays a log in which node 1 is the only voter.
@@ -47,11 +64,19 @@ async fn wiped_nodes_return_under_their_ids_and_can_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_replaced_learner_gets_no_vote_by_asking_for_one() {
+    let mut cluster = Cluster::with_learners(1).await;
+    replace(&mut cluster, 4).await;
+    let handle = cluster.handle(1);
+    assert!(request_of(&handle, 4, false).await.voter && !handle.is_voter(4));
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_running_member_is_not_replaced() {
     let mut cluster = Cluster::start(2).await;
     for node in [1, 2] {
-        let other =
-            authrai_cluster::Admission { node, fingerprint: [7; 32], directory: 7, voter: true };
+        let other = Admission { node, fingerprint: [7; 32], directory: 7, voter: true };
         let replaced = cluster.handle(1).replace_member(other, "operator", DEADLINE).await;
         assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::StillRunning)));
     }
