@@ -271,7 +271,7 @@ async fn start_scripted_peer(
     answers: Vec<ResponseFn>,
 ) -> (SocketAddr, Arc<AtomicU64>, watch::Sender<bool>) {
     let members = Arc::new(Members::new(3, BTreeSet::new()));
-    members.note_named_leader(1);
+    members.note_named_leader(1, None);
     let requests = Arc::new(AtomicU64::new(0));
     let service = ScriptedPeer { answers, requests: requests.clone(), ..ScriptedPeer::default() };
     let (address, stop) = serve_as_node_3(victim, members, service).await;
@@ -334,7 +334,7 @@ async fn only_a_voter_can_report_a_removal_and_a_lease_outweighs_it() {
 async fn the_leader_finishes_an_interrupted_promotion() {
     let victim = Victim::start().await;
     let members = Arc::new(Members::new(3, BTreeSet::new()));
-    members.note_named_leader(1);
+    members.note_named_leader(1, None);
     let stores = ScriptedPeer {
         answers: vec![|_| AppendResponse::Success],
         store_delay: Duration::from_millis(300),
@@ -410,7 +410,7 @@ async fn leader_keeps_a_bounded_log_for_a_slow_learner() {
     let victim = Victim::start_with(few).await;
     let term = victim.term();
     let members = Arc::new(Members::new(3, BTreeSet::new()));
-    members.note_named_leader(1);
+    members.note_named_leader(1, None);
     let sent = Arc::<AtomicU64>::default();
     let store_delay = Duration::from_millis(1_000);
     let answers: Vec<ResponseFn> = vec![|_| AppendResponse::Success];
@@ -447,50 +447,5 @@ async fn leader_keeps_a_bounded_log_for_a_slow_learner() {
     victim.node.shutdown().await.expect("stops");
 }
 
-/// Starts node 2 as a learner in the victim's cluster, with these join targets.
-async fn join_learner(victim: &Victim, join_targets: Vec<JoinTarget>) -> Node<Counter> {
-    let config = Config {
-        node_id: 2,
-        voter: false,
-        snapshot_every_entries: 5,
-        peers: Some(peers(&victim.ca, victim.dir.path(), 2)),
-        ..Config::new(victim.dir.path().join("data-2"))
-    };
-    let through = victim.handle();
-    let admit = move |waiting: &WaitingNode| {
-        let WaitingNode { id: node, fingerprint, directory, voter, .. } = *waiting;
-        let admission = Admission { node, fingerprint, directory, voter };
-        tokio::spawn(async move { through.admit_member(admission, "operator", DEADLINE).await });
-    };
-    let joining = Node::join(config, Counter::default(), join_targets, admit);
-    let node = tokio::time::timeout(DEADLINE, joining).await.expect("in time").expect("joins");
-    tokio::time::timeout(DEADLINE, node.handle().ready()).await.expect("ready in time");
-    node
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_learner_as_join_target_cannot_lead_after_the_first_lease() {
-    let victim = Victim::start().await;
-    let term = victim.term();
-    victim.learner(3, "127.0.0.1:1".into()).await;
-    let leader = target(&victim.node).address;
-    let join_targets = [
-        JoinTarget { node: 3, address: "127.0.0.1:1".into() },
-        JoinTarget { node: 1, address: leader },
-    ];
-    // On the second start, the node's snapshot makes it a member from the outset.
-    for time in ["joins", "joins again"] {
-        let node = join_learner(&victim, join_targets.to_vec()).await;
-        let append = forged(&victim, 3, term + 1);
-        let response = victim.send_to(&node, 3, Rpc::Append, &append).await;
-        assert!(response.is_err(), "{time}: {response:?}");
-        assert_eq!(node.handle().status().term, term, "{time}");
-        for _ in 0..10 {
-            victim.check_unharmed(term).await;
-        }
-        let metrics = node.handle().core.raft.metrics();
-        wait_until("it writes a snapshot", || metrics.borrow_watched().snapshot.is_some()).await;
-        node.shutdown().await.expect("stops");
-    }
-    victim.node.shutdown().await.expect("stops");
-}
+#[path = "named_leader_tests.rs"]
+mod named_leaders;

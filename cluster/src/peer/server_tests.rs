@@ -147,7 +147,7 @@ async fn start_server_with<S: Service>(
         removed: BTreeSet::from([5]),
         ..ClusterState::default()
     });
-    members.note_named_leader(7);
+    members.note_named_leader(7, None);
     let peer_roles = PeerRoles::new(members);
     let newest = Arc::new(membership(&[&[1, 2], &[1, 2, 3]]));
     peer_roles.read_engine(move || [newest.clone(), Arc::new(membership(&[&[1, 2]]))]);

@@ -353,9 +353,9 @@ impl<M: Machine> Driver<M> {
     }
 
     fn signal_ready(&self) {
-        if !*self.core.ready.borrow() && self.holder.gate().usable(self.core.now()) {
-            self.core.ready.send_replace(true);
+        if self.holder.gate().usable(self.core.now()) {
             self.core.members.trust_voters_only();
+            self.core.ready.send_if_modified(|ready| !std::mem::replace(ready, true));
         }
     }
 

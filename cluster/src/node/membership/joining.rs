@@ -185,13 +185,19 @@ async fn send_to<M: Machine>(
     if matches!(response, Err(CallError::Removed)) {
         return Ok(JoinResponse::Refused(Rejection::Removed));
     }
+    // A node with a lease knows the current membership, and needs no reports.
+    if core.has_lease() {
+        return response;
+    }
     // Requests only go to join targets, voters and the leaders they reported, so responses are
     // trusted.
     match &response {
-        Ok(JoinResponse::NotLeader(Some((leader, _)))) => core.members.note_named_leader(*leader),
+        Ok(JoinResponse::NotLeader(Some((leader, _)))) => {
+            core.members.note_named_leader(*leader, None);
+        }
         Ok(JoinResponse::NotLeader(None)) | Err(_) => {}
-        // Only a leader sends these responses.
-        Ok(_) => core.members.note_named_leader(target.node),
+        // Only a leader sends these responses, and only from the directory that was addressed.
+        Ok(_) => core.members.note_named_leader(target.node, target.directory),
     }
     response
 }

@@ -11,15 +11,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 use crate::base::cluster_state::ClusterState;
+use crate::base::ids::DirectoryId;
 use crate::base::limits::NAMED_LEADERS_MAX;
 use crate::store::progress::AppliedCluster;
+
+/// A reported leader's id, and its data directory if that is known.
+type NamedLeader = (u64, Option<DirectoryId>);
 
 /// The members, and other nodes that may be the leader.
 pub(crate) struct Members {
     own: u64,
     state: watch::Sender<Arc<ClusterState>>,
     /// Leaders that trusted nodes have reported. A voter drops out at the next membership change.
-    named_leaders: Mutex<BTreeSet<u64>>,
+    named_leaders: Mutex<BTreeSet<NamedLeader>>,
     /// Whether the join targets are trusted.
     trusts_join_targets: AtomicBool,
     /// The removed nodes as of the last run. A node that is being rebuilt replays the log from an
@@ -48,7 +52,7 @@ impl Members {
         self.state.subscribe()
     }
 
-    fn named_leaders(&self) -> MutexGuard<'_, BTreeSet<u64>> {
+    fn named_leaders(&self) -> MutexGuard<'_, BTreeSet<NamedLeader>> {
         self.named_leaders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -61,23 +65,25 @@ impl Members {
         self.trusts_join_targets.load(Ordering::Acquire)
     }
 
-    /// Stops trusting join targets and reported leaders. Called on this node's first lease, by
-    /// which time a leader with a quorum has sent the current membership.
+    /// Stops trusting join targets and reported leaders. Called while this node holds a lease,
+    /// which shows that a leader with a quorum has sent the current membership.
     pub(crate) fn trust_voters_only(&self) {
         self.trusts_join_targets.store(false, Ordering::Release);
         self.named_leaders().clear();
     }
 
-    /// Records that a trusted node reported `node` as the leader.
-    pub(crate) fn note_named_leader(&self, node: u64) {
+    /// Records that a trusted node reported `node` as the leader. Without a `directory`, the report
+    /// covers any.
+    pub(crate) fn note_named_leader(&self, node: u64, directory: Option<DirectoryId>) {
         let mut named_leaders = self.named_leaders();
         if named_leaders.len() < NAMED_LEADERS_MAX && !self.was_removed(node) {
-            named_leaders.insert(node);
+            named_leaders.insert((node, directory));
         }
     }
 
-    pub(crate) fn is_named_leader(&self, node: u64) -> bool {
-        self.named_leaders().contains(&node)
+    pub(crate) fn is_named_leader(&self, node: u64, from: DirectoryId) -> bool {
+        let named_leaders = self.named_leaders();
+        named_leaders.contains(&(node, Some(from))) || named_leaders.contains(&(node, None))
     }
 }
 
@@ -94,7 +100,7 @@ impl AppliedCluster for Members {
         if before.member(self.own).is_none() && next.member(self.own).is_some() {
             named_leaders.clear();
         }
-        named_leaders.retain(|node| !next.is_voter(*node) && !next.removed.contains(node));
+        named_leaders.retain(|(node, _)| !next.is_voter(*node) && !next.removed.contains(node));
     }
 }
 
@@ -178,38 +184,41 @@ mod tests {
         assert!(!members.trusts_join_targets(), "there are no join targets");
         members.trust_join_targets();
         members.applied(membership(&[&[1]], &[1, 3]));
-        members.note_named_leader(2);
+        members.note_named_leader(2, None);
         assert!(
-            members.trusts_join_targets() && members.is_named_leader(2),
+            members.trusts_join_targets() && members.is_named_leader(2, 0),
             "the membership can be out of date"
         );
         members.trust_voters_only();
-        assert!(!members.trusts_join_targets() && !members.is_named_leader(2));
+        assert!(!members.trusts_join_targets() && !members.is_named_leader(2, 0));
     }
 
     #[test]
     fn reported_leader_is_trusted_until_it_appears_as_a_voter() {
         let members = Members::new(3, BTreeSet::new());
-        members.note_named_leader(1);
-        members.note_named_leader(2);
+        members.note_named_leader(1, None);
+        members.note_named_leader(2, None);
         // At the beginning of the log, this node is not yet a member.
         members.applied(membership(&[&[1]], &[1]));
-        assert!(!members.is_named_leader(1), "node 1 is a known voter");
-        assert!(members.is_named_leader(2));
+        assert!(!members.is_named_leader(1, 0), "node 1 is a known voter");
+        assert!(members.is_named_leader(2, 0));
         members.applied(membership(&[&[1]], &[1, 3]));
-        assert!(!members.is_named_leader(2), "node 2 is not a voter");
+        assert!(!members.is_named_leader(2, 0), "node 2 is not a voter");
         // Node 4 becomes the leader after membership changes that this node has not applied.
-        members.note_named_leader(4);
+        members.note_named_leader(4, None);
         for voters in [&[1][..], &[1, 3]] {
             members.applied(membership(&[voters], &[1, 3, 4]));
-            assert!(members.is_named_leader(4), "it can get a vote later");
+            assert!(members.is_named_leader(4, 0), "it can get a vote later");
         }
         members.applied(membership(&[&[1, 4]], &[1, 3, 4]));
         members.applied(membership(&[&[1]], &[1, 3, 4]));
-        assert!(!members.is_named_leader(4), "it had a vote and lost it");
+        assert!(!members.is_named_leader(4, 0), "it had a vote and lost it");
         for node in 100..=100 + NAMED_LEADERS_MAX as u64 {
-            members.note_named_leader(node);
+            members.note_named_leader(node, None);
         }
-        assert!(!members.is_named_leader(100 + NAMED_LEADERS_MAX as u64), "the number is bounded");
+        assert!(
+            !members.is_named_leader(100 + NAMED_LEADERS_MAX as u64, 0),
+            "the number is bounded"
+        );
     }
 }

@@ -93,7 +93,7 @@ impl MemberLookup for PeerRoles {
             return PeerRole::Removed;
         }
         let known = self.members.state();
-        let named = self.members.is_named_leader(node);
+        let named = self.members.is_named_leader(node, from);
         peer_role(&known, self.newest().as_ref(), named, node, from)
     }
 
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn removed_node_stays_removed_during_log_replay() {
         let members = Arc::new(Members::new(3, BTreeSet::from([2])));
-        members.note_named_leader(2);
+        members.note_named_leader(2, None);
         members.applied(membership(&[&[1, 2, 3]], &[1, 2, 3]).as_ref().clone());
         let peer_roles = PeerRoles::new(members.clone());
         assert_eq!(peer_roles.peer_role(1, 10), PeerRole::Voter);
