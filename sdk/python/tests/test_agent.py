@@ -28,7 +28,7 @@ from authrai import (
 )
 from authrai.testing import DevNode
 from cryptography.hazmat.primitives.asymmetric import ec
-from relay import PATIENCE, SERVICE, Relay, Reply, Seen, serving, until
+from relay import NOBODY, PATIENCE, SERVICE, Relay, Reply, Seen, serving, until
 
 
 @pytest.fixture
@@ -263,20 +263,25 @@ def test_all_callers_wait_for_one_approval_and_get_one_token(authrai: DevNode, r
 
 
 def test_waiting_for_approval_survives_an_outage_longer_than_the_deadline(
-    authrai: DevNode, relay: Relay, guarded: str, caplog: pytest.LogCaptureFixture
+    authrai: DevNode, relay: Relay, guarded: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent = relay.agent(guarded)
+    transport, warnings = agent._issuer._transport, []
 
     def begin_outage(approval: ApprovalRequired) -> None:
         hurry(approval)
-        relay.is_down, agent._issuer._transport.timeout = True, 0.1
+        transport.urls, transport.timeout = (NOBODY,), 0.1
         authrai.approve(approval.approval_id)
 
-    with ThreadPoolExecutor() as pool:
-        waiting = pool.submit(agent.token, guarded, on_approval=begin_outage)
-        until(lambda: caplog.text.count("Still waiting") >= 2 or waiting.done())
-        agent._issuer._transport.timeout, relay.is_down = PATIENCE, False
-    assert waiting.result().scope == (guarded,)
+    def end_outage(warning: str, *_: object) -> None:
+        """Runs between two polls. One with the short deadline could use the approval up and miss the token."""
+        warnings.append(warning)
+        if len(warnings) == 2:
+            transport.urls, transport.timeout = (relay.url,), PATIENCE
+
+    monkeypatch.setattr(_tokens.log, "warning", end_outage)
+    assert agent.token(guarded, on_approval=begin_outage).scope == (guarded,)
+    assert ["Still waiting" in it for it in warnings] == [True, True]
 
 
 def test_another_process_can_redeem_an_approval(authrai: DevNode, environment: Any, guarded: str) -> None:

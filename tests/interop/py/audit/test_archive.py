@@ -41,10 +41,7 @@ def s3(tmp_path_factory):
     """A client of a server whose bucket has object lock."""
     folder = tmp_path_factory.mktemp("seaweedfs")
     services = ["master", "volume", "filer", "s3"]
-    with contextlib.ExitStack() as held:
-        listeners = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2 * len(services))]
-        free = (listener.getsockname()[1] for listener in listeners)
-        ports = {f"{service}.port{kind}": next(free) for service in services for kind in ("", ".grpc")}
+    ports = {f"{service}.port{kind}": free_port() for service in services for kind in ("", ".grpc")}
     command = [WEED, "server", "-s3", "-ip=127.0.0.1", f"-dir={folder}", "-s3.port.iceberg=0"]
     command += ["-master.volumeSizeLimitMB=16", "-volume.max=32", "-volume.minFreeSpace=0", "-master.raftHashicorp"]
     command += ["-master.electionTimeout=1s", *(f"-{name}={port}" for name, port in ports.items())]

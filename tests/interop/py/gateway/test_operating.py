@@ -189,7 +189,10 @@ def test_without_a_node_the_gateway_is_alive_but_not_ready_and_forwards_nothing(
             assert "has not run" in rejected.text and node.url not in rejected.text
         with pytest.raises(requests.exceptions.ChunkedEncodingError):
             list(stream.iter_lines())
-        process.wait_for("authrai.urls.*refused")
+        # Only the first cause is logged, and this gateway may have seen the node stopping.
+        process.wait_for("no node is ready; check authrai.urls")
+        with gateway.replica() as late:
+            late.wait_for("authrai.urls.*refused")
         assert upstream.requests == []
 
 

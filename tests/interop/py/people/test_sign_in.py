@@ -47,9 +47,12 @@ def test_a_persons_roles_follow_the_groups_from_their_latest_sign_in(node, provi
 
 def test_a_person_without_a_role_learns_whom_to_ask_and_nothing_is_written(node, provider, page):
     before = node.log_index()
-    log_in(page, f"{node.url}/sign-in", "bob+chess")
-    look_at(page, "sign-in-no-role", "You do not have access yet", "Whom to ask")
-    assert (me(node, page).status, node.log_index()) == (401, before)
+    for person in ("bob+chess", "bea+chess"):
+        log_in(page, f"{node.url}/sign-in", person)
+        look_at(page, "sign-in-no-role", "You do not have access yet", "Whom to ask")
+        assert me(node, page).status == 401
+    # A write for each person would make two. The node itself may write once, to record when API keys were last used.
+    assert node.log_index() - before <= 1
 
 
 def test_an_id_token_with_one_fault_signs_nobody_in(node, provider, page):

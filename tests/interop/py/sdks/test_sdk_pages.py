@@ -58,7 +58,9 @@ def test_a_key_manages_agents(reader):
 
 def test_the_documented_test_passes(reader):
     runtime, file = reader.save(programs(reader.language)["test"], "test_page")
-    runner = {"python": ["-m", "pytest"], "typescript": ["--test"]}[reader.language]
+    # Other tests install these plugins, which take seconds to load.
+    unused = [f"-pno:{plugin}" for plugin in ("schemathesis", "langsmith_plugin", "hypothesispytest")]
+    runner = {"python": ["-m", "pytest", *unused], "typescript": ["--test"]}[reader.language]
     with reader.started([runtime, *runner, file]) as process:
         done = finished(process)
     assert done.returncode == 0, done.stdout + done.stderr
