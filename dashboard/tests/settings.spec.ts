@@ -234,3 +234,13 @@ test("a node that lost its disk shows the command that replaces it, and cannot b
   await expect(joining).toContainText("authrai cluster replace 5 with the --fingerprint");
   await expect(joining.getByRole("button", { name: /^Admit/ })).toHaveAccessibleName("Admit node 4");
 });
+
+test("a member's request for a vote is shown as a promotion", async ({ page, visit }) => {
+  const node = { id: 1, role: "voter", address: "10.0.0.1:7600", fingerprint: "ab".repeat(32), directory: "01" };
+  const waiting = [{ ...node, listed: true, replaces: false }];
+  await page.route("**/v1/cluster", async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), waiting } });
+  });
+  await visit("/cluster", "operator");
+  await expect(page.getByRole("region", { name: "Joining nodes" })).toContainText("asks for a vote and the key file");
+});

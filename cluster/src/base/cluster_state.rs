@@ -40,6 +40,11 @@ impl ClusterState {
         self.membership.membership().voter_ids().any(|voter| voter == node)
     }
 
+    /// Returns whether `node` is a voter, or is admitted as one.
+    pub(crate) fn is_or_will_be_voter(&self, node: u64) -> bool {
+        self.is_voter(node) || self.admitted.get(&node).is_some_and(|admitted| admitted.voter)
+    }
+
     pub(crate) fn has_single_voter(&self) -> bool {
         self.membership.membership().voter_ids().count() == 1
     }

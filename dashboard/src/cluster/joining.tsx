@@ -74,7 +74,7 @@ const withdraw = (id: number) =>
     report: () => "Admission withdrawn.",
   });
 
-export function Joining({ cluster: { waiting, admitted } }: { cluster: Cluster }) {
+export function Joining({ cluster: { waiting, admitted, members } }: { cluster: Cluster }) {
   if (!waiting.length && !admitted.length) return null;
   return (
     <Panel title="Joining nodes">
@@ -102,6 +102,8 @@ export function Joining({ cluster: { waiting, admitted } }: { cluster: Cluster }
                 has a new, empty data directory. If it lost its disk, run <Code>authrai cluster replace {node.id}</Code>
                 {!node.listed && " with the --fingerprint from that node's log"}
               </>
+            ) : members.some(({ id }) => id === node.id) ? (
+              "is a learner that asks for a vote and the key file. Admit it only if you mean to promote it"
             ) : (
               <>
                 wants to join as a {node.role}, with certificate <Id id={node.fingerprint} />

@@ -235,10 +235,14 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
             ));
             continue;
         }
+        let mut members = response["members"].as_array().into_iter().flatten();
+        let request = match members.any(|member| member["id"] == node["id"]) {
+            true => "is a learner that asks for a vote and the key file. If you mean to promote it",
+            false => "is waiting to be admitted. If the node printed the same values",
+        };
         out.push_str(&format!(
-            "\nnode {id} at {address} is waiting to be admitted. If the node printed the same \
-             values, run:\n  authrai cluster admit {id} --fingerprint {fingerprint} --directory \
-             {directory} --role {role}\n"
+            "\nnode {id} at {address} {request}, run:\n  authrai cluster admit {id} --fingerprint \
+             {fingerprint} --directory {directory} --role {role}\n"
         ));
     }
     let restored = &response["restored"];

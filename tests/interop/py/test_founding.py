@@ -215,6 +215,7 @@ def test_replace_never_promotes_a_learner(tmp_path):
         assert "as a learner" in ask_for_a_vote(replaces=True).stdout
         eventually(lambda: (4, False) in requests_of(site), lambda: site.status(1))
         assert [it["id"] for it in site.status(1)["members"] if it["voter"]] == [1, 2, 3]
+        assert "is a learner that asks for a vote" in site.operate(1, "status").stdout
 
 
 def requests_of(site):

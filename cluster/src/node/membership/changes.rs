@@ -71,7 +71,6 @@ impl<M: Machine> Core<M> {
             return JoinResponse::Refused(Rejection::TooOld);
         }
         let membership = metrics.membership_config.membership();
-        let votes = membership.voter_ids().any(|voter| voter == join.node);
         let desired = Member::new(join.address.clone(), join.directory);
         let fits = |admitted: &&Admitted| {
             (admitted.fingerprint, admitted.directory) == (fingerprint, join.directory)
@@ -96,15 +95,17 @@ impl<M: Machine> Core<M> {
                 let written = self.write_admission(join.node, Some(admitted), String::new()).await;
                 as_step(written)
             }
+            // An id that is admitted as a learner, as during a replacement, stays one.
             None => {
-                self.waiting.add(waiting());
+                let voter = join.voter && known.admitted.get(&join.node).is_none_or(|it| it.voter);
+                self.waiting.add(WaitingNode { voter, ..waiting() });
                 Ok(JoinResponse::Waiting)
             }
             Some(member) if member.directory != join.directory && admitted.is_some() => {
                 as_step(self.evict(&metrics, join.node).await)
             }
             Some(member) if member.directory != join.directory => {
-                let voter = join.voter && votes;
+                let voter = join.voter && known.is_or_will_be_voter(join.node);
                 self.waiting.add(WaitingNode { voter, replaces: true, ..waiting() });
                 Ok(JoinResponse::WaitingToReplace)
             }
@@ -118,7 +119,9 @@ impl<M: Machine> Core<M> {
                     .await
                     .map(|()| JoinResponse::Busy)
             }
-            Some(_) if votes => Ok(JoinResponse::Voter),
+            Some(_) if membership.voter_ids().any(|voter| voter == join.node) => {
+                Ok(JoinResponse::Voter)
+            }
             Some(_) if join.voter && !admitted.is_some_and(|admitted| admitted.voter) => {
                 self.waiting.add(waiting());
                 Ok(JoinResponse::Learner)
@@ -163,7 +166,7 @@ impl<M: Machine> Core<M> {
                 if !admit.replace {
                     return ChangeResponse::Refused(Rejection::IdTaken);
                 }
-                if voter != votes {
+                if voter != known.is_or_will_be_voter(node) {
                     return ChangeResponse::Refused(Rejection::OtherRole);
                 }
                 if node == metrics.id

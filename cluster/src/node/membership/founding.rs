@@ -39,7 +39,8 @@ const OTHER_ROSTER: &str = "is bound to other founders, because a disk was repla
                             founding. If no node has ever served a request, stop all voters, and \
                             empty their data directories";
 const NOT_EMPTY: &str = "belongs to an existing cluster. Start its other voters. If they have all \
-                         lost their disks, see docs/runbooks/restore.md";
+                         lost their disks, see docs/runbooks/restore.md, or empty that node's \
+                         data directory if the cluster never served a request";
 
 /// A listed node's report, or the reason why there is none.
 #[derive(Debug, Clone)]

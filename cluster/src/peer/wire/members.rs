@@ -212,7 +212,7 @@ pub struct WaitingNode {
     pub directory: u64,
     /// The SHA-256 hash of the certificate (DER) that the node presented.
     pub fingerprint: Fingerprint,
-    /// Whether the node wants to be a voter. Always false for a learner's replacement.
+    /// Whether the node wants to be a voter. False if it asks for a learner's place.
     pub voter: bool,
     /// Whether the id belongs to a member with a different data directory.
     pub replaces: bool,

@@ -4,41 +4,38 @@ use authrai_cluster::{
     Admission, Handle, JoinTarget, MemberError, MemberRejection, Node, WaitingNode,
 };
 
-use crate::cluster::harness::{
-    Cluster, DEADLINE, admission, propose_retrying, until, until_async, waiting,
-};
+use crate::cluster::harness::{Cluster, DEADLINE, admission, propose_retrying, until, until_async};
 use crate::toy::Counter;
 
-/// Wipes node `id`, restarts it asking for a vote, and replaces it through another node.
-async fn replace(cluster: &mut Cluster, id: u64) {
-    cluster.stop(id).await;
+/// Wipes the stopped node `id`, restarts it asking for a vote, and replaces it through another
+/// node. `voter` is the role that it must get.
+async fn replace(cluster: &mut Cluster, id: u64, voter: bool) {
     std::fs::remove_dir_all(cluster.data_dir(id)).expect("removes");
     let handle = cluster.handle(cluster.leader().await);
-    let had_vote = handle.is_voter(id);
     let target = |node| JoinTarget { node, address: cluster.places[&node].address.to_string() };
     let targets = cluster.running().into_iter().map(target).collect();
     let (config, machine) = (cluster.config(id, cluster.places[&id].address), Counter::default());
     let joining = tokio::spawn(Node::join(config, machine.clone(), targets, |_| {}));
     let request = request_of(&handle, id, true).await;
-    assert_eq!(request.voter, had_vote, "the role that `cluster replace` confirms");
+    assert_eq!(request.voter, voter, "the role that `cluster replace` confirms");
     let admitted = handle.admit_member(admission(&request), "operator", DEADLINE).await;
     assert_eq!(admitted, Err(MemberError::Refused(MemberRejection::IdTaken)));
-    let other_role = Admission { voter: !had_vote, ..admission(&request) };
+    let other_role = Admission { voter: !voter, ..admission(&request) };
     let replaced = handle.replace_member(other_role, "operator", DEADLINE).await;
     assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::OtherRole)));
     handle.replace_member(admission(&request), "operator", DEADLINE).await.expect("replaces");
     cluster.set_running(id, joining.await.expect("ends").expect("joins"), machine);
     let own = cluster.handle(id);
-    until("its role", || own.is_voter(id) == had_vote).await;
+    until("its role", || own.is_voter(id) == voter).await;
     cluster.ready(id).await;
-    cluster.voters(3).await;
 }
 
-/// Waits for node `id` to ask for a member's place, or else for a promotion.
+/// Waits for node `id` to ask for a member's place, or else for an admission.
 async fn request_of(handle: &Handle<Counter>, id: u64, replaces: bool) -> WaitingNode {
     let mut request = None;
     until_async("the node's request", async || {
-        request = waiting(handle, id).await.filter(|it| it.replaces == replaces);
+        let mut waiting = handle.waiting().await.into_iter();
+        request = waiting.find(|it| (it.id, it.replaces) == (id, replaces));
         request.is_some()
     })
     .await;
@@ -51,7 +48,9 @@ async fn request_of(handle: &Handle<Counter>, id: u64, replaces: bool) -> Waitin
 async fn wiped_nodes_return_under_their_ids_and_can_lead() {
     let mut cluster = Cluster::start(3).await;
     for id in [1, 2] {
-        replace(&mut cluster, id).await;
+        cluster.stop(id).await;
+        replace(&mut cluster, id, true).await;
+        cluster.voters(3).await;
         while cluster.handle(3).transfer_leader(id, DEADLINE).await.is_err() {
             propose_retrying(&cluster.handle(3), 100).await;
         }
@@ -64,11 +63,31 @@ async fn wiped_nodes_return_under_their_ids_and_can_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_replaced_learner_gets_no_vote_by_asking_for_one() {
+async fn a_replaced_learner_gets_a_vote_only_if_an_operator_has_promoted_it() {
     let mut cluster = Cluster::with_learners(1).await;
-    replace(&mut cluster, 4).await;
+    cluster.stop(4).await;
+    replace(&mut cluster, 4, false).await;
     let handle = cluster.handle(1);
-    assert!(request_of(&handle, 4, false).await.voter && !handle.is_voter(4));
+    let promotion = request_of(&handle, 4, false).await;
+    assert!(promotion.voter && !handle.is_voter(4));
+    // The node loses its disk again before the promotion takes effect.
+    cluster.stop(4).await;
+    handle.admit_member(admission(&promotion), "operator", DEADLINE).await.expect("admits");
+    replace(&mut cluster, 4, true).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_id_that_is_admitted_as_a_learner_cannot_ask_for_a_vote_with_another_directory() {
+    let mut cluster = Cluster::start(1).await;
+    let (handle, address) = (cluster.handle(1), cluster.places[&1].address);
+    let learner = Admission { node: 2, fingerprint: [7; 32], directory: 7, voter: false };
+    handle.admit_member(learner, "operator", DEADLINE).await.expect("admits");
+    let targets = vec![JoinTarget { node: 1, address: address.to_string() }];
+    let config = cluster.config(2, address);
+    let joining = tokio::spawn(Node::join(config, Counter::default(), targets, |_| {}));
+    assert!(!request_of(&handle, 2, false).await.voter);
+    joining.abort();
     cluster.stop_all().await;
 }
 
