@@ -79,7 +79,7 @@ async fn a_node_with_unread_output_still_exits() {
     let both = || Stdio::from(writer.try_clone().expect("a descriptor"));
     assert_works("true", both(), both(), "a full pipe for both outputs").await;
 
-    let (mut node, api) = start("true", both(), both()).await;
+    let (mut node, api) = start("export AUTHRAI_SERVER__DRAIN_MS=600000", both(), both()).await;
     // The first signal starts the shutdown; the second aborts it with an error message.
     node.signal(Signal::TERM);
     until_true("a 503", async || api.get("/readyz").await.status == 503).await;

@@ -103,11 +103,12 @@ async fn a_timed_out_proposal_has_an_unknown_outcome_and_can_still_take_effect()
     let node = Node::start(Config::new(dir.path()), counter, true).await.expect("starts");
     let handle = node.handle();
     handle.ready().await;
-    let held = hold(gate).await;
+    let (held, before) = (hold(gate).await, handle.last_log_index());
     assert_eq!(
         handle.propose(Command::Gated { id: 1 }, Duration::from_millis(50)).await,
         Err(ProposeError::OutcomeUnknown)
     );
+    until("the entry", || handle.last_log_index() > before).await;
     let last = handle.last_log_index();
     assert_eq!(
         handle.wait_applied(last, Duration::from_millis(50)).await,

@@ -21,8 +21,8 @@ async fn a_kill_during_deliveries_loses_no_event_and_redeliveries_keep_their_id(
     let mut node = Node::dev(folder.path(), &[]).ready().await;
     let receiver = Receiver::start().await;
     // Slow responses ensure that most deliveries are pending after the last event.
-    let delay = Duration::from_millis(if events() > 1_000 { 40 } else { 120 });
-    receiver.answer_with(Reply { delay, ..Reply::status(204) });
+    let after = |ms| Reply { delay: Duration::from_millis(ms), ..Reply::status(204) };
+    receiver.answer_with(after(1_000));
     let api = node.api();
     let (_, secret) = register(&api, &receiver.url(), &["agent.created"]).await;
     let calls = (0..events()).map(|_| {
@@ -31,6 +31,7 @@ async fn a_kill_during_deliveries_loses_no_event_and_redeliveries_keep_their_id(
     });
     let made: BTreeSet<String> = stream::iter(calls).buffer_unordered(16).collect().await;
     assert_eq!(made.len(), events());
+    receiver.answer_with(after(if events() > 1_000 { 40 } else { 120 }));
     for share in [4, 2] {
         until_true("some deliveries", async || receiver.ids().len() >= events() / share).await;
         node.kill();

@@ -13,8 +13,14 @@ use crate::cluster::links::address_of;
 use crate::support::read_all;
 use crate::toy::{Counter, add};
 
-/// Tries to join with the certificate `files` and the trusted `ca`.
-async fn join_with(cluster: &Cluster, ca: &Ca, files: Files) -> Result<(), StartError> {
+/// Tries to join with the certificate `files` and the trusted `ca`. A rejected node retries, so
+/// this gives up after `patience`.
+async fn join_with(
+    cluster: &Cluster,
+    ca: &Ca,
+    files: Files,
+    patience: Duration,
+) -> Result<(), StartError> {
     let dir = tempfile::tempdir().expect("a directory");
     let config = Config {
         node_id: 7,
@@ -31,7 +37,7 @@ async fn join_with(cluster: &Cluster, ca: &Ca, files: Files) -> Result<(), Start
     let target = JoinTarget { node: 1, address: cluster.places[&1].address.to_string() };
     let admitting = tokio::spawn(admit(cluster.handle(1), 7));
     let joining = Node::join(config, Counter::default(), vec![target], |_| {});
-    let joined = tokio::time::timeout(Duration::from_secs(2), joining).await;
+    let joined = tokio::time::timeout(patience, joining).await;
     admitting.abort();
     match joined {
         Ok(joined) => joined.map(|_| ()),
@@ -45,20 +51,21 @@ async fn certificates_for_another_cluster_ca_or_node_are_rejected() {
     let dir = cluster.dir.path().to_owned();
     let other_ca = Ca::new(&dir, "other");
     let others_dir = tempfile::tempdir().expect("a directory");
+    let brief = Duration::from_secs(2);
     // First another CA, then the right CA with a certificate from another one.
     let files = other_ca.issue(others_dir.path(), &CLUSTER, 7);
-    assert!(join_with(&cluster, &other_ca, files).await.is_err(), "another CA");
+    assert!(join_with(&cluster, &other_ca, files, brief).await.is_err(), "another CA");
     let files = other_ca.issue(others_dir.path(), &CLUSTER, 7);
-    assert!(join_with(&cluster, &cluster.ca, files).await.is_err(), "signed by another CA");
+    assert!(join_with(&cluster, &cluster.ca, files, brief).await.is_err(), "signed by another CA");
     let files = cluster.ca.issue(&dir, &[9; 16], 7);
-    assert!(join_with(&cluster, &cluster.ca, files).await.is_err(), "another cluster");
+    assert!(join_with(&cluster, &cluster.ca, files, brief).await.is_err(), "another cluster");
     // A node with another node's certificate does not even start.
     let files = cluster.ca.issue(&dir, &CLUSTER, 8);
-    let got = join_with(&cluster, &cluster.ca, files).await;
+    let got = join_with(&cluster, &cluster.ca, files, DEADLINE).await;
     assert!(matches!(got, Err(StartError::Certificate { .. })), "{got:?}");
     // The right certificate is accepted, so the others were not rejected for a different reason.
     let files = cluster.ca.issue(&dir, &CLUSTER, 7);
-    assert_eq!(join_with(&cluster, &cluster.ca, files).await, Ok(()));
+    assert_eq!(join_with(&cluster, &cluster.ca, files, DEADLINE).await, Ok(()));
     propose(&cluster.handle(1), 1).await;
     assert_eq!(cluster.handle(1).members().await.len(), 2);
     cluster.stop_all().await;
