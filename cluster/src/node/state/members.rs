@@ -194,6 +194,15 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_reported_with_its_directory_is_trusted_from_no_other() {
+        let members = Members::new(3, BTreeSet::new());
+        members.note_named_leader(1, Some(10));
+        assert!(members.is_named_leader(1, 10) && !members.is_named_leader(1, 11));
+        members.note_named_leader(1, None);
+        assert!(members.is_named_leader(1, 11), "it may have replaced the member that was known");
+    }
+
+    #[test]
     fn reported_leader_is_trusted_until_it_appears_as_a_voter() {
         let members = Members::new(3, BTreeSet::new());
         members.note_named_leader(1, None);
