@@ -107,7 +107,8 @@ fn arguments(json: &str) -> Arc<Visible> {
 }
 
 fn with_call<'a>(input: &PolicyInput<'a>, arguments: &'a Arc<Visible>) -> PolicyInput<'a> {
-    let call = CallInput { tool: "refund", arguments, delegators: &[], has_token: true };
+    let call =
+        CallInput { tool: "refund", listed: None, arguments, delegators: &[], has_token: true };
     PolicyInput { call: Some(call), ..*input }
 }
 
@@ -170,6 +171,7 @@ fn evaluate(criterion: &mut Criterion) {
         scope: &scope,
         ttl_s: 900,
         target_service: "billing",
+        resource: None,
         intent: Some("nightly report"),
         signed: false,
         origin: &authrai_policy::RequestOrigin::default(),

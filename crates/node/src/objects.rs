@@ -66,7 +66,7 @@ impl<'a> Object<'a> {
         if state.resources.count(&tenant) == 0 {
             return None;
         }
-        let named = |name: &str| state.resources.named(tenant, name);
+        let named = |name: &str| state.resources.with_identifier(tenant, name);
         named(url).or_else(|| named(&resource_key(url)?)).map(|it| Self::Resource(it))
     }
 

@@ -4,6 +4,7 @@
 //! Valid rules are guaranteed to compile and to evaluate at a bounded cost.
 
 use authrai_core::{
+    id::ResourceId,
     limits,
     policy::{Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Rule, Throttle},
 };
@@ -20,6 +21,10 @@ pub struct RuleDraft {
     pub tools: Option<Vec<String>>,
     /// Patterns for tool names that the rule skips.
     pub except_tools: Option<Vec<String>>,
+    /// Patterns for the scopes of the tools that the rule skips.
+    pub except_scopes: Option<Vec<String>>,
+    /// The resources to which the rule applies.
+    pub resources: Option<Vec<ResourceId>>,
     /// Patterns for requested scopes.
     pub scopes: Option<Vec<String>>,
     /// Patterns for agent names or ids.
@@ -190,10 +195,11 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
 
-fn lists(draft: &RuleDraft) -> [PatternList<'_>; 10] {
+fn lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
     [
         ("tools", draft.tools.as_ref()),
         ("except_tools", draft.except_tools.as_ref()),
+        ("except_scopes", draft.except_scopes.as_ref()),
         ("scopes", draft.scopes.as_ref()),
         ("agents", draft.agents.as_ref()),
         ("owners", draft.owners.as_ref()),
@@ -223,16 +229,21 @@ fn pattern_steps(draft: &RuleDraft) -> u64 {
             * list.into_iter().flatten().map(|pattern| 1 + of_a_star * stars(pattern)).sum::<u64>()
     };
     let searches: u64 = lists(draft).into_iter().map(searches).sum();
-    searches.saturating_mul(limits::PATTERN_STEPS)
+    let resources = draft.resources.as_ref().map_or(0, Vec::len) as u64;
+    searches.saturating_mul(limits::PATTERN_STEPS).saturating_add(resources)
 }
 
 fn check_patterns(draft: &RuleDraft, errors: &mut FieldErrors) {
+    if draft.resources.as_ref().is_some_and(Vec::is_empty) {
+        errors.add("resources", "is empty and would match nothing; omit it to match everything");
+    }
+
     for (name, list) in lists(draft) {
         let Some(list) = list else { continue };
         if list.is_empty() {
             let fix = match name {
                 "tools" => "use [\"*\"] to match every tool",
-                "except_tools" => "omit it",
+                "except_tools" | "except_scopes" => "omit it",
                 _ => "omit it to match everything",
             };
             errors.add(name, format!("is empty and would match nothing; {fix}"));
@@ -245,7 +256,7 @@ fn check_patterns(draft: &RuleDraft, errors: &mut FieldErrors) {
         }
         for (place, pattern) in list.iter().enumerate() {
             let wrong = match name {
-                "scopes" => scope_error(pattern),
+                "scopes" | "except_scopes" => scope_error(pattern),
                 "tools" | "except_tools" => tool_error(pattern),
                 _ => text_error(pattern),
             };
@@ -288,17 +299,45 @@ fn scope_error(pattern: &str) -> Option<String> {
     None
 }
 
+/// Returns the fields of the other kind of rule, whether each is given, and why it cannot be.
+fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> {
+    const FOR_CALLS: &str = "only applies to call rules; add `tools` to this rule";
+    const FOR_TOKENS: &str = "only applies to token rules; this rule has `tools`";
+
+    if draft.tools.is_none() {
+        return vec![
+            ("except_tools", draft.except_tools.is_some(), FOR_CALLS),
+            ("except_scopes", draft.except_scopes.is_some(), FOR_CALLS),
+            ("cost", draft.cost.is_some(), FOR_CALLS),
+        ];
+    }
+    vec![
+        ("signed", draft.signed.is_some(), FOR_TOKENS),
+        ("single_use", draft.single_use.is_some(), FOR_TOKENS),
+        (
+            "scopes",
+            draft.scopes.is_some(),
+            "only applies to token rules, because a tool would escape this rule by moving to \
+             another scope. Name the tools, or use tools [\"*\"] and list the harmless scopes in \
+             except_scopes",
+        ),
+        (
+            "target_services",
+            draft.target_services.is_some(),
+            "only applies to token rules; in a rule with `tools`, list the names of registered \
+             resources in `resources`",
+        ),
+    ]
+}
+
 /// Rejects fields that belong to the other kind of rule, and a budget that is too vague.
 fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
-    let for_calls =
-        [("except_tools", draft.except_tools.is_some()), ("cost", draft.cost.is_some())];
-    let for_tokens =
-        [("signed", draft.signed.is_some()), ("single_use", draft.single_use.is_some())];
-    let (foreign, rule) = match draft.tools {
-        Some(_) => (for_tokens, "only applies to token rules; this rule has `tools`"),
-        None => (for_calls, "only applies to call rules; add `tools` to this rule"),
-    };
-    foreign.into_iter().filter(|(_, given)| *given).for_each(|(field, _)| errors.add(field, rule));
+    for (field, is_given, rule) in foreign_fields(draft) {
+        if is_given {
+            errors.add(field, rule);
+        }
+    }
+
     match draft.effect.as_str() {
         "allow" if draft.tools.is_some() => errors.add(
             "effect",
@@ -310,8 +349,8 @@ fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
                 ("name", draft.name.is_some(), "so that edits keep what was spent"),
                 ("per", draft.per.is_some(), "to say who shares the limit"),
                 (
-                    "target_services",
-                    draft.target_services.is_some(),
+                    "resources",
+                    draft.resources.is_some(),
                     "so that calls to another resource cannot spend it",
                 ),
             ] {
@@ -424,6 +463,8 @@ fn rule(draft: &RuleDraft, effect: Effect) -> Rule {
         effect,
         tools: draft.tools,
         except_tools: draft.except_tools,
+        except_scopes: draft.except_scopes,
+        resources: draft.resources,
         message: draft.message,
         scopes: draft.scopes,
         agents: draft.agents,

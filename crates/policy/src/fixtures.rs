@@ -56,7 +56,7 @@ pub fn recorded(arguments: &Value, names: &[&str]) -> Arc<Visible> {
 
 /// Returns a call made with an undelegated access token.
 pub const fn call<'a>(tool: &'a str, arguments: &'a Arc<Visible>) -> CallInput<'a> {
-    CallInput { tool, arguments, delegators: &[], has_token: true }
+    CallInput { tool, listed: None, arguments, delegators: &[], has_token: true }
 }
 
 /// Returns `agent`'s unsigned request for a token that is valid at any target.
@@ -70,6 +70,7 @@ pub fn request<'a>(agent: &'a Agent, scope: &'a [String]) -> PolicyInput<'a> {
         scope,
         ttl_s,
         target_service,
+        resource: None,
         intent,
         signed,
         origin,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use authrai_core::{
     agent::Agent,
     person::PersonFacts,
+    protected_resource::{ProtectedResource, Tool},
     token::{Parties, TokenSource},
 };
 use authrai_token::visible::Visible;
@@ -56,6 +57,8 @@ impl RequestOrigin {
 #[derive(Debug, Clone, Copy)]
 pub struct CallInput<'a> {
     pub tool: &'a str,
+    /// The tool's entry in its resource's list, if there is one.
+    pub listed: Option<&'a Tool>,
     pub arguments: &'a Arc<Visible>,
     /// The other agents in the delegation chain.
     pub delegators: &'a [Arc<Agent>],
@@ -74,6 +77,8 @@ pub struct PolicyInput<'a> {
     pub ttl_s: u64,
     /// The normalized target. `any` means every resource.
     pub target_service: &'a str,
+    /// The registered resource at the target.
+    pub resource: Option<&'a ProtectedResource>,
     /// The token's stated intent.
     pub intent: Option<&'a str>,
     /// Whether the agent signed the request.

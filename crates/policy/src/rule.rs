@@ -2,6 +2,7 @@
 
 use authrai_core::{
     glob::{Glob, any, globs},
+    id::ResourceId,
     person::UnknownGroups,
     policy::{Effect, Policy, Rule, RuleRef},
     token::ANY_TARGET,
@@ -24,6 +25,8 @@ pub struct CompiledRule {
     pub effect: Effect,
     tools: Option<Vec<Glob>>,
     except_tools: Vec<Glob>,
+    except_scopes: Vec<Glob>,
+    resources: Option<Vec<ResourceId>>,
     scopes: Option<Vec<Glob>>,
     agents: AgentLists,
     target_services: Option<Vec<TargetPattern>>,
@@ -85,6 +88,8 @@ impl CompiledRule {
         Self {
             tools: globs(lowercase(rule.tools.as_ref()).as_ref()),
             except_tools: globs(rule.except_tools.as_ref()).unwrap_or_default(),
+            except_scopes: globs(rule.except_scopes.as_ref()).unwrap_or_default(),
+            resources: rule.resources.clone(),
             cost: compile(rule.throttle().and_then(|it| it.cost.as_ref()), Stage::Cost),
             at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
             priority: policy.priority,
@@ -107,8 +112,10 @@ impl CompiledRule {
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
         let tool = input.call.map_or("", |call| call.tool);
         // Some servers ignore case, so the spelling may select a rule but never an exception.
-        any(self.tools.as_ref(), |glob| glob.matches(&tool.to_ascii_lowercase()))
+        self.overlaps_resources(input)
+            && any(self.tools.as_ref(), |glob| glob.matches(&tool.to_ascii_lowercase()))
             && !self.except_tools.iter().any(|glob| glob.matches(tool))
+            && !self.exempts_scope_of_tool(input)
             && self.signed.is_none_or(|signed| signed == input.signed)
             && self.agents.matches(input.agent)
             && self.groups_may_match(input)
@@ -116,12 +123,30 @@ impl CompiledRule {
                 Effect::Allow(allow) => {
                     allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most)
                         && self.covers(input)
-                        && (!input.origin.changes_target || self.names_target(input.target_service))
+                        && (!input.origin.changes_target || self.names_target(input))
                 }
                 Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
                     self.overlaps(input)
                 }
             }
+    }
+
+    /// Whether the called tool is listed under one of the rule's `except_scopes`. The scopes that
+    /// the caller claims to need play no part.
+    fn exempts_scope_of_tool(&self, input: &PolicyInput<'_>) -> bool {
+        let listed = input.call.and_then(|call| call.listed);
+        listed.is_some_and(|tool| self.except_scopes.iter().any(|glob| glob.matches(&tool.scope)))
+    }
+
+    /// Whether the request could be used at one of the rule's `resources`.
+    fn overlaps_resources(&self, input: &PolicyInput<'_>) -> bool {
+        input.target_service == ANY_TARGET || self.covers_resource(input)
+    }
+
+    /// Whether the request can only be used at one of the rule's `resources`.
+    fn covers_resource(&self, input: &PolicyInput<'_>) -> bool {
+        let Some(resources) = &self.resources else { return true };
+        input.resource.is_some_and(|resource| resources.contains(&resource.id))
     }
 
     /// Whether the rule's groups may match. Unknown groups count as a match, and the caller then
@@ -139,13 +164,16 @@ impl CompiledRule {
         self.groups.as_ref().and(input.person)?.groups.as_ref().err().copied()
     }
 
-    fn names_target(&self, target: &str) -> bool {
-        self.target_services.iter().flatten().any(|pattern| pattern.names(target))
+    /// Whether the rule selects the request's target specifically.
+    fn names_target(&self, input: &PolicyInput<'_>) -> bool {
+        let mut patterns = self.target_services.iter().flatten();
+        self.resources.is_some() && self.covers_resource(input)
+            || patterns.any(|pattern| pattern.names(input.target_service))
     }
 
     /// Whether the request's target can affect the rule.
     pub fn reads_target(&self) -> bool {
-        self.target_services.is_some() || self.reads.target
+        self.resources.is_some() || self.target_services.is_some() || self.reads.target
     }
 
     /// Whether this matching rule covers everything `input` asks for. A condition that reads one of
@@ -162,6 +190,7 @@ impl CompiledRule {
 
     fn covers(&self, input: &PolicyInput<'_>) -> bool {
         input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
+            && self.covers_resource(input)
             && any(self.target_services.as_ref(), |it| it.covers(input.target_service))
     }
 

@@ -96,7 +96,7 @@ impl Target {
         if is_of_another(state, tenant.org, key.as_deref().unwrap_or(name)) {
             return Err(refused("belongs to another organization's verified domain"));
         }
-        let known = state.resources.named(tenant, key.as_deref().unwrap_or(name));
+        let known = state.resources.with_identifier(tenant, key.as_deref().unwrap_or(name));
         if known.is_none() && state.organizations.settings(tenant).registered_resources_only {
             return Err(refused("must be a registered resource in this environment"));
         }

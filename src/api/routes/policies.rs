@@ -38,6 +38,7 @@ use crate::api::wire::{
         replay::{Replay, ReplayPolicies},
         simulation::{Simulate, Simulation},
         usage::PolicyUsage,
+        validation_cost,
     },
 };
 
@@ -73,7 +74,9 @@ async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult
     caller
         .app
         .pages
-        .run(tenant.org, move || Policy::linted(&policy, &mut Linter::new(&view.state, tenant)))
+        .run(tenant.org, move || {
+            Policy::linted(&policy, &view.state, &mut Linter::new(&view.state, tenant))
+        })
         .await
 }
 
@@ -84,7 +87,7 @@ async fn written<P>(
     completed: Completed<Arc<policy::Policy>>,
 ) -> Completed<Policy> {
     let linted = linted(caller, Arc::clone(&completed.value)).await;
-    completed.map(|policy| linted.unwrap_or_else(|_| policy.as_ref().into()))
+    completed.map(|policy| linted.unwrap_or_else(|_| Policy::new(&policy, &caller.view().state)))
 }
 
 /// Create a policy
@@ -105,7 +108,7 @@ async fn create(
     Json(body): Json<CreatePolicy>,
 ) -> WriteResult<Policy> {
     caller.check_unread_responses()?;
-    let effort = ValidationCost::of(&body.rules);
+    let effort = validation_cost(&body.rules);
     let create =
         check(&caller, effort, |state, tenant| body.check(state, tenant, new_id())).await?;
     Ok(Reply::created(written(&caller, caller.propose_once(create).await?).await))
@@ -131,7 +134,7 @@ async fn list(
     let make = move |state: &State| {
         let (found, mut linter) =
             (state.policies.search(&[tenant], most, span, is_wanted), Linter::new(state, tenant));
-        List::of(&span, found, |policy| Policy::linted(&policy, &mut linter))
+        List::of(&span, found, |policy| Policy::linted(&policy, state, &mut linter))
     };
     caller.list(make).await
 }
@@ -207,7 +210,7 @@ async fn update(
     Json(body): Json<PatchPolicy>,
 ) -> WriteResult<Policy> {
     caller.check_unread_responses()?;
-    let effort = ValidationCost::of(body.rules.iter().flatten());
+    let effort = validation_cost(body.rules.iter().flatten());
     let update = check(&caller, effort, move |state, tenant| body.check(state, tenant, id)).await?;
     Ok(Reply::ok(written(&caller, caller.propose(update).await?).await))
 }
@@ -268,7 +271,7 @@ async fn check_changes<P>(
 ) -> ApiResult<policy::ApplyPolicies> {
     let mut checked = Vec::with_capacity(changes.len());
     for batch in batches(changes) {
-        let effort = ValidationCost::of(batch.iter().flat_map(PolicyChange::rules));
+        let effort = validation_cost(batch.iter().flat_map(PolicyChange::rules));
         let placed = batch.into_iter().zip(checked.len()..);
         let work = |state: &State, tenant| {
             placed

@@ -64,7 +64,7 @@ impl State {
 
     /// Whether `agent` is the agent of the resource with this identifier.
     pub fn is_service_at(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
-        self.resources.named(tenant, identifier).is_some_and(|it| self.serves(agent, it))
+        self.resources.with_identifier(tenant, identifier).is_some_and(|it| self.serves(agent, it))
     }
 
     /// Whether `agent` is the agent of any of `tenant`'s resources.

@@ -140,7 +140,8 @@ impl State {
         on_behalf_of: Option<OnBehalfOf>,
     ) -> PersonClaims {
         let person = on_behalf_of.and_then(|on_behalf_of| self.people.get(&on_behalf_of.person));
-        let found = person.and_then(|it| Some((it, self.resources.named(tenant, target)?)));
+        let found =
+            person.and_then(|it| Some((it, self.resources.with_identifier(tenant, target)?)));
         let Some((person, resource)) = found else { return PersonClaims::default() };
         let shows = |claim| resource.person_claims.contains(&claim);
         let link = person.link.as_ref().zip(self.provider_of(person));

@@ -119,6 +119,7 @@ fn is_bounded(rule: &Rule) -> bool {
     let lists = [
         &rule.tools,
         &rule.except_tools,
+        &rule.except_scopes,
         &rule.scopes,
         &rule.agents,
         &rule.owners,
@@ -132,6 +133,7 @@ fn is_bounded(rule: &Rule) -> bool {
         list.len() <= limits::PATTERNS_MAX
             && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
     });
+    let resources_fit = rule.resources.iter().all(|ids| ids.len() <= limits::PATTERNS_MAX);
     let (name, cost) = rule.throttle().map_or((&None, &None), |it| (&it.name, &it.cost));
     let mut texts = [&rule.condition, &rule.message, name, cost].into_iter().flatten();
     let approvers_fit = match &rule.effect {
@@ -145,7 +147,10 @@ fn is_bounded(rule: &Rule) -> bool {
             true
         }
     };
-    lists_fit && approvers_fit && texts.all(|text| text.len() <= limits::CONDITION_MAX_BYTES)
+    lists_fit
+        && resources_fit
+        && approvers_fit
+        && texts.all(|text| text.len() <= limits::CONDITION_MAX_BYTES)
 }
 
 /// Checks the policy's encoded size.

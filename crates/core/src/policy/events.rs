@@ -65,10 +65,14 @@ fn status(policy: &Policy) -> Data {
 
 /// Renders a rule in its API form.
 fn rule_data(rule: &Rule) -> Value {
+    let resources: Option<Vec<String>> =
+        rule.resources.as_ref().map(|ids| ids.iter().map(ToString::to_string).collect());
     let mut members = object(json!({
         "effect": rule.effect.as_str(),
         "tools": rule.tools,
         "except_tools": rule.except_tools,
+        "except_scopes": rule.except_scopes,
+        "resources": resources,
         "message": rule.message,
         "scopes": rule.scopes,
         "agents": rule.agents,

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     Hash, Seconds,
     codec::{self, stored_enum, stored_tags},
-    id::PolicyId,
+    id::{PolicyId, ResourceId},
     limits,
 };
 
@@ -172,8 +172,8 @@ impl Effect {
     }
 }
 
-/// A policy rule. An absent list or condition matches everything. Lists contain glob patterns, in
-/// which `*` matches any characters.
+/// A policy rule. An absent list or condition matches everything. Lists of strings contain glob
+/// patterns, in which `*` matches any characters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
     pub effect: Effect,
@@ -182,13 +182,17 @@ pub struct Rule {
     pub tools: Option<Vec<String>>,
     /// Tool names to which the rule does not apply.
     pub except_tools: Option<Vec<String>>,
-    /// Requested scopes.
+    /// For a call rule: scopes whose tools are exempt. Only a tool that its resource lists has one.
+    pub except_scopes: Option<Vec<String>>,
+    /// The resources at which the token would be valid, or the call would run.
+    pub resources: Option<Vec<ResourceId>>,
+    /// For a token rule: requested scopes.
     pub scopes: Option<Vec<String>>,
     /// Agents, by id or by name.
     pub agents: Option<Vec<String>>,
     /// Agent owners.
     pub owners: Option<Vec<String>>,
-    /// Requested targets.
+    /// For a token rule: requested targets, whether or not they are registered.
     pub target_services: Option<Vec<String>>,
     /// Agent model providers.
     pub model_providers: Option<Vec<String>>,

@@ -7,16 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AllowedPeople, PersonClaim, ProtectedResource, ProtectedResourceEvent, ResourceScope,
-    TokenFormat, Tool, tools,
+    TokenFormat, Tool, folded_name, tools,
 };
 use crate::{
     Decide, Decided, Decision, Millis, Rejection, ResourceKind, Seconds, State, agent,
-    audited::set,
+    audited::{set, without_secrets},
     authority::caller::Caller,
     id::{AgentId, ResourceId},
     limits,
     reply::Deleted,
     text::{self, invalid},
+    token::ANY_TARGET,
 };
 
 const KIND: ResourceKind = ResourceKind::ProtectedResource(());
@@ -86,13 +87,13 @@ impl Decide for CreateResource {
         if self.agent.is_some() {
             caller.check_can_vouch_for_agents("agent_id")?;
         }
-        check(state, caller, &resource)?;
         // The name index holds both the original and normalized URL, and each must map to one
         // resource.
-        let is_taken = |name: &str| state.resources.named(tenant, name).is_some();
+        let is_taken = |name: &str| state.resources.with_identifier(tenant, name).is_some();
         if is_taken(&self.key) || is_taken(&self.identifier) {
             return Err(Rejection::Exists(KIND));
         }
+        check(state, caller, &resource)?;
         let most = limits::RESOURCES_PER_TENANT_MAX;
         Rejection::check_room(
             state.resources.count(&tenant),
@@ -105,7 +106,7 @@ impl Decide for CreateResource {
 
 /// Validates the mutable fields.
 fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Result<(), Rejection> {
-    text::name("name", &resource.name)?;
+    check_name(state, resource)?;
     if resource.scopes.is_empty() || resource.scopes.len() > limits::RESOURCE_SCOPES_MAX {
         let most = limits::RESOURCE_SCOPES_MAX;
         return Err(invalid("scopes", format!("must have 1 to {most} scopes")));
@@ -144,6 +145,34 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
     match resource.agent.filter(|agent| known != Some(*agent)) {
         Some(agent) => agent::find(state, caller, agent).map(drop),
         None => Ok(()),
+    }
+}
+
+/// Checks that the name refers to this resource alone, wherever a name, an ID or a URL is accepted.
+fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejection> {
+    text::name("name", &resource.name)?;
+
+    let name = resource.name.trim();
+    let folded = folded_name(name);
+    let is_url = folded.contains("://") || folded.starts_with("urn:");
+    let is_id = name.parse::<ResourceId>().is_ok() || name.parse::<AgentId>().is_ok();
+    if folded == ANY_TARGET || folded.contains('*') || is_url || is_id {
+        return Err(invalid(
+            "name",
+            "cannot be `any`, contain *, or look like a URL or an ID; use a name such as Store",
+        ));
+    }
+
+    match state.resources.by_name(resource.tenant, name) {
+        Some(other) if other.id != resource.id => Err(invalid(
+            "name",
+            format!(
+                "is already the name of the resource at {}, ignoring case; choose another name, \
+                 or update that resource",
+                without_secrets(&other.identifier)
+            ),
+        )),
+        Some(_) | None => Ok(()),
     }
 }
 

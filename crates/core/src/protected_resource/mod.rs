@@ -14,5 +14,7 @@ mod tools;
 pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, UpdateResource};
 pub use events::ProtectedResourceEvent;
-pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};
+pub use records::{
+    PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
+};
 pub use tools::{TemplatePart, Tool};

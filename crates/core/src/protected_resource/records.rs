@@ -54,7 +54,7 @@ pub struct ProtectedResource {
     pub identifier: Arc<str>,
     /// The normalized URL.
     pub key: Arc<str>,
-    /// The display name.
+    /// The name by which rules and people refer to it. Unique in its tenant, ignoring case.
     pub name: String,
     pub scopes: Vec<ResourceScope>,
     /// The scopes used when a request specifies none.
@@ -86,6 +86,11 @@ impl ProtectedResource {
     }
 }
 
+/// Returns the form in which the names of resources are compared.
+pub fn folded_name(name: &str) -> String {
+    name.trim().to_lowercase()
+}
+
 impl Record for ProtectedResource {
     type Id = ResourceId;
     type List = Tenant;
@@ -103,7 +108,9 @@ impl Record for ProtectedResource {
 pub struct ProtectedResources {
     table: Table<ProtectedResource>,
     /// By [`ProtectedResource::key`] and [`ProtectedResource::identifier`].
-    by_name: OrdMap<(Arc<str>, Tenant), ResourceId>,
+    by_identifier: OrdMap<(Arc<str>, Tenant), ResourceId>,
+    /// By [`folded_name`].
+    by_name: OrdMap<(Tenant, String), ResourceId>,
     /// How many resources refer to each agent.
     pub(crate) of_agent: Counts<AgentId>,
 }
@@ -112,18 +119,23 @@ deref_to_table!(ProtectedResources, ProtectedResource);
 
 impl ProtectedResources {
     /// Returns the resource of `tenant` with this identifier or key.
-    pub fn named(&self, tenant: Tenant, name: &str) -> Option<&Arc<ProtectedResource>> {
+    pub fn with_identifier(&self, tenant: Tenant, url: &str) -> Option<&Arc<ProtectedResource>> {
         // Most tenants have none.
         if self.table.is_empty() {
             return None;
         }
-        self.get(self.by_name.get(&(name.into(), tenant))?)
+        self.get(self.by_identifier.get(&(url.into(), tenant))?)
+    }
+
+    /// Returns the resource of `tenant` with this name, ignoring case.
+    pub fn by_name(&self, tenant: Tenant, name: &str) -> Option<&Arc<ProtectedResource>> {
+        self.get(self.by_name.get(&(tenant, folded_name(name)))?)
     }
 
     /// Returns the resource of `tenant` that `target` refers to, however it is spelled.
     pub fn at(&self, tenant: Tenant, target: &str) -> Option<&Arc<ProtectedResource>> {
-        let normal = || self.named(tenant, &normalized(target));
-        self.named(tenant, target).or_else(|| (self.count(&tenant) > 0).then(normal)?)
+        let normal = || self.with_identifier(tenant, &normalized(target));
+        self.with_identifier(tenant, target).or_else(|| (self.count(&tenant) > 0).then(normal)?)
     }
 
     /// Returns why a token for `target`, an identifier or key, cannot act on behalf of `person`.
@@ -133,15 +145,16 @@ impl ProtectedResources {
         target: &str,
         person: &PersonFacts,
     ) -> Option<Exclusion> {
-        let resource = self.named(tenant, target);
+        let resource = self.with_identifier(tenant, target);
         resource.map_or(Some(Exclusion::Unregistered), |it| it.allowed_people.excludes(person))
     }
 
     pub(crate) fn insert(&mut self, resource: Arc<ProtectedResource>) {
         self.remove(resource.id);
-        for name in [&resource.key, &resource.identifier] {
-            self.by_name.insert((Arc::clone(name), resource.tenant), resource.id);
+        for url in [&resource.key, &resource.identifier] {
+            self.by_identifier.insert((Arc::clone(url), resource.tenant), resource.id);
         }
+        self.by_name.insert((resource.tenant, folded_name(&resource.name)), resource.id);
         if let Some(agent) = resource.agent {
             self.of_agent.add(agent, 1);
         }
@@ -150,9 +163,10 @@ impl ProtectedResources {
 
     pub(crate) fn remove(&mut self, id: ResourceId) {
         let Some(old) = self.table.remove(&id) else { return };
-        for name in [&old.key, &old.identifier] {
-            self.by_name.remove(&(Arc::clone(name), old.tenant));
+        for url in [&old.key, &old.identifier] {
+            self.by_identifier.remove(&(Arc::clone(url), old.tenant));
         }
+        self.by_name.remove(&(old.tenant, folded_name(&old.name)));
         if let Some(agent) = old.agent {
             self.of_agent.subtract(agent, 1);
         }

@@ -29,13 +29,15 @@ fn a_url_is_registered_once_in_a_tenant() {
         world.events(actor, same_url(id).into());
     }
     for name in ["https://R1.example/", "https://r1.example"] {
-        let found = world.state.resources.named(ALICE_TENANT, name).map(|found| found.id);
+        let found = world.state.resources.with_identifier(ALICE_TENANT, name).map(|found| found.id);
         assert_eq!(found, Some(res(1)));
     }
     world.events(ALICE, DeleteResource(res(1)).into());
-    assert!(world.state.resources.named(ALICE_TENANT, "https://r1.example").is_none());
-    let of_bob =
-        world.state.resources.named(Tenant::live(OrgId::from_ulid(2)), "https://r1.example");
+    assert!(world.state.resources.with_identifier(ALICE_TENANT, "https://r1.example").is_none());
+    let of_bob = world
+        .state
+        .resources
+        .with_identifier(Tenant::live(OrgId::from_ulid(2)), "https://r1.example");
     assert_eq!(of_bob.map(|found| found.id), Some(res(3)));
 }
 

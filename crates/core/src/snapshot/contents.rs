@@ -276,7 +276,7 @@ contents! { state, no_other;
         needs state.organizations.contains(&resource.tenant.org),
         "a resource of an unknown organization",
         unique no_other(
-            state.resources.named(resource.tenant, &resource.key).map(|it| it.id == resource.id)
+            state.resources.with_identifier(resource.tenant, &resource.key).map(|it| it.id == resource.id)
         ),
         "two resources with the same identifier";
     72 TrustedIssuer(issuer => Arc<TrustedIssuer>): state.trusted_issuers.values().cloned(),

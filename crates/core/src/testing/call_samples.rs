@@ -5,7 +5,7 @@ use std::sync::Arc;
 use authrai_token::call::ToolCall;
 use serde_json::{Value, json};
 
-use super::{people_samples::*, samples::*, world::*};
+use super::{client_samples::res, people_samples::*, samples::*, world::*};
 use crate::{call::*, policy::*, protected_resource::Tool, token::*, *};
 
 /// Returns a call of the tool `refund`, as a node receives it.
@@ -33,7 +33,7 @@ pub fn call_rule(effect: Effect) -> Rule {
 pub fn budget(name: &str, limit: u64, per: Per) -> Rule {
     let (name, cost) = (Some(name.into()), Some("call.arguments.cents".into()));
     let throttle = Throttle { name, cost, limit, window_s: 86_400, per };
-    Rule { target_services: Some(texts(&[SERVICE])), ..call_rule(Effect::Throttle(throttle)) }
+    Rule { resources: Some(vec![res(1)]), ..call_rule(Effect::Throttle(throttle)) }
 }
 
 /// Returns a tool whose events show the argument `cents`.

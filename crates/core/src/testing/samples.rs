@@ -21,6 +21,8 @@ pub fn rule(effect: Effect) -> Rule {
         effect,
         tools: None,
         except_tools: None,
+        except_scopes: None,
+        resources: None,
         scopes: None,
         agents: None,
         owners: None,

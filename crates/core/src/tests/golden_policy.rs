@@ -26,6 +26,8 @@ pub(crate) fn a_rule() -> Rule {
     Rule {
         tools: Some(vec!["t".into()]),
         except_tools: Some(vec!["e".into()]),
+        except_scopes: None,
+        resources: None,
         message: Some("m".into()),
         scopes: Some(vec!["a".into()]),
         groups: Some(vec!["c".into()]),

@@ -25,6 +25,7 @@ use authrai_core::{
     agent::Agent,
     id::{OrgId, PolicyId, Tenant},
     policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
+    protected_resource::ProtectedResource,
     token::{Parties, TokenRequest},
     verify::{View, Views},
 };
@@ -83,6 +84,8 @@ struct ResolvedRequest {
     at: Option<Millis>,
     /// The normalized target, if it differs from the requested one.
     normal_target: Option<String>,
+    /// The registered resource at the target.
+    resource: Option<Arc<ProtectedResource>>,
     baseline: Baseline,
 }
 
@@ -95,7 +98,8 @@ impl ResolvedRequest {
         };
         let (tenant, origin) =
             (parties.agent.tenant, RequestOrigin::new(&request.source, &parties));
-        Self { request, tenant, view, parties, origin, at: None, normal_target, baseline }
+        let resource = view.state.resources.at(tenant, &request.target_service).cloned();
+        Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
     /// Rejects a target longer than the maximum assumed by condition cost estimates.
@@ -113,7 +117,9 @@ impl ResolvedRequest {
 
     fn input(&self) -> PolicyInput<'_> {
         let Self { request, parties, origin, at, normal_target, .. } = self;
+        let resource = self.resource.as_deref();
         PolicyInput {
+            resource,
             agent: &parties.agent,
             scope: &request.scope,
             ttl_s: request.lifetime_s(),
@@ -124,6 +130,7 @@ impl ResolvedRequest {
             person: parties.person.as_deref(),
             call: request.call.as_ref().map(|call| CallInput {
                 tool: &call.tool,
+                listed: resource.and_then(|resource| resource.tool(&call.tool)),
                 arguments: call.visible.as_ref().unwrap_or(&NOTHING_VISIBLE),
                 delegators: &parties.delegators,
                 has_token: request.source.bearer.is_some(),

@@ -28,10 +28,19 @@ impl Stage {
                  `request.has_call`"
                     .to_owned())
             }
-            (Self::Call | Self::Cost, "request", "scope" | "target_service") => Ok(()),
+            (Self::Call | Self::Cost, "request", "target_service") => {
+                Err("`request.target_service` is only available to token rules; select the target \
+                 with this rule's `resources`"
+                    .to_owned())
+            }
+            (Self::Call | Self::Cost, "request", "scope") => Err(
+                "`request.scope` is only available to token rules; select tools with this rule's \
+                 `tools` and `except_scopes`"
+                    .to_owned(),
+            ),
             (Self::Call | Self::Cost, "request", _) => Err(format!(
                 "`request.{field}` is only available to token rules; a rule with `tools` sees \
-                 request.scope, request.target_service and request.delegation"
+                 only request.delegation"
             )),
             _ => Ok(()),
         }

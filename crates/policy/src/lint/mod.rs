@@ -131,7 +131,7 @@ pub fn check_identifiers(
             .chain(condition.into_iter().flat_map(selector::in_condition));
         for Selector { field, value, .. } in selectors.filter(is_plain_target) {
             if let Some(url) = identifiers.get(&value.trim().to_lowercase())
-                && state.resources.named(tenant, &value).is_none()
+                && state.resources.with_identifier(tenant, &value).is_none()
             {
                 let message = format!(
                     "names a resource as {value:?}, but tokens carry its identifier; use {url}"

@@ -84,6 +84,8 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
         effect,
         tools,
         except_tools,
+        except_scopes,
+        resources: _,
         scopes,
         agents,
         owners,
@@ -100,6 +102,7 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
     for (name, kind, list) in [
         ("tools", Kind::Tool, tools),
         ("except_tools", Kind::Tool, except_tools),
+        ("except_scopes", Kind::Scope, except_scopes),
         ("scopes", Kind::Scope, scopes),
         ("agents", Kind::Agent, agents),
         ("owners", Kind::Owner, owners),

@@ -160,7 +160,7 @@ fn find_resource(
     let key = resource_key(named).ok_or_else(|| {
         rejected(html! { "The parameter resource must be an absolute URI without a fragment." })
     })?;
-    state.resources.named(tenant, &key).cloned().ok_or_else(|| {
+    state.resources.with_identifier(tenant, &key).cloned().ok_or_else(|| {
         let cause = html! { "The resource " code { (untrusted(named)) } " is not registered." };
         register(rejected(cause), &shell_word(named))
     })

@@ -88,9 +88,9 @@ pub(super) fn resource(state: &State, agents: &Index<AgentId>, it: &ProtectedRes
         .with("scopes", Vec::from_iter(scopes))
 }
 
-pub(super) fn policy(it: &Policy) -> Entry {
+pub(super) fn policy(state: &State, it: &Policy) -> Entry {
     let defaults = json!({"priority": limits::PRIORITY_DEFAULT, "is_active": true});
-    Entry::new(wire::policy::Policy::from(it), &["revision", "warnings"], defaults)
+    Entry::new(wire::policy::Policy::new(it, state), &["revision", "warnings"], defaults)
 }
 
 /// Shows only the URL's origin, because its path may be secret in any format.
@@ -164,7 +164,8 @@ pub(super) fn document(
                 let all = || state.policies.list(&tenant);
                 let names = Index::new("name", all().map(|it| (it.id, Some(it.name.as_str()))));
                 list(&mut all().map(|it| {
-                    policy(it).with("id", (!names.is_unique(&it.name)).then(|| it.id.to_string()))
+                    policy(state, it)
+                        .with("id", (!names.is_unique(&it.name)).then(|| it.id.to_string()))
                 }))?
             }
             Section::Webhooks => {

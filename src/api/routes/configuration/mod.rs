@@ -27,11 +27,15 @@ use authrai_node::actors::Completed;
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use self::planner::{Planned, Planner};
+use self::{
+    planner::{Planned, Planner},
+    resources::Matched,
+};
 use crate::api::wire::configuration::{
     ApplyConfiguration, Configuration, ExportFilter, PlanConfiguration, Section,
     plan::{ConfigurationPlan, PlannedAction},
 };
+use crate::api::wire::policy::references::ResourceNames;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get)).routes(routes!(plan)).routes(routes!(apply))
@@ -127,8 +131,14 @@ async fn prepare(
     caller.check_unread_responses()?;
     let client = Client::Organization(caller.org());
     catch_up(&caller.app, client).await?;
-    let policies = policies::check(caller, &mut configuration, prune).await?;
     let view = caller.view();
+    let resources = configuration.resources.take();
+    let resources = resources.map(|entries| Matched::new(&view.state, caller.tenant(), entries));
+    let names = match &resources {
+        Some(resources) => resources.names(),
+        None => ResourceNames::registered(&view.state, caller.tenant()),
+    };
+    let policies = policies::check(caller, &mut configuration, &names).await?;
     let mut planner = Box::new(Planner::new(caller, &view.state, prune));
     let work = move || {
         // Later sections refer to earlier ones.
@@ -137,7 +147,9 @@ async fn prepare(
             .into_iter()
             .for_each(|it| planner.settings(UpdateSettings::from(it)));
         configuration.agents.into_iter().for_each(|it| agents::plan(&mut planner, it));
-        configuration.resources.into_iter().for_each(|it| resources::plan(&mut planner, it));
+        if let Some(resources) = resources {
+            resources::plan(&mut planner, resources);
+        }
         configuration.trusted_issuers.into_iter().for_each(|it| issuers::plan(&mut planner, it));
         configuration.webhooks.into_iter().for_each(|it| webhooks::plan(&mut planner, it));
         policies.into_iter().for_each(|it| policies::plan(&mut planner, it));

@@ -1,7 +1,5 @@
 //! Plans the `policies` section. All of its changes are one command.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use authrai_core::{
     State,
     change_set::Change,
@@ -17,9 +15,8 @@ use authrai_http::{
     problem::{ApiResult, FieldError, Problem},
 };
 use authrai_node::actors::CheckError;
-use authrai_policy::{Linter, RuleDraft, ValidationCost};
-use authrai_protocol::oauth::resource_key;
-use authrai_sys::{mint, untrusted::quoted};
+use authrai_policy::{Linter, ValidationCost};
+use authrai_sys::mint;
 use serde_json::json;
 
 use super::{
@@ -28,7 +25,10 @@ use super::{
     matching::Index,
     planner::{Planner, Subject, errors_at, invalid},
 };
-use crate::api::wire::configuration::{Configuration, plan::ConfiguredKind};
+use crate::api::wire::{
+    configuration::{Configuration, plan::ConfiguredKind},
+    policy::{Rule, drafts, references::ResourceNames},
+};
 
 /// An entry with valid rules: its `id`, and the command that would create it.
 type Entry = (Option<PolicyId>, policy::CreatePolicy);
@@ -37,13 +37,12 @@ type Entry = (Option<PolicyId>, policy::CreatePolicy);
 pub(super) async fn check<P>(
     caller: &Caller<P>,
     configuration: &mut Configuration,
-    prune: bool,
+    resources: &ResourceNames,
 ) -> ApiResult<Option<Vec<Entry>>> {
     let Some(entries) = configuration.policies.take() else { return Ok(None) };
-    let resources = resources_by_name(&caller.view().state, caller.tenant(), configuration, prune);
     let (mut checked, mut errors) = (Vec::new(), Vec::new());
-    for (place, (mut it, extra)) in entries.into_iter().enumerate() {
-        match check_rules(caller, &resources, std::mem::take(&mut it.rules)).await {
+    for (place, (it, extra)) in entries.into_iter().enumerate() {
+        match check_rules(caller, resources, &it.rules).await {
             Ok(rules) => {
                 checked.push((extra.id, it.into_command(PolicyId::from_ulid(mint::ulid()), rules)));
             }
@@ -55,60 +54,12 @@ pub(super) async fn check<P>(
     if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
 }
 
-/// Resource identifiers by name.
-type Resources = BTreeMap<String, Vec<String>>;
-
-/// Returns the resources that rules can name: those in `configuration`, and the others that remain.
-fn resources_by_name(
-    state: &State,
-    tenant: Tenant,
-    configuration: &Configuration,
-    prune: bool,
-) -> Resources {
-    let existing =
-        state.resources.list(&tenant).filter(|_| !prune || configuration.resources.is_none());
-    let existing = existing.map(|it| (it.key.to_string(), (&it.name, &*it.identifier)));
-    let listed = configuration.resources.iter().flatten();
-    let listed = listed.filter_map(|(it, _)| {
-        Some((resource_key(&it.identifier)?, (&it.name, it.identifier.as_str())))
-    });
-    // A stored rule may have a target that only later became a resource's name. It keeps its meaning.
-    let rules = state.policies.list(&tenant).flat_map(|it| it.rules.iter());
-    let literal: BTreeSet<_> = rules.flat_map(|it| it.target_services.iter().flatten()).collect();
-    let mut all = Resources::new();
-    for (name, identifier) in BTreeMap::from_iter(existing.chain(listed)).into_values() {
-        if !literal.contains(name) && name != "any" && !name.contains('*') && !name.contains("://")
-        {
-            all.entry(name.clone()).or_default().push(identifier.to_owned());
-        }
-    }
-    all
-}
-
 async fn check_rules<P>(
     caller: &Caller<P>,
-    resources: &Resources,
-    mut rules: Vec<RuleDraft>,
+    resources: &ResourceNames,
+    rules: &[Rule],
 ) -> ApiResult<CheckedRules> {
-    for (index, rule) in rules.iter_mut().enumerate() {
-        for (place, target) in rule.target_services.iter_mut().flatten().enumerate() {
-            match resources.get(target).map(Vec::as_slice) {
-                None => {}
-                Some([identifier]) => target.clone_from(identifier),
-                Some(all) => {
-                    let message = format!(
-                        "{} is ambiguous, because {} resources have this name; use an identifier",
-                        quoted(target),
-                        all.len()
-                    );
-                    return Err(Problem::invalid_field(
-                        format!("rules[{index}].target_services[{place}]"),
-                        message,
-                    ));
-                }
-            }
-        }
-    }
+    let rules = drafts(rules, resources).map_err(CheckError::FieldErrors)?;
     let effort = ValidationCost::of(&rules);
     Ok(caller
         .app
@@ -218,7 +169,8 @@ fn apply(planner: &mut Planner, changes: Vec<(String, PolicyId, PolicyChange)>) 
         let [old, new] =
             [&planner.before, planner.state()].map(|state| state.policies.get(id).cloned());
         let Some(name) = new.as_ref().or(old.as_ref()).map(|it| &it.name) else { continue };
-        let policy = new.as_deref().map(|it| export::policy(it).fields);
+        // A replay resolves names in the current state, which may differ. An empty one yields IDs.
+        let policy = new.as_deref().map(|new| export::policy(&State::default(), new).fields);
         planner.policy_changes.push(match (&old, policy) {
             (None, policy) => json!({"action": "create", "policy": policy}),
             (Some(_), Some(policy)) => {
@@ -227,10 +179,8 @@ fn apply(planner: &mut Planner, changes: Vec<(String, PolicyId, PolicyChange)>) 
             (Some(_), None) => json!({"action": "delete", "id": id.to_string()}),
         });
         let subject = Subject::new(ConfiguredKind::Policy, name, id, path);
-        planner.record(
-            subject,
-            old.as_deref().map(export::policy),
-            new.as_deref().map(export::policy),
-        );
+        let old = old.as_deref().map(|old| export::policy(&planner.before, old));
+        let new = new.as_deref().map(|new| export::policy(planner.state(), new));
+        planner.record(subject, old, new);
     }
 }

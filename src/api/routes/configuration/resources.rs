@@ -1,59 +1,131 @@
 //! Plans the `resources` section.
 
+use std::collections::BTreeSet;
+
 use authrai_core::{
     State,
     change_set::Change,
-    id::{AgentId, ResourceId},
-    protected_resource::{self, DeleteResource, UpdateResource},
+    id::{AgentId, ResourceId, Tenant},
+    protected_resource::{self, DeleteResource, UpdateResource, folded_name},
 };
 use authrai_http::problem::{ApiResult, Problem};
 use authrai_protocol::oauth::resource_key;
-use authrai_sys::mint;
+use authrai_sys::{mint, untrusted::quoted};
 
 use super::{
     entries::Phase,
     export,
     matching::Index,
-    planner::{Planner, Subject, invalid},
+    planner::{Planner, Subject},
 };
 use crate::api::{
     routes::resources::check_identifier,
     wire::{
         configuration::{ConfiguredResource, plan::ConfiguredKind},
+        policy::references::{NamedResource, ResourceNames},
         resource::CreateResource,
     },
 };
 
-pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateResource, ConfiguredResource)>) {
-    let (before, agents) = (planner.before.clone(), planner.agents());
-    let existing = before.resources.list(&planner.tenant).map(|it| (it.id, Some(&*it.key)));
-    let urls: Vec<_> = entries.iter().map(|(it, _)| resource_key(&it.identifier)).collect();
-    let keys: Vec<_> = urls.iter().map(|url| (None, url.as_deref())).collect();
-    let (matches, unlisted) = Index::new("identifier", existing).assign(&keys);
+/// The section's entries, each with the resource that it describes. Policies need their IDs before
+/// anything is planned.
+pub(super) struct Matched {
+    entries: Vec<MatchedEntry>,
+    /// The existing resources that no entry describes.
+    unlisted: Vec<ResourceId>,
+}
+
+struct MatchedEntry {
+    resource: CreateResource,
+    extra: ConfiguredResource,
+    /// The ID of the existing resource, or a new one.
+    id: ResourceId,
+    /// Why the entry matches no resource and cannot create one.
+    error: Option<Problem>,
+}
+
+impl Matched {
+    /// Matches `entries` with `tenant`'s resources: by `id`, then by name, then by identifier.
+    pub(super) fn new(
+        state: &State,
+        tenant: Tenant,
+        entries: Vec<(CreateResource, ConfiguredResource)>,
+    ) -> Self {
+        let mut unlisted: BTreeSet<_> =
+            state.resources.list(&tenant).map(|resource| resource.id).collect();
+        let mut ids = vec![None; entries.len()];
+
+        // Each criterion takes what the stronger ones have left.
+        for (id, (_, extra)) in ids.iter_mut().zip(&entries) {
+            *id = extra.id.and_then(|id| unlisted.take(&id));
+        }
+        for (id, (resource, _)) in ids.iter_mut().zip(&entries) {
+            let named = state.resources.by_name(tenant, &resource.name);
+            *id = id.or_else(|| unlisted.take(&named?.id));
+        }
+        for (id, (resource, _)) in ids.iter_mut().zip(&entries) {
+            let key = resource_key(&resource.identifier).unwrap_or_default();
+            let located = state.resources.with_identifier(tenant, &key);
+            *id = id.or_else(|| unlisted.take(&located?.id));
+        }
+
+        let mut names = BTreeSet::new();
+        let mut matched = Vec::with_capacity(entries.len());
+        for ((resource, extra), id) in entries.into_iter().zip(ids) {
+            let error = if extra.id.is_some() && extra.id != id {
+                let message = "matches nothing in this environment, or is listed twice; remove it \
+                               to match by name";
+                Some(Problem::invalid_field("id", message))
+            } else if !names.insert(folded_name(&resource.name)) {
+                let message = format!("{} is listed twice, ignoring case", quoted(&resource.name));
+                Some(Problem::invalid_field("name", message))
+            } else {
+                None
+            };
+            let id = id.unwrap_or_else(|| ResourceId::from_ulid(mint::ulid()));
+            matched.push(MatchedEntry { resource, extra, id, error });
+        }
+        Self { entries: matched, unlisted: unlisted.into_iter().collect() }
+    }
+
+    /// Returns the names that the configuration's rules can use.
+    pub(super) fn names(&self) -> ResourceNames {
+        ResourceNames::configured(self.entries.iter().map(|entry| NamedResource {
+            id: entry.id,
+            name: entry.resource.name.clone(),
+            identifier: entry.resource.identifier.clone(),
+        }))
+    }
+}
+
+pub(super) fn plan(planner: &mut Planner, Matched { entries, unlisted }: Matched) {
+    let before = planner.before.clone();
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.resources.get(id)) {
         // An unregistered target has no list of scopes, so deleting a resource can grant access.
         let subject = Subject::new(ConfiguredKind::Resource, &old.name, old.id, "resources");
         planner.delete(subject, Phase::Switch, Change::DeleteResource(DeleteResource(old.id)));
     }
-    planner.each("resources", entries.into_iter().zip(matches), |planner, path, (entry, found)| {
-        one(planner, path, &agents, entry, found.map_err(invalid)?)
-    });
+
+    let agents = planner.agents();
+    planner.each("resources", entries, |planner, path, entry| one(planner, path, &agents, entry));
 }
 
 fn one(
     planner: &mut Planner,
     path: &str,
     agents: &Index<AgentId>,
-    (entry, extra): (CreateResource, ConfiguredResource),
-    old: Option<ResourceId>,
+    MatchedEntry { resource: entry, extra, id, error }: MatchedEntry,
 ) -> ApiResult<()> {
+    if let Some(error) = error {
+        return Err(error);
+    }
+
     let named = extra.agent.map(|it| agents.resolve(&it)).transpose();
     let agent_id = named.map_err(|why| Problem::invalid_field("agent", why))?.or(entry.agent_id);
     agent_id.into_iter().for_each(|id| planner.create_early(id));
-    let id = old.unwrap_or_else(|| ResourceId::from_ulid(mint::ulid()));
     let new = CreateResource { agent_id, ..entry }.into_command(id);
     let subject = Subject::new(ConfiguredKind::Resource, &new.name, id, path);
-    let change = match old {
+    let change = match planner.before.resources.get(&id) {
         Some(_) => Change::UpdateResource(replacing(new)),
         None => {
             check_identifier(planner.state(), planner.tenant.org, &new.key)?;

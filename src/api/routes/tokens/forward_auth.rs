@@ -256,8 +256,8 @@ async fn find_resource(
                     Tenant { org, environment: conditions.env.unwrap_or(Environment::Live) };
                 // Most proxies use the normalized URL, and normalizing costs more than the verdict.
                 resources
-                    .named(tenant, name)
-                    .or_else(|| resources.named(tenant, &resource_key(name)?))
+                    .with_identifier(tenant, name)
+                    .or_else(|| resources.with_identifier(tenant, &resource_key(name)?))
             }),
         };
         Ok(found.map(|resource| (resource.tenant, resource.identifier.as_ref().to_owned())))

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use authrai_core::{
     Permission,
     agent::AgentStatus,
-    id::{AgentId, PolicyId, WebhookId},
+    id::{AgentId, PolicyId, ResourceId, WebhookId},
     limits,
     trust::ClaimValue,
     webhook::WebhookFormat,
@@ -43,11 +43,11 @@ request_body! {
         /// The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored.
         #[schema(max_items = 20000)]
         optional agents: Vec<(CreateAgent, ConfiguredAgent)> as Vec<ConfiguredAgent> = entries(CONFIGURED_AGENTS_MAX),
-        /// The resources, matched by `identifier`.
+        /// The resources, matched by `id`, then by name, then by `identifier`.
         #[schema(max_items = 1000)]
         optional resources: Vec<(CreateResource, ConfiguredResource)> as Vec<ConfiguredResource> =
             entries(limits::RESOURCES_PER_TENANT_MAX),
-        /// The policies, matched by `id` or else by name. A rule's `target_services` may name resources.
+        /// The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources.
         #[schema(max_items = 1000)]
         optional policies: Vec<(CreatePolicy, ConfiguredPolicy)> as Vec<ConfiguredPolicy> =
             entries(limits::POLICIES_PER_TENANT_MAX),
@@ -80,6 +80,8 @@ request_body! {
 request_body! {
     /// A resource in a configuration.
     pub struct ConfiguredResource {
+        /// The resource's ID. Needed only to change its name and its identifier at once.
+        optional id: ResourceId as schema::ResourceId = rules::parsed("a resource ID (res_ followed by 26 characters)"),
         /// The resource's own agent, which can introspect and exchange the tokens that the resource receives.
         optional agent: String as schema::Reference = name,
     }

@@ -14,7 +14,7 @@ request_body! {
     /// Who must approve: either `subject`, or reviewers as described by the other fields. A
     /// reviewer needs `approvals:write`, and must be independent of the requester and of the other
     /// reviewers.
-    #[derive(Default, Serialize)]
+    #[derive(Clone, Default, Serialize)]
     pub struct Approvers {
         /// Requires approval by the person the agent is acting for. If there is no such person, the
         /// rule denies the request.

@@ -8,12 +8,12 @@ use authrai_core::{
     reply::PoliciesApplied,
 };
 use authrai_http::extract::{Checked, Fields, FromFields, fields, request_body, rules};
-use authrai_policy::{Linter, RuleDraft, RuleError};
+use authrai_policy::{Linter, RuleError};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{CreatePolicy, PatchPolicy, warning::PolicyWarning};
+use super::{CreatePolicy, PatchPolicy, Rule, warning::PolicyWarning};
 use crate::api::wire::schema;
 
 /// A change to one policy.
@@ -73,7 +73,7 @@ impl FromFields for PolicyChange {
 
 impl PolicyChange {
     /// Returns the new rules.
-    pub fn rules(&self) -> &[RuleDraft] {
+    pub fn rules(&self) -> &[Rule] {
         match self {
             Self::Create { policy } => &policy.rules,
             Self::Update { policy, .. } => policy.rules.as_deref().unwrap_or_default(),

@@ -3,6 +3,7 @@
 pub mod approvers;
 pub mod change;
 pub mod of_agent;
+pub mod references;
 pub mod replay;
 pub mod simulation;
 pub mod usage;
@@ -10,18 +11,19 @@ pub mod warning;
 
 use authrai_core::{
     State,
-    id::{PolicyId, Tenant},
+    id::{PolicyId, ResourceId, Tenant},
     limits,
     policy::{self, Effect},
 };
 use authrai_http::extract::{Checked, FromQuery, Parameters, fields, request_body, rules};
-use authrai_policy::{Linter, RuleDraft, RuleError};
+use authrai_policy::{Linter, RuleDraft, RuleError, ValidationCost};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use self::{
     approvers::{Approvers, approvers},
+    references::{ResourceNames, reference},
     warning::PolicyWarning,
 };
 use super::{description, name, schema, time};
@@ -30,7 +32,7 @@ request_body! {
     /// A policy rule. With `tools` it applies to calls, and without to token requests. It matches
     /// if all of its fields match; an omitted field matches everything. In lists, `*` matches any
     /// sequence of characters.
-    #[derive(Serialize)]
+    #[derive(Clone, Serialize)]
     pub struct Rule {
         /// What the rule does to matching requests.
         required effect: String as schema::Effect = rules::string,
@@ -41,8 +43,17 @@ request_body! {
         /// Only for call rules: the tools to which the rule does not apply, in their exact case.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional except_tools: Vec<String> as schema::ToolPatterns = patterns,
-        /// The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-        /// if they overlap any requested scope.
+        /// Only for call rules: skips the tools that their resource lists under these scopes. With
+        /// `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional except_scopes: Vec<String> as schema::ScopePatterns = patterns,
+        /// The registered resources to match, by name or ID, without wildcards. The rule follows
+        /// them when they are renamed or moved, and responses show their current names. A token
+        /// request for `any` overlaps every resource, but no list covers it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        optional resources: Vec<String> as schema::Patterns = patterns,
+        /// Only for token rules: the scopes to match. An `allow` rule must cover every requested
+        /// scope. Other rules match if they overlap any requested scope.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The agent IDs or names to match.
@@ -51,9 +62,9 @@ request_body! {
         /// The agent owners to match.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional owners: Vec<String> as schema::Patterns = patterns,
-        /// The targets to match. Use a resource's identifier, not its name. A request for `any`
-        /// overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-        /// comparison.
+        /// Only for token rules: patterns for the requested `target_service`. For a registered
+        /// resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+        /// `*` covers it. URLs are normalized before comparison.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional target_services: Vec<String> as schema::Patterns = patterns,
         /// The model providers to match.
@@ -129,9 +140,46 @@ fn seconds(most: u64) -> impl Fn(Value) -> Checked<u64> {
     rules::integer(1..=most, "seconds")
 }
 
-impl From<Rule> for RuleDraft {
-    fn from(rule: Rule) -> Self {
-        Self {
+/// Resolves the resources that `rules` name.
+///
+/// # Errors
+///
+/// The first unknown name in each rule.
+pub fn drafts(rules: &[Rule], names: &ResourceNames) -> Result<Vec<RuleDraft>, Vec<RuleError>> {
+    let mut drafts = Vec::with_capacity(rules.len());
+    let mut errors = Vec::new();
+    for (index, rule) in rules.iter().enumerate() {
+        match rule.resolve(index, names) {
+            Ok(resources) => drafts.push(Rule::into_draft(rule.clone(), resources)),
+            Err(error) => errors.push(error),
+        }
+    }
+
+    if errors.is_empty() { Ok(drafts) } else { Err(errors) }
+}
+
+impl Rule {
+    fn resolve(
+        &self,
+        index: usize,
+        names: &ResourceNames,
+    ) -> Result<Option<Vec<ResourceId>>, RuleError> {
+        let Some(references) = &self.resources else { return Ok(None) };
+
+        let mut ids = Vec::with_capacity(references.len());
+        for (place, reference) in references.iter().enumerate() {
+            ids.push(names.resolve(reference).map_err(|message| RuleError {
+                field: format!("rules[{index}].resources[{place}]"),
+                message,
+            })?);
+        }
+        Ok(Some(ids))
+    }
+
+    fn into_draft(rule: Self, resources: Option<Vec<ResourceId>>) -> RuleDraft {
+        RuleDraft {
+            resources,
+            except_scopes: rule.except_scopes,
             effect: rule.effect,
             tools: rule.tools,
             except_tools: rule.except_tools,
@@ -157,10 +205,13 @@ impl From<Rule> for RuleDraft {
             approvers: rule.approvers.map(Into::into),
         }
     }
-}
 
-impl From<&policy::Rule> for Rule {
-    fn from(rule: &policy::Rule) -> Self {
+    /// Describes a rule of `tenant`, with the names that its resources have in `state`.
+    pub fn new(rule: &policy::Rule, state: &State, tenant: Tenant) -> Self {
+        let resources = rule
+            .resources
+            .as_ref()
+            .map(|ids| ids.iter().map(|id| reference(state, tenant, *id)).collect());
         let (max_ttl, throttle, approval) = match &rule.effect {
             Effect::Allow(allow) => (allow.max_ttl_s, None, None),
             Effect::Deny(()) => (None, None, None),
@@ -171,6 +222,8 @@ impl From<&policy::Rule> for Rule {
             effect: rule.effect.as_str().to_owned(),
             tools: rule.tools.clone(),
             except_tools: rule.except_tools.clone(),
+            except_scopes: rule.except_scopes.clone(),
+            resources,
             message: rule.message.clone(),
             name: throttle.and_then(|throttle| throttle.name.clone()),
             cost: throttle.and_then(|throttle| throttle.cost.clone()),
@@ -198,16 +251,24 @@ impl From<&policy::Rule> for Rule {
     }
 }
 
-fn rule_list(value: Value) -> Checked<Vec<RuleDraft>> {
-    rules::array(1..=limits::RULES_MAX, |rule| fields::object::<Rule>(rule).map(Into::into))(value)
+fn rule_list(value: Value) -> Checked<Vec<Rule>> {
+    rules::array(1..=limits::RULES_MAX, fields::object)(value)
+}
+
+/// Returns what validating `rules` costs.
+pub fn validation_cost<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> ValidationCost {
+    let drafts: Vec<_> =
+        rules.into_iter().map(|rule| Rule::into_draft(rule.clone(), None)).collect();
+    ValidationCost::of(&drafts)
 }
 
 fn check_rules(
     state: &State,
     tenant: Tenant,
-    drafts: &[RuleDraft],
+    rules: &[Rule],
 ) -> Result<policy::CheckedRules, Vec<RuleError>> {
-    let checked = authrai_policy::check(drafts)?;
+    let drafts = drafts(rules, &ResourceNames::registered(state, tenant))?;
+    let checked = authrai_policy::check(&drafts)?;
     authrai_policy::check_identifiers(state, tenant, &checked.rules)?;
     Ok(checked)
 }
@@ -229,7 +290,7 @@ request_body! {
         optional priority: u16 as schema::Priority = priority,
         /// The rules to evaluate token requests against. All have the policy's `priority`.
         #[schema(min_items = 1, max_items = 100)]
-        required rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        required rules: Vec<Rule> as Vec<Rule> = rule_list,
         /// Whether the policy applies to token requests. Defaults to true.
         optional is_active: bool,
     }
@@ -272,7 +333,7 @@ request_body! {
         changeable priority: u16 as schema::Priority = priority,
         /// The new rules, which replace all existing ones.
         #[schema(min_items = 1, max_items = 100)]
-        changeable rules: Vec<RuleDraft> as Vec<Rule> = rule_list,
+        changeable rules: Vec<Rule> as Vec<Rule> = rule_list,
         /// Whether the policy applies to token requests.
         changeable is_active: bool,
     }
@@ -325,21 +386,20 @@ pub struct Policy {
 
 impl Policy {
     /// Describes a policy with its warnings.
-    pub fn linted(policy: &policy::Policy, linter: &mut Linter<'_>) -> Self {
+    pub fn linted(policy: &policy::Policy, state: &State, linter: &mut Linter<'_>) -> Self {
         let warnings = linter.check(policy.id, &policy.rules).into_iter();
         let warnings = warnings.map(|it| PolicyWarning::new(it, Some(&policy.name)));
-        Self { warnings: Some(warnings.collect()), ..policy.into() }
+        Self { warnings: Some(warnings.collect()), ..Self::new(policy, state) }
     }
-}
 
-impl From<&policy::Policy> for Policy {
-    fn from(policy: &policy::Policy) -> Self {
+    /// Describes a policy without warnings, with the names that its resources have in `state`.
+    pub fn new(policy: &policy::Policy, state: &State) -> Self {
         Self {
             id: schema::PolicyId(policy.id.to_string()),
             name: policy.name.clone(),
             description: policy.description.clone(),
             priority: schema::Priority(policy.priority),
-            rules: policy.rules.iter().map(Into::into).collect(),
+            rules: policy.rules.iter().map(|rule| Rule::new(rule, state, policy.tenant)).collect(),
             is_active: policy.is_active,
             environment: schema::Environment(policy.tenant.environment.as_str()),
             created_at: time(policy.created_at),
@@ -418,8 +478,9 @@ mod tests {
         ] {
             let body = json!({"name": "p", "rules": [rule]});
             let new: CreatePolicy = fields::read(body).expect("well-formed");
-            let checked = authrai_policy::check(&new.rules).expect("sound");
-            let written = Rule::from(&checked.rules[0]);
+            let state = State::default();
+            let checked = check_rules(&state, Tenant::SYSTEM, &new.rules).expect("sound");
+            let written = Rule::new(&checked.rules[0], &state, Tenant::SYSTEM);
             assert_eq!(serde_json::to_value(written).expect("writes"), rule);
         }
     }

@@ -43,7 +43,7 @@ impl AgentRules {
         let shown = rules.iter().map(|(at, rule)| AgentRule {
             policy_id: schema::PolicyId(at.policy.to_string()),
             rule_index: at.rule,
-            rule: Rule::from(*rule),
+            rule: Rule::new(rule, state, agent.tenant),
         });
         let mut bytes = 0;
         let fits = |rule: &AgentRule| {
