@@ -241,6 +241,24 @@ pub const ARGUMENT_NAME_MAX_BYTES: usize = 64;
 pub const TOOLS_MAX: usize = 500;
 /// Maximum length of a tool's summary template.
 pub const TOOL_SUMMARY_MAX_CHARS: usize = 200;
+/// Maximum size of a tool's signature: about 700 arguments. Deeper levels become `dyn`.
+pub const SIGNATURE_MAX_BYTES: usize = 16 * 1024;
+/// Maximum levels of properties and items in a signature. Deeper levels become `dyn`.
+pub const SIGNATURE_DEPTH_MAX: usize = 8;
+/// Maximum length of a name in a signature. An object with a longer name becomes open.
+pub const PROPERTY_NAME_MAX_BYTES: usize = 128;
+/// Maximum size of a default in a signature, as JSON. A larger one is left out.
+pub const ARGUMENT_DEFAULT_MAX_BYTES: usize = 512;
+/// Maximum values of an enum in a signature. A larger enum is reduced to its type.
+pub const ENUM_VALUES_MAX: usize = 256;
+/// Maximum total size of an enum's values, as JSON. A larger enum is reduced to its type.
+pub const ENUM_MAX_BYTES: usize = 2 * 1024;
+/// Maximum units per tool.
+pub const UNITS_MAX: usize = 16;
+/// Maximum length of a unit's label.
+pub const UNIT_LABEL_MAX_CHARS: usize = 16;
+/// Maximum zeros in a unit's divisor.
+pub const UNIT_DECIMALS_MAX: usize = 18;
 /// Maximum lifetime of a token that is bound to a call.
 pub const CALL_TOKEN_TTL_MAX_S: u64 = 300;
 /// How long an admitted call can be retried without being charged again.

@@ -183,7 +183,7 @@ mod tests {
         let (name, arguments) = ("refund".to_owned(), Some(arguments.to_string().into()));
         let call = Call { tool: name.clone(), arguments, ..Call::default() };
         let summary = template.map(String::from);
-        let tool = Tool { name, scope: "pay".into(), summary, audit_arguments: Vec::new() };
+        let tool = Tool { summary, ..Tool::new(name, "pay") };
         let (parts, omitted) = action(&call, Some(&tool));
         joined(parts.into_iter().chain(omitted))
     }

@@ -7,14 +7,19 @@ mod allowed_people;
 mod commands;
 mod events;
 mod records;
+mod signature;
 #[cfg(test)]
 mod tests;
 mod tools;
+mod unit;
 
 pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, UpdateResource};
 pub use events::ProtectedResourceEvent;
+pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};
 pub use records::{
     PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
 };
+pub use signature::{ArrayType, ObjectType, Property, SchemaError, Signature, Type};
 pub use tools::{TemplatePart, Tool};
+pub use unit::{Unit, UnitError};

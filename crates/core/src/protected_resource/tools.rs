@@ -1,11 +1,12 @@
 //! The tools of a resource.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_token::{call::check_tool_name, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::{Signature, Unit};
 use crate::{
     Rejection, limits,
     text::{self, invalid},
@@ -19,10 +20,18 @@ pub struct Tool {
     pub name: String,
     /// The scope that every call needs.
     pub scope: String,
+    /// The name that people see.
+    pub title: Option<String>,
+    /// The declared arguments. `None` admits any.
+    pub signature: Option<Signature>,
+    /// The units of numeric arguments, by path.
+    pub units: BTreeMap<String, Unit>,
     /// The headline of an approval, with `{argument}` placeholders.
     pub summary: Option<String>,
     /// The top-level arguments that events record.
     pub audit_arguments: Vec<String>,
+    /// A hidden tool cannot be called, but rules can name it.
+    pub hidden: bool,
 }
 
 /// A part of a tool's summary.
@@ -34,6 +43,20 @@ pub enum TemplatePart<'a> {
 }
 
 impl Tool {
+    /// Returns a callable tool that declares nothing else.
+    pub fn new(name: impl Into<String>, scope: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            scope: scope.into(),
+            title: None,
+            signature: None,
+            units: BTreeMap::new(),
+            summary: None,
+            audit_arguments: Vec::new(),
+            hidden: false,
+        }
+    }
+
     /// Splits the summary into text and placeholders.
     pub fn summary_parts(&self) -> Option<impl Iterator<Item = TemplatePart<'_>>> {
         let parts = self.summary.as_deref()?.split(BRACES).enumerate();
@@ -44,7 +67,7 @@ impl Tool {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let Self { name, scope, summary, audit_arguments } = self;
+        let Self { name, scope, summary, audit_arguments, .. } = self;
         json!({ "name": name, "scope": scope, "summary": summary, "audit_arguments": audit_arguments })
     }
 
@@ -54,6 +77,15 @@ impl Tool {
             let (tool, scope) = (&self.name, scope::shown(&self.scope));
             let message = format!("must be one of the resource's scopes, but {tool} needs {scope}");
             return Err(invalid(&format!("{field}.scope"), message));
+        }
+        if let Some(title) = &self.title {
+            text::name(&format!("{field}.title"), title)?;
+        }
+        if !self.signature.iter().all(Signature::is_well_formed) {
+            return Err(invalid(&format!("{field}.input_schema"), "is not a valid signature"));
+        }
+        if !self.units.values().all(Unit::is_well_formed) {
+            return Err(invalid(&format!("{field}.units"), super::UnitError.to_string()));
         }
         if let Some(summary) = &self.summary {
             check_summary(&format!("{field}.summary"), summary)?;

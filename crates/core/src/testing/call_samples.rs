@@ -38,8 +38,7 @@ pub fn budget(name: &str, limit: u64, per: Per) -> Rule {
 
 /// Returns a tool whose events show the argument `cents`.
 pub fn new_tool(name: &str, scope: &str) -> Tool {
-    let audit_arguments = texts(&["cents"]);
-    Tool { name: name.into(), scope: scope.into(), summary: None, audit_arguments }
+    Tool { audit_arguments: texts(&["cents"]), ..Tool::new(name, scope) }
 }
 
 /// Returns the allowed call `n` that agent `of` makes to read resource 1 with token `bearer`.

@@ -57,6 +57,14 @@ pub(crate) fn a_resource() -> ProtectedResource {
             scope: "d".into(),
             summary: Some("h".into()),
             audit_arguments: vec!["i".into()],
+            title: Some("j".into()),
+            signature: crate::protected_resource::Signature::from_schema(&serde_json::json!({
+                "properties": {"i": {"type": "integer", "enum": [1, 2], "default": 1}},
+                "required": ["i"],
+            }))
+            .ok(),
+            units: [("i".into(), "k/100".parse().expect("a unit"))].into(),
+            hidden: true,
         }]),
         allowed_people: AllowedPeople::Groups(vec!["g".into()]),
         created_at: 2,

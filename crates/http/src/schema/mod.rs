@@ -92,6 +92,11 @@ fn role_mapping() -> ObjectBuilder {
     mapping.required("group").required("role").additional_properties(closed)
 }
 
+fn unit() -> ObjectBuilder {
+    let most = limits::UNIT_LABEL_MAX_CHARS + "/1".len() + limits::UNIT_DECIMALS_MAX;
+    matching("^[^/0-9 ][^/]*(/10*)?$", most, "EUR/100")
+}
+
 schemas! {
     /// A name or an owner.
     Name = not_blank(limits::NAME_MAX_CHARS, "data-processor");
@@ -270,7 +275,11 @@ schemas! {
     ToolPatterns = patterns("^[A-Za-z0-9_./*-]+$", limits::PATTERN_MAX_BYTES, "refund");
     /// A template in which each name in braces stands for an argument.
     ToolSummary = not_blank(limits::TOOL_SUMMARY_MAX_CHARS, "Refund {cents} cents of order {order}");
-    /// Names of top-level arguments.
+    /// A JSON Schema for a tool's arguments, as in MCP.
+    InputSchema = any_object().examples([json!({"properties": {"cents": {"type": "integer"}}, "required": ["cents"]})]);
+    /// Units by argument path. A unit is a label with an optional power-of-ten divisor.
+    Units = map(not_blank(limits::ARGUMENT_NAME_MAX_BYTES, "cents"), unit()).max_properties(Some(limits::UNITS_MAX));
+    /// Argument paths, such as `body.amount`.
     ArgumentNames = set(not_blank(limits::ARGUMENT_NAME_MAX_BYTES, "cents"), limits::AUDITED_ARGUMENTS_MAX).min_items(Some(0));
     /// One line for a denied caller.
     RuleMessage = not_blank(limits::RULE_MESSAGE_MAX_CHARS, "Refunds are paused until Monday.");

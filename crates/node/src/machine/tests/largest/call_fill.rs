@@ -30,10 +30,9 @@ pub(super) fn call(fill: Fill) -> Arc<Call> {
 /// Returns as many of the largest tools as fit into a resource whose other fields are full.
 pub(super) fn tools(fill: Fill, scope: &str) -> Vec<Tool> {
     let tool = |n: usize| Tool {
-        name: format!("{n:0>TOOL_MAX_BYTES$}"),
-        scope: scope.into(),
         summary: Some(fill.text(limits::TOOL_SUMMARY_MAX_CHARS)),
         audit_arguments: names(fill).collect(),
+        ..Tool::new(format!("{n:0>TOOL_MAX_BYTES$}"), scope)
     };
     (0..10).map(tool).collect()
 }

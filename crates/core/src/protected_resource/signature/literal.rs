@@ -1,0 +1,54 @@
+//! The JSON text of defaults and enum values.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use crate::limits;
+
+/// Maximum nesting of a default, so that an exported schema stays within a request's depth limit.
+const DEPTH_MAX: usize = 4;
+
+/// Returns `value` in RFC 8785 form, unless it is `null`, longer than `max_bytes`, or holds a
+/// number that a call could not.
+pub(super) fn text(value: &Value, max_bytes: usize) -> Option<String> {
+    if value.is_null() {
+        return None;
+    }
+    room_after(value, max_bytes, 0)?;
+    serde_json_canonicalizer::to_string(value).ok().filter(|json| json.len() <= max_bytes)
+}
+
+/// Returns the distinct values other than `null`, or `None` if any of them cannot be kept.
+pub(super) fn enum_texts(values: &[&Value]) -> Option<Vec<String>> {
+    let mut room = limits::ENUM_MAX_BYTES;
+    let mut seen = BTreeSet::new();
+    let mut texts = Vec::new();
+    for value in values.iter().filter(|value| !value.is_null()) {
+        let json = text(value, limits::ENUM_MAX_BYTES)?;
+        if seen.insert(json.clone()) {
+            room = room.checked_sub(json.len())?;
+            texts.push(json);
+        }
+    }
+    (1..=limits::ENUM_VALUES_MAX).contains(&texts.len()).then_some(texts)
+}
+
+/// Subtracts a lower bound of the value's length from `room`. It gives up early, so that a large
+/// value is never serialized.
+fn room_after(value: &Value, room: usize, depth: usize) -> Option<usize> {
+    let room = room.checked_sub(1).filter(|_| depth <= DEPTH_MAX)?;
+    match value {
+        Value::Null | Value::Bool(_) => Some(room),
+        Value::Number(number) => {
+            (number.as_f64()?.abs() <= limits::JSON_INTEGER_MAX as f64).then_some(room)
+        }
+        Value::String(text) => room.checked_sub(text.len()),
+        Value::Array(items) => {
+            items.iter().try_fold(room, |room, item| room_after(item, room, depth + 1))
+        }
+        Value::Object(members) => members.iter().try_fold(room, |room, (name, member)| {
+            room_after(member, room.checked_sub(name.len())?, depth + 1)
+        }),
+    }
+}

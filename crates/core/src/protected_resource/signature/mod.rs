@@ -1,0 +1,160 @@
+//! A tool's signature: the part of its JSON Schema that rules are checked against.
+//!
+//! It holds names, types, enums, defaults, what is required, and whether an object is open. Full
+//! validation stays with whoever runs the tool.
+
+mod export;
+mod literal;
+mod reader;
+mod reduce;
+mod shape;
+mod types;
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+pub use types::{ArrayType, ObjectType, Property, Type};
+
+use crate::{codec::stored_tags, limits};
+
+/// What a node counts toward a signature's size, in addition to its strings.
+const NODE_BYTES: usize = 12;
+/// What an enum value counts toward a signature's size, in addition to its text.
+const ENUM_VALUE_BYTES: usize = 2;
+
+stored_tags! {
+    /// The type of a node.
+    pub enum Kind {
+        1 => Dyn,
+        2 => Bool,
+        3 => Integer,
+        4 => Number,
+        5 => String,
+        6 => Array,
+        7 => ClosedObject,
+        8 => OpenObject,
+    }
+}
+
+/// The arguments object, a property, or an array's item.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Node {
+    /// Empty unless the node is a property.
+    name: String,
+    kind: Kind,
+    is_required: bool,
+    /// JSON text in RFC 8785 form.
+    default: Option<String>,
+    /// The enum's values, each as JSON text in RFC 8785 form.
+    allowed: Option<Vec<String>>,
+    /// The index of the first child, or 0 without children. Properties are sorted by name, and an
+    /// array without a child has items of any type.
+    first_child: u16,
+    child_count: u16,
+}
+
+impl Node {
+    const fn new(kind: Kind) -> Self {
+        Self {
+            name: String::new(),
+            kind,
+            is_required: false,
+            default: None,
+            allowed: None,
+            first_child: 0,
+            child_count: 0,
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let default = self.default.as_ref().map_or(0, String::len);
+        let allowed = self.allowed.iter().flatten().map(|value| value.len() + ENUM_VALUE_BYTES);
+        NODE_BYTES + self.name.len() + default + allowed.sum::<usize>()
+    }
+
+    fn children<'a>(&self, nodes: &'a [Self]) -> &'a [Self] {
+        let first = usize::from(self.first_child);
+        nodes.get(first..first + usize::from(self.child_count)).unwrap_or_default()
+    }
+}
+
+/// The declared arguments of a tool. Cheap to clone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Signature {
+    /// A tree in breadth-first order. It is flat so that decoding never recurses.
+    nodes: Arc<[Node]>,
+}
+
+/// The value given as a tool's schema is not a JSON object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    r#"must be a JSON Schema object, such as {{"properties": {{"order": {{"type": "integer"}}}}}}"#
+)]
+pub struct SchemaError;
+
+impl Signature {
+    /// Reduces a JSON Schema, in time linear in its size. What cannot be reduced, or exceeds a
+    /// limit, becomes [`Type::Dyn`] or an open object, starting with the deepest levels.
+    ///
+    /// # Errors
+    ///
+    /// If `schema` is not an object.
+    pub fn from_schema(schema: &Value) -> Result<Self, SchemaError> {
+        if !schema.is_object() {
+            return Err(SchemaError);
+        }
+        Ok(Self { nodes: reduce::reduce(schema, limits::SIGNATURE_MAX_BYTES).into() })
+    }
+
+    /// Returns a JSON Schema that reduces to this signature.
+    pub fn to_schema(&self) -> Value {
+        export::schema(self.arguments())
+    }
+
+    /// Returns the type of the arguments, which is always an object.
+    pub fn root(&self) -> Type<'_> {
+        self.arguments().ty()
+    }
+
+    fn arguments(&self) -> Property<'_> {
+        Property::first(&self.nodes, &self.nodes)
+    }
+
+    /// Returns the size that counts toward the limits on signatures.
+    pub(super) fn bytes(&self) -> usize {
+        self.nodes.iter().map(Node::bytes).sum()
+    }
+
+    /// Whether the nodes form a tree within the limits, as [`Self::from_schema`] builds them. A
+    /// decoded command may hold anything.
+    pub(super) fn is_well_formed(&self) -> bool {
+        if !matches!(self.root(), Type::Object(_)) || self.bytes() > limits::SIGNATURE_MAX_BYTES {
+            return false;
+        }
+
+        // Has an entry for each node that an earlier node has claimed as its child.
+        let mut depths = vec![0];
+        for (index, node) in self.nodes.iter().enumerate() {
+            let Some(&depth) = depths.get(index) else { return false };
+            if node.child_count == 0 {
+                continue;
+            }
+
+            let children = node.children(&self.nodes);
+            let fits_kind = match node.kind {
+                Kind::Array => children.len() == 1,
+                Kind::ClosedObject | Kind::OpenObject => {
+                    children.is_sorted_by(|left, right| left.name < right.name)
+                }
+                Kind::Dyn | Kind::Bool | Kind::Integer | Kind::Number | Kind::String => false,
+            };
+            let is_next = usize::from(node.first_child) == depths.len();
+            if !fits_kind || !is_next || depth == limits::SIGNATURE_DEPTH_MAX {
+                return false;
+            }
+            depths.resize(depths.len() + usize::from(node.child_count), depth + 1);
+        }
+        depths.len() == self.nodes.len()
+    }
+}

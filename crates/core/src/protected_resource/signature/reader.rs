@@ -1,0 +1,296 @@
+//! Reads one level of a JSON Schema, with a bounded amount of work.
+//!
+//! The gateway validates against the full schema. A name that it accepts must never be rejected
+//! here, so both consider the same keywords.
+
+use std::{iter, ptr, slice};
+
+use percent_encoding::percent_decode_str;
+use serde_json::{Map, Value};
+
+use super::{
+    literal,
+    shape::{Openness, Shape, Source, Types},
+};
+use crate::limits;
+
+/// Keywords that allow unlisted names, unless they are `false`.
+const UNLISTED: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
+/// Keywords that describe an array's items.
+const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
+const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
+
+/// The steps that every schema gets. References let a small schema describe many arguments.
+const BASE_STEPS: usize = 8_192;
+/// The additional steps per JSON value in the schema.
+const STEPS_PER_VALUE: usize = 16;
+/// Maximum nesting of the references and combinations that describe one value.
+const NESTING_MAX: usize = 32;
+const REFERENCE_MAX_BYTES: usize = 512;
+
+/// A reference that was followed.
+struct Hop<'a> {
+    target: &'a Value,
+    /// The index of the hop that led to the reference.
+    previous: Option<usize>,
+}
+
+pub(super) struct Reader<'a> {
+    root: &'a Value,
+    hops: Vec<Hop<'a>>,
+    /// The steps left for the whole schema.
+    steps: usize,
+    /// The steps left for the value that is being read.
+    allowance: usize,
+    /// Whether that value is the arguments object itself.
+    is_root: bool,
+}
+
+impl<'a> Reader<'a> {
+    pub fn new(root: &'a Value) -> Self {
+        Self {
+            root,
+            hops: vec![Hop { target: root, previous: None }],
+            steps: BASE_STEPS + STEPS_PER_VALUE * count_values(root),
+            allowance: 0,
+            is_root: false,
+        }
+    }
+
+    /// Returns the shape of the arguments object.
+    pub fn read_root(&mut self) -> Shape<'a> {
+        self.is_root = true;
+        let shape = self.read(&Source::Schema { schema: self.root, trail: 0 });
+        self.is_root = false;
+        Shape { types: Types::OBJECT, default: None, ..shape }
+    }
+
+    /// Returns the shape of a value. It admits anything if the schema is recursive, refers to
+    /// something outside itself, or takes too much work.
+    pub fn read(&mut self, source: &Source<'a>) -> Shape<'a> {
+        // One expensive property must leave steps for its siblings.
+        self.allowance = self.steps / 2;
+        self.steps -= self.allowance;
+        let shape = self.source(source, 0);
+        self.steps += self.allowance;
+        shape.unwrap_or(Shape::of(Types::ALL))
+    }
+
+    fn charge(&mut self, steps: usize) -> Option<()> {
+        let is_affordable = steps <= self.allowance;
+        self.allowance = self.allowance.saturating_sub(steps);
+        is_affordable.then_some(())
+    }
+
+    fn source(&mut self, source: &Source<'a>, nesting: usize) -> Option<Shape<'a>> {
+        if nesting > NESTING_MAX {
+            return None;
+        }
+
+        let shape = match source {
+            Source::Anything | Source::Schema { schema: Value::Bool(true), .. } => {
+                Shape::of(Types::ALL)
+            }
+            Source::Nothing | Source::Schema { schema: Value::Bool(false), .. } => {
+                Shape::of(Types::NONE)
+            }
+            Source::Schema { schema, trail } => self.schema(schema, *trail, nesting)?,
+            Source::AllOf(sources) => Shape::all_of(self.each(sources, nesting)?),
+            Source::AnyOf(sources) => {
+                let mut shape = Shape::any_of(self.each(sources, nesting)?);
+                // A property's default does not apply to an alternative that lacks the property.
+                if matches!(sources.last(), Some(Source::Nothing)) {
+                    shape.default = None;
+                }
+                shape
+            }
+        };
+        self.charge(shape.steps())?;
+        Some(shape)
+    }
+
+    fn each(&mut self, sources: &[Source<'a>], nesting: usize) -> Option<Vec<Shape<'a>>> {
+        sources.iter().map(|source| self.source(source, nesting + 1)).collect()
+    }
+
+    fn schema(&mut self, schema: &'a Value, trail: usize, nesting: usize) -> Option<Shape<'a>> {
+        // Anything that is not charged in advance could be repeated for free by failing later.
+        self.charge(1 + width(schema))?;
+        let own = self.own_keywords(schema, trail);
+
+        let mut others = Vec::new();
+        for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
+            others.push(self.follow(reference, trail)?);
+        }
+        others.extend(subschemas(&schema["allOf"], trail));
+        for keyword in ["anyOf", "oneOf"] {
+            let alternatives: Vec<_> = subschemas(&schema[keyword], trail).collect();
+            if !alternatives.is_empty() {
+                others.push(Source::AnyOf(alternatives));
+            }
+        }
+        for conditional in conditionals(schema) {
+            let conditional = Source::Schema { schema: conditional, trail };
+            others.push(Source::AnyOf(vec![conditional, Source::Anything]));
+        }
+        if others.is_empty() {
+            return Some(own);
+        }
+
+        let mut shapes = vec![own];
+        shapes.extend(self.each(&others, nesting)?);
+        Some(Shape::all_of(shapes))
+    }
+
+    /// Resolves a JSON Pointer into the schema, unless it leads back to where it came from.
+    fn follow(&mut self, reference: &str, trail: usize) -> Option<Source<'a>> {
+        if reference.len() > REFERENCE_MAX_BYTES {
+            return None;
+        }
+        let pointer = percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy();
+        let target = self.root.pointer(&pointer)?;
+
+        let mut earlier = iter::successors(Some(trail), |index| self.hops[*index].previous);
+        if earlier.any(|index| ptr::eq(self.hops[index].target, target)) {
+            return None;
+        }
+        self.hops.push(Hop { target, previous: Some(trail) });
+        Some(Source::Schema { schema: target, trail: self.hops.len() - 1 })
+    }
+
+    /// Reads the keywords that do not bring in other schemas for the same value.
+    fn own_keywords(&self, schema: &'a Value, trail: usize) -> Shape<'a> {
+        let allowed = enum_values(schema);
+        let mut shape = Shape::of(types(schema, allowed));
+        shape.allowed = allowed.map(|values| values.iter().collect());
+        shape.default = literal::text(&schema["default"], limits::ARGUMENT_DEFAULT_MAX_BYTES);
+        shape.item = item(schema, trail);
+        shape.openness = self.openness(schema);
+
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            if is_listable(name) {
+                shape.properties.insert(name, Source::Schema { schema: property, trail });
+            } else {
+                shape.openness = Openness::Open;
+            }
+        }
+
+        // A name that is required is allowed, even if `properties` omits it.
+        for name in one_or_many(&schema["required"]).iter().filter_map(Value::as_str) {
+            if is_listable(name) {
+                shape.required.insert(name);
+                shape.properties.entry(name).or_insert(Source::Anything);
+            } else {
+                shape.openness = Openness::Open;
+            }
+        }
+        shape
+    }
+
+    fn openness(&self, schema: &Value) -> Openness {
+        let unlisted = UNLISTED.map(|keyword| &schema[keyword]);
+        let has_patterns =
+            schema["patternProperties"].as_object().is_some_and(|map| !map.is_empty());
+        if has_patterns || unlisted.iter().any(|value| !value.is_null() && **value != false) {
+            return Openness::Open;
+        }
+
+        // Some generators describe a free-form nested object with an empty list of properties.
+        let properties = schema["properties"].as_object();
+        let lists_properties = properties.is_some_and(|map| self.is_root || !map.is_empty());
+        if lists_properties || unlisted.iter().any(|value| **value == false) {
+            Openness::Closed
+        } else {
+            Openness::Unstated
+        }
+    }
+}
+
+fn is_listable(name: &str) -> bool {
+    name.len() <= limits::PROPERTY_NAME_MAX_BYTES && !name.contains(char::is_control)
+}
+
+/// Returns the declared types, or those that the other keywords imply.
+fn types(schema: &Value, allowed: Option<&[Value]>) -> Types {
+    let names = one_or_many(&schema["type"]);
+    if !names.is_empty() {
+        names.iter().map(Types::named).fold(Types::NONE, Types::union)
+    } else if let Some(values) = allowed {
+        values.iter().map(Types::of).fold(Types::NONE, Types::union)
+    } else if schema["properties"].is_object() {
+        Types::OBJECT
+    } else if !schema["items"].is_null() {
+        Types::ARRAY
+    } else {
+        Types::ALL
+    }
+}
+
+fn enum_values(schema: &Value) -> Option<&[Value]> {
+    if let Some(value) = schema.get("const") {
+        return Some(slice::from_ref(value));
+    }
+    let values = schema["enum"].as_array()?;
+    (1..=limits::ENUM_VALUES_MAX).contains(&values.len()).then_some(values)
+}
+
+/// Returns what describes every item of an array. A tuple's positions become alternatives.
+fn item(schema: &Value, trail: usize) -> Option<Source<'_>> {
+    let mut alternatives: Vec<_> =
+        ITEMS.iter().flat_map(|keyword| subschemas(&schema[keyword], trail)).collect();
+    if alternatives.is_empty() {
+        return None;
+    }
+
+    let rest = if schema["items"].is_array() { "additionalItems" } else { "items" };
+    if schema[rest].is_null() {
+        alternatives.push(Source::Anything);
+    }
+    Some(Source::AnyOf(alternatives))
+}
+
+/// Returns the subschemas that apply only to some values.
+fn conditionals(schema: &Value) -> impl Iterator<Item = &Value> {
+    let dependent = ["dependentSchemas", "dependencies"].map(|keyword| schema[keyword].as_object());
+    let dependent = dependent.into_iter().flatten().flat_map(Map::values);
+    [&schema["then"], &schema["else"]]
+        .into_iter()
+        .chain(dependent)
+        .filter(|value| value.is_object())
+}
+
+fn subschemas(value: &Value, trail: usize) -> impl Iterator<Item = Source<'_>> {
+    one_or_many(value).iter().map(move |schema| Source::Schema { schema, trail })
+}
+
+/// Reads a keyword that holds one value or a list. Go servers write an empty list as `null`.
+fn one_or_many(value: &Value) -> &[Value] {
+    match value {
+        Value::Null => &[],
+        Value::Array(values) => values,
+        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => {
+            slice::from_ref(value)
+        }
+    }
+}
+
+/// Counts the entries of the lists and maps that reading one level of `schema` iterates over.
+fn width(schema: &Value) -> usize {
+    let lists = ["type", "required", "allOf", "anyOf", "oneOf"].into_iter().chain(ITEMS);
+    let listed: usize = lists.map(|keyword| one_or_many(&schema[keyword]).len()).sum();
+
+    let maps = ["properties", "dependentSchemas", "dependencies"].into_iter();
+    let mapped: usize = maps.filter_map(|keyword| Some(schema[keyword].as_object()?.len())).sum();
+    listed + mapped
+}
+
+fn count_values(root: &Value) -> usize {
+    let mut pending = vec![root];
+    let mut count = 0;
+    while let Some(value) = pending.pop() {
+        count += 1;
+        pending.extend(value.as_array().into_iter().flatten());
+        pending.extend(value.as_object().into_iter().flat_map(Map::values));
+    }
+    count
+}

@@ -1,0 +1,106 @@
+//! Builds a signature level by level, so that the deepest levels are the ones that do not fit.
+
+use std::collections::VecDeque;
+
+use serde_json::Value;
+
+use super::{
+    Kind, NODE_BYTES, Node, literal,
+    reader::Reader,
+    shape::{Shape, Source},
+};
+use crate::limits;
+
+/// A node whose children have not been added yet.
+struct Parent<'a> {
+    index: usize,
+    depth: usize,
+    shape: Shape<'a>,
+}
+
+struct Child<'a> {
+    node: Node,
+    shape: Shape<'a>,
+}
+
+/// Returns the nodes of the signature for `schema`, within `max_bytes` if the root alone fits.
+pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
+    let mut reader = Reader::new(schema);
+    let shape = reader.read_root();
+    let mut nodes = vec![Node::new(shape.kind())];
+    let mut room = max_bytes.saturating_sub(NODE_BYTES);
+
+    let mut parents = VecDeque::from([Parent { index: 0, depth: 0, shape }]);
+    while let Some(Parent { index, depth, shape }) = parents.pop_front() {
+        let available = if depth < limits::SIGNATURE_DEPTH_MAX { room } else { 0 };
+        let Some(children) = children(&mut reader, &shape, available) else {
+            // An object that cannot list its names must not reject them.
+            if nodes[index].kind == Kind::ClosedObject {
+                nodes[index].kind = Kind::OpenObject;
+            }
+            continue;
+        };
+        if children.is_empty() {
+            continue;
+        }
+
+        // The size limit keeps the number of nodes far below `u16::MAX`.
+        nodes[index].first_child = nodes.len() as u16;
+        nodes[index].child_count = children.len() as u16;
+        for Child { node, shape } in children {
+            room -= node.bytes();
+            parents.push_back(Parent { index: nodes.len(), depth: depth + 1, shape });
+            nodes.push(node);
+        }
+    }
+    nodes
+}
+
+/// Returns an object's properties or an array's item, or `None` if they do not fit in `room`.
+fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Option<Vec<Child<'a>>> {
+    let mut children = Vec::new();
+    match shape.kind() {
+        Kind::ClosedObject | Kind::OpenObject => {
+            let names: usize = shape.properties.keys().map(|name| NODE_BYTES + name.len()).sum();
+            if names > room {
+                return None;
+            }
+            for (name, source) in &shape.properties {
+                let mut property = child(reader, source);
+                property.node.name = (*name).to_owned();
+                property.node.is_required = shape.required.contains(name);
+                property.node.default = property.shape.default.take();
+                children.push(property);
+            }
+        }
+        Kind::Array if room < NODE_BYTES => return None,
+        Kind::Array => children.extend(shape.item.as_ref().map(|source| child(reader, source))),
+        Kind::Dyn | Kind::Bool | Kind::Integer | Kind::Number | Kind::String => {}
+    }
+
+    // Names matter most, and then defaults. An enum only helps to find mistakes in rules.
+    if bytes(&children) > room {
+        for child in &mut children {
+            child.node.allowed = None;
+        }
+    }
+    if bytes(&children) > room {
+        for child in &mut children {
+            child.node.default = None;
+        }
+    }
+    Some(children)
+}
+
+fn child<'a>(reader: &mut Reader<'a>, source: &Source<'a>) -> Child<'a> {
+    let shape = reader.read(source);
+    let mut node = Node::new(shape.kind());
+    if matches!(node.kind, Kind::Bool | Kind::Integer | Kind::Number | Kind::String) {
+        node.allowed = shape.allowed.as_deref().and_then(literal::enum_texts);
+    }
+    Child { node, shape }
+}
+
+fn bytes(children: &[Child<'_>]) -> usize {
+    children.iter().map(|child| child.node.bytes()).sum()
+}

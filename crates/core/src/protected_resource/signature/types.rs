@@ -1,0 +1,121 @@
+//! Borrowed views of a signature.
+
+use std::fmt;
+
+use super::{Kind, Node};
+
+static DYN: Node = Node::new(Kind::Dyn);
+
+/// The declared type of a value. Any value may also be `null`.
+#[derive(Debug, Clone, Copy)]
+pub enum Type<'a> {
+    /// Unknown: the schema allows several types, or could not be reduced.
+    Dyn,
+    Bool,
+    Integer,
+    /// An integer or a fraction.
+    Number,
+    String,
+    Array(ArrayType<'a>),
+    Object(ObjectType<'a>),
+}
+
+/// Writes the type's name in JSON Schema, or `dyn`.
+impl fmt::Display for Type<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Dyn => "dyn",
+            Self::Bool => "boolean",
+            Self::Integer => "integer",
+            Self::Number => "number",
+            Self::String => "string",
+            Self::Array(_) => "array",
+            Self::Object(_) => "object",
+        })
+    }
+}
+
+/// The type of an array.
+#[derive(Debug, Clone, Copy)]
+pub struct ArrayType<'a>(Property<'a>);
+
+impl<'a> ArrayType<'a> {
+    /// Describes every item. It is never required, and has no default.
+    pub fn item(self) -> Property<'a> {
+        Property::first(self.0.nodes, self.0.children())
+    }
+
+    pub(super) fn declares_item(self) -> bool {
+        !self.0.children().is_empty()
+    }
+}
+
+/// The type of an object.
+#[derive(Debug, Clone, Copy)]
+pub struct ObjectType<'a>(Property<'a>);
+
+impl<'a> ObjectType<'a> {
+    /// Whether the object may have names that it does not list.
+    pub fn is_open(self) -> bool {
+        self.0.node.kind == Kind::OpenObject
+    }
+
+    /// Returns the listed property with exactly this name.
+    pub fn get(self, name: &str) -> Option<Property<'a>> {
+        let children = self.0.children();
+        let index = children.binary_search_by(|child| child.name.as_str().cmp(name)).ok()?;
+        Some(Property { nodes: self.0.nodes, node: &children[index] })
+    }
+
+    /// Returns the listed properties, sorted by name.
+    pub fn properties(self) -> impl Iterator<Item = (&'a str, Property<'a>)> {
+        let nodes = self.0.nodes;
+        self.0.children().iter().map(move |node| (node.name.as_str(), Property { nodes, node }))
+    }
+}
+
+/// An object's property, or an array's item.
+#[derive(Debug, Clone, Copy)]
+pub struct Property<'a> {
+    nodes: &'a [Node],
+    node: &'a Node,
+}
+
+impl<'a> Property<'a> {
+    /// Returns the first of `candidates`, or a property of any type if there is none.
+    pub(super) fn first(nodes: &'a [Node], candidates: &'a [Node]) -> Self {
+        Self { nodes, node: candidates.first().unwrap_or(&DYN) }
+    }
+
+    /// Returns the declared type.
+    pub fn ty(self) -> Type<'a> {
+        match self.node.kind {
+            Kind::Dyn => Type::Dyn,
+            Kind::Bool => Type::Bool,
+            Kind::Integer => Type::Integer,
+            Kind::Number => Type::Number,
+            Kind::String => Type::String,
+            Kind::Array => Type::Array(ArrayType(self)),
+            Kind::ClosedObject | Kind::OpenObject => Type::Object(ObjectType(self)),
+        }
+    }
+
+    /// Whether the schema requires the property. The node does not enforce that.
+    pub fn is_required(self) -> bool {
+        self.node.is_required
+    }
+
+    /// Returns the declared default as JSON text in RFC 8785 form. Never `null`.
+    pub fn default(self) -> Option<&'a str> {
+        self.node.default.as_deref()
+    }
+
+    /// Returns the enum's values other than `null`, each as JSON text in RFC 8785 form.
+    pub fn allowed(self) -> Option<&'a [String]> {
+        self.node.allowed.as_deref()
+    }
+
+    fn children(self) -> &'a [Node] {
+        self.node.children(self.nodes)
+    }
+}
