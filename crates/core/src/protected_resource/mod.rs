@@ -16,7 +16,6 @@ mod unit;
 pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, UpdateResource};
 pub use events::ProtectedResourceEvent;
-pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};
 pub use records::{
     PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
 };
