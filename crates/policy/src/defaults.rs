@@ -8,7 +8,7 @@ use authrai_core::{
     organization::DefaultEffect,
     policy::{PolicyDecision, PolicyResult},
     protected_resource::Exclusion,
-    token::{GrantType, Parties, TokenRequest},
+    token::{GrantType, Parties, RequestRef},
 };
 
 /// Who chose the scopes and the target of a token request.
@@ -51,7 +51,9 @@ impl RequestSource {
         }
     }
 
-    fn of(request: &TokenRequest, parties: &Parties) -> Self {
+    fn of(request: RequestRef<'_>, parties: &Parties) -> Self {
+        // Only a person's consent lets a call use a scope that its token lacks.
+        let RequestRef::Token(request) = request else { return Self::Consent };
         match request.source.grant {
             GrantType::None => Self::ApiKey,
             GrantType::JwtBearer if request.source.has_asserted_scope => Self::Assertion,
@@ -81,14 +83,14 @@ pub enum Baseline {
 
 impl Baseline {
     /// Looks up the baseline for `request`.
-    pub fn of(state: &State, request: &TokenRequest, parties: &Parties) -> Self {
-        let (agent, target) = (&parties.agent, &request.target_service);
+    pub fn of(state: &State, request: RequestRef<'_>, parties: &Parties) -> Self {
+        let (agent, target) = (&parties.agent, request.target_service());
         let person = parties.person.as_deref();
         if let Some(why) = person.and_then(|it| state.resources.exclusion(agent.tenant, target, it))
         {
             return Self::Excluded(why);
         }
-        if request.source.bearer.is_some() && parties.on_approval.is_empty() {
+        if request.bearer().is_some() && parties.on_approval.is_empty() {
             return Self::Covered;
         }
         match RequestSource::of(request, parties) {

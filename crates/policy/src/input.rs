@@ -6,7 +6,7 @@ use authrai_core::{
     agent::Agent,
     person::PersonFacts,
     protected_resource::{ProtectedResource, Tool},
-    token::{Parties, TokenSource},
+    token::{ClientAuth, GrantType, Parties, RequestRef},
 };
 use authrai_token::visible::Visible;
 
@@ -34,21 +34,34 @@ pub struct RequestOrigin {
 
 impl RequestOrigin {
     /// Extracts what policies can see of a request's source and parties.
-    pub fn new(source: &TokenSource, parties: &Parties) -> Self {
+    pub fn new(request: RequestRef<'_>, parties: &Parties) -> Self {
         let Parties { delegation_chain, parent_agent, provider, trusted_issuer, .. } = parties;
         let is_for_another =
             !delegation_chain.ancestors.is_empty() || delegation_chain.on_behalf_of.is_some();
         let issuer = provider.as_ref().map(|it| &it.issuer);
         let issuer = issuer.or(trusted_issuer.as_ref().map(|it| &it.issuer));
+        let (grant_type, client_auth) = Self::grant_and_client(request);
         Self {
-            grant_type: source.grant.as_str(),
-            client_auth: source.client_auth.as_str(),
+            grant_type,
+            client_auth,
             trusted_issuer: issuer.cloned().unwrap_or_default(),
             depth: u8::try_from(delegation_chain.ancestors.len()).unwrap_or(u8::MAX),
             subject: if is_for_another { delegation_chain.subject() } else { String::new() },
             parent_agent: parent_agent.map(|id| id.to_string()).unwrap_or_default(),
             on_approval: parties.on_approval.clone(),
             changes_target: parties.changes_target,
+        }
+    }
+
+    /// Returns the request's `grant_type` and `client_auth`.
+    pub fn grant_and_client(request: RequestRef<'_>) -> (&'static str, &'static str) {
+        match request {
+            RequestRef::Token(request) => {
+                (request.source.grant.as_str(), request.source.client_auth.as_str())
+            }
+            // Token rules see a call only for scopes that its grant allows with an approval. The
+            // rules that withheld those scopes from the grant's tokens must match again.
+            RequestRef::Call(_) => (GrantType::RefreshToken.as_str(), ClientAuth::None.as_str()),
         }
     }
 }

@@ -9,7 +9,7 @@ use authrai_core::{
     approval::{Approval, ApprovalStatus},
     policy::RuleRef,
     protected_resource::Exclusion,
-    token::{GrantType, PersonProof, TokenRequest},
+    token::{Basis, GrantType, RequestRef, TokenRequest},
 };
 use authrai_http::{
     app::App,
@@ -87,11 +87,11 @@ async fn answer(
     let context = request.context(token.agent, credential);
     let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
     let has_call = token.call.is_some();
-    let is_delegated = token.source.parent.is_some() || token.source.person.is_some();
+    let is_delegated = token.source.basis != Basis::Own(());
     let delegated = is_delegated.then(|| Box::new(token.clone()));
-    let consent = match token.source.person.as_deref() {
-        Some(PersonProof::Grant(used)) => Some((context.clone(), *used)),
-        _ => None,
+    let consent = match &token.source.basis {
+        Basis::Grant(used) => Some((context.clone(), *used)),
+        Basis::Own(()) | Basis::Exchange(_) | Basis::Assertion(_) => None,
     };
     let answer = app.requests.agents().request_token(context, token.into()).await;
     if let (Some((context, used)), Some(why)) = (&consent, grant_refusal(&answer)) {
@@ -156,7 +156,7 @@ fn delegation_denied(
 ) -> Problem {
     let Ok(parties) = token.parties(state) else { return error::policy_denied(rule) };
     let problem = denial::denied(state, token, &parties, rule);
-    match Baseline::of(state, token, &parties) {
+    match Baseline::of(state, RequestRef::Token(token), &parties) {
         Baseline::Excluded(Exclusion::Unregistered) => as_error(problem, 400, "invalid_target"),
         // The host then sends the person to the consent page, which explains how to get access.
         Baseline::Excluded(_) if token.source.has_consent() => {

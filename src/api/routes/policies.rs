@@ -342,7 +342,7 @@ async fn simulate(
     let simulated = (request.clone(), parties.clone());
     let show = move |explained: &Explained| {
         let at = clock::now_ms().max(explained.view.state.clock);
-        serde_json::to_vec(&Simulation::new(explained, at, &simulated.0, &simulated.1))
+        serde_json::to_vec(&Simulation::new(explained, at, simulated.0.to_ref(), &simulated.1))
     };
     let shown = app.policies.explain(request, parties, changes, show).await?.map_err(|error| {
         log_limited!(

@@ -99,7 +99,7 @@ impl ApprovalRequest {
         let parent = source.and_then(|source| source.parent);
         Self {
             scope: approval.scope.clone(),
-            ttl: approval.is_for_token().then_some(schema::TtlSeconds(approval.ttl_s)),
+            ttl: approval.ttl_s.map(schema::TtlSeconds),
             target_service: approval.target_service.clone(),
             intent: approval.intent.clone(),
             subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),

@@ -63,7 +63,7 @@ request_body! {
 
 /// A [`DecideCall`] with a validated and digested call. Large bodies are read on the CPU pool, so
 /// this work must happen while reading.
-pub struct CallRequest {
+pub struct CallBody {
     pub call: ToolCall,
     pub target_service: String,
     pub required_scope: Vec<String>,
@@ -74,7 +74,7 @@ pub struct CallRequest {
     organization: Option<OrgId>,
 }
 
-impl FromFields for CallRequest {
+impl FromFields for CallBody {
     fn read(fields: &mut Fields) -> Option<Self> {
         let body = DecideCall::read(fields)?;
         let call = ToolCall::new(body.tool, body.arguments, body.call_id);
@@ -90,7 +90,7 @@ impl FromFields for CallRequest {
     }
 }
 
-impl CallRequest {
+impl CallBody {
     /// Returns the conditions on `token`, except for its scopes.
     pub fn conditions<'a>(&'a self, token: &'a str) -> VerifyRequest<'a> {
         VerifyRequest {

@@ -58,7 +58,7 @@ fn data(approval: &Approval) -> Data {
         "approval_id": approval.id.to_string(),
         "status": approval.status.as_str(),
         "scope": approval.scope,
-        "ttl": approval.ttl_s,
+        "ttl": approval.ttl_s.unwrap_or(0),
         "target_service": without_secrets(&approval.target_service),
         "intent": approval.intent,
         "single_use": approval.single_use,

@@ -57,8 +57,8 @@ pub struct Approval {
     pub agent: AgentId,
     /// The requested scopes.
     pub scope: Vec<String>,
-    /// The requested lifetime, or 0 for a call that gets no token.
-    pub ttl_s: Seconds,
+    /// The requested lifetime, or `None` for a call that gets no token.
+    pub ttl_s: Option<Seconds>,
     /// The requested target.
     pub target_service: String,
     /// The stated purpose.
@@ -113,7 +113,7 @@ impl Approval {
 
     /// Whether the request is for a token, rather than a call made with one.
     pub const fn is_for_token(&self) -> bool {
-        self.ttl_s > 0
+        self.ttl_s.is_some()
     }
 
     /// Returns the rejection for a request that cannot use the approval at `at`.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Admission, AdmittedCall, Attempt, AttemptId, CallEvent};
+use super::{Admission, AdmittedCall, Attempt, AttemptId, CallEvent, CallRequest};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Rejection, State, agent, approval,
+    Decide, Decided, Decision, Fact, Millis, Rejection, State, agent, approval,
     authority::caller::Caller,
     billing::{self, Allowance, Quota},
     codec,
@@ -15,19 +15,15 @@ use crate::{
     limits,
     policy::{Evaluation, PolicyDecision},
     reply::TokenReply,
-    text::invalid,
-    token::{Checked, DenialReason, Granted, Granting, Rejected, TokenRequest},
+    token::{Checked, DenialReason, Granted, Granting, Rejected, RequestRef},
 };
 
 /// Admits or denies a call, or requests the approval that it needs. Nothing is signed, so the core
 /// decides all of it, including which approval the call consumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DecideCall {
-    /// A request with a call, a bearer token and a lifetime of 0.
-    pub request: TokenRequest,
+    pub request: CallRequest,
     pub evaluation: Evaluation,
-    /// SHA-256 of the `attempt_id`.
-    pub attempt: Hash,
     /// A fresh id, used for the approval if one is requested.
     pub id: ApprovalId,
     /// The cluster's public URL, without a trailing slash, for linking to the review page.
@@ -41,10 +37,9 @@ impl Decide for DecideCall {
         let Self { request, evaluation, id, .. } = self;
         let agent = agent::find(state, caller, request.agent)?;
         caller.check_acts_for(agent.id)?;
-        if request.source.bearer.is_none() {
-            return Err(invalid("token", "is missing"));
-        }
-        let granting = Granting { request, agent, evaluation, id: id.0, caller };
+
+        let granting =
+            Granting { request: RequestRef::Call(request), agent, evaluation, id: id.0, caller };
         // The token comes first: a retry must not outlive a revocation.
         let checked = granting.check_source(state, at)?;
         let (attempt, digest) = self.attempt(agent.tenant, &checked);
@@ -95,10 +90,11 @@ fn rejected(state: &State, granting: &Granting<'_>, checked: &Checked<'_>) -> Op
 impl DecideCall {
     /// Returns the attempt's id, and a digest of its caller and request.
     fn attempt(&self, tenant: Tenant, checked: &Checked<'_>) -> (AttemptId, [u8; 20]) {
-        let TokenRequest { agent, scope, target_service, call, approval, .. } = &self.request;
-        let digest = call.as_ref().map(|call| call.digest);
-        let request = (agent, checked.approval_source(), scope, target_service, digest, approval);
-        (short_digest(&(tenant, self.attempt)), short_digest(&request))
+        let CallRequest { agent, scope, target_service, call, approval, attempt, .. } =
+            &self.request;
+        let request =
+            (agent, checked.approval_source(), scope, target_service, call.digest, approval);
+        (short_digest(&(tenant, attempt)), short_digest(&request))
     }
 
     fn admit(

@@ -79,7 +79,7 @@ impl AdmittedCall {
             "target_service": without_secrets(&self.target_service),
             "rule": self.provenance.call_rule().map(|rule| rule.rule),
         }));
-        data.extend(self.provenance.data(0));
+        data.extend(self.provenance.data(None));
         data.extend(self.provenance.call.iter().flat_map(|call| call.data()));
         data
     }

@@ -1,8 +1,8 @@
 //! Tool calls: deciding them, and recording what was decided.
 //!
-//! A call reaches the core in a token request. With `authorization_details`, the result is a token
-//! that is bound to the call. With a bearer token in its source, the result is only a decision.
-//! Both share policies, throttles, approvals and denials with all other token requests.
+//! A call reaches the core as a [`CallRequest`], which gets only a decision, or in a token request's
+//! `authorization_details`, which gets a token that is bound to the call. Both share policies,
+//! throttles, approvals and denials with all other token requests.
 
 mod attempts;
 mod audited_argument;
@@ -10,6 +10,7 @@ mod commands;
 mod events;
 mod facts;
 mod records;
+mod request;
 #[cfg(test)]
 mod tests;
 
@@ -19,3 +20,4 @@ pub use commands::DecideCall;
 pub use events::{AdmittedCall, CallEvent};
 pub use facts::CallFacts;
 pub use records::Call;
+pub use request::CallRequest;

@@ -112,7 +112,7 @@ impl Node {
         self.world.state = snapshot::read(&mut bytes.as_slice()).expect("readable");
     }
 
-    fn evaluate(&self, request: &TokenRequest, cents: u64) -> Evaluation {
+    fn evaluate(&self, request: RequestRef<'_>, cents: u64) -> Evaluation {
         let (state, mut evaluation) = (&self.world.state, self.world.allow(request));
         let parties = request.parties(state).expect("an agent");
         let PolicyResult { throttles, decision } = &mut evaluation.result;
@@ -133,22 +133,20 @@ impl Node {
         evaluation
     }
 
-    /// Adds a refund to `request`, changes and evaluates it, and returns what enters the log.
-    fn prepare(
-        &self,
-        mut request: TokenRequest,
-        cents: u64,
-        change: impl FnOnce(&mut TokenRequest),
-    ) -> (TokenRequest, Evaluation) {
-        let arguments = json!({ "cents": cents, "iban": "private" });
-        request.call = Some(Arc::new(refund(arguments, self.last as u8)));
-        change(&mut request);
-        let (state, evaluation) = (&self.world.state, self.evaluate(&request, cents));
-        let logged = |opens_approval| request.for_log(state, ALICE_TENANT, opens_approval);
-        let opens_approval = request.approval.is_none()
+    /// Returns the latest request's refund of `cents`.
+    fn refund(&self, cents: u64) -> Arc<Call> {
+        Arc::new(refund(json!({ "cents": cents, "iban": "private" }), self.last as u8))
+    }
+
+    /// Evaluates `request`, and returns the form in which its call enters the log.
+    fn prepare(&self, request: RequestRef<'_>, cents: u64) -> (Option<Arc<Call>>, Evaluation) {
+        let state = &self.world.state;
+        let evaluation = self.evaluate(request, cents);
+        let opens_approval = request.approval().is_none()
             && matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_))
-            && logged(false).answered(state, state.clock, &evaluation).is_none();
-        (logged(opens_approval), evaluation)
+            && request.answered(state, state.clock, &evaluation).is_none();
+        let logged = request.for_log(state, ALICE_TENANT, opens_approval);
+        (logged.to_ref().call().cloned(), evaluation)
     }
 
     /// Builds a new attempt to refund `cents` with token `bearer`.
@@ -156,19 +154,27 @@ impl Node {
         &mut self,
         bearer: u128,
         cents: u64,
-        change: impl FnOnce(&mut TokenRequest),
+        change: impl FnOnce(&mut CallRequest),
     ) -> DecideCall {
         self.last += 1;
-        let call = self.world.call(self.last, bearer);
-        let (request, evaluation) = self.prepare(call.request, cents, change);
-        DecideCall { request, evaluation, ..call }
+        let mut command = self.world.call(self.last, bearer);
+        command.request.call = self.refund(cents);
+        change(&mut command.request);
+
+        let (call, evaluation) = self.prepare((&command.request).into(), cents);
+        command.request.call = call.expect("a call");
+        DecideCall { evaluation, ..command }
     }
 
     /// Builds agent 1's request for a token that is bound to a refund of `cents`.
     fn propose_token(&mut self, cents: u64, change: impl FnOnce(&mut TokenRequest)) -> Command {
         self.last += 1;
         let token = self.world.service_token(self.last, 1);
-        let (request, evaluation) = self.prepare(token.request, cents, change);
+        let mut request = TokenRequest { call: Some(self.refund(cents)), ..token.request };
+        change(&mut request);
+
+        let (call, evaluation) = self.prepare((&request).into(), cents);
+        request.call = call;
         let is_allowed = matches!(evaluation.result.decision, PolicyDecision::Allow(_));
         if is_allowed || request.approval.is_some() {
             return by_holder(IssueToken { request, evaluation, ..token });
@@ -189,7 +195,7 @@ impl Node {
         &mut self,
         bearer: u128,
         cents: u64,
-        change: impl FnOnce(&mut TokenRequest),
+        change: impl FnOnce(&mut CallRequest),
     ) -> Answered {
         let call = self.propose(bearer, cents, change);
         self.run(&by_caller(call))
@@ -351,7 +357,6 @@ fn a_call_names_one_target_and_specific_scopes_that_its_token_covers() {
     }
     assert_eq!(faulty_field(node.call_with(DELEGATED, 5, with_scope("db.write"))), "scope");
     assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.scope.clear())), "scope");
-    assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.call = None)), "tool");
     assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.source = source())), "token");
     assert_eq!(faulty_field(node.request_token(5, with_scope("db.*"))), "scope");
     let anywhere = node.request_token(5, |it| it.target_service = ANY_TARGET.into());
@@ -369,29 +374,14 @@ fn a_scope_that_the_agent_has_lost_is_denied_although_its_token_has_it() {
 }
 
 #[test]
-fn an_access_token_never_yields_another_token() {
-    let mut node = Node::new(vec![review_rule()]);
-    let request = TokenRequest { ttl_s: 300, ..node.propose(OWN, 5, |_| {}).request };
-    let denial = deny_token(1, 1, node.evaluate(&request, 5));
-    let actions: [Action; 2] = [
-        node.world.service_token(30, 1).with(|it| it.clone_from(&request)).into(),
-        denial.with(|it| it.clone_from(&request)).into(),
-    ];
-    for action in actions {
-        assert_eq!(kind(node.run(&command(Actor::Agent(agent(1)), action))), "Forbidden");
-    }
-    assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.ttl_s = 300)), "tool");
-}
-
-#[test]
 fn a_rejected_call_is_recorded_only_with_a_valid_token_of_its_agent() {
     let mut node = Node::new(vec![review_rule()]);
     let request = node.propose(OWN, 5, |_| {}).request;
-    let mut record = |request: TokenRequest| {
-        let action = RecordRejection { request, ..record_rejection(1, 1) };
+    let mut record = |request: CallRequest| {
+        let action = RecordRejection { request: request.into(), ..record_rejection(1, 1) };
         node.run(&command(Actor::Agent(agent(1)), action.into()))
     };
-    let elsewhere = TokenRequest { target_service: "other".into(), ..request.clone() };
+    let elsewhere = CallRequest { target_service: "other".into(), ..request.clone() };
     assert_eq!(record(elsewhere), Err(Rejection::CallerUnknown(())));
     assert!(record(request).is_ok());
 }
@@ -453,7 +443,7 @@ fn an_on_approval_scope_is_never_admitted_without_an_approval() {
 #[test]
 fn on_approval_scopes_count_only_for_undelegated_tokens_of_the_grant() {
     let mut node = Node::new(vec![review_rule()]);
-    node.issue(30, 1, |it| it.source.parent = Some(tok(DANA)));
+    node.issue(30, 1, |it| it.source.basis = Basis::Exchange(tok(DANA)));
     assert_eq!(faulty_field(node.call_with(30, 5, with_scope("db.write"))), "scope");
     let state = &node.world.state;
     let scopes = |n| state.on_approval(state.tokens.get(&tok(n)).expect("a token")).join(" ");

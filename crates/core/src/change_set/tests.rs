@@ -201,7 +201,7 @@ fn ask(world: &mut World, actor: Actor, from: TokenSource) {
 fn a_revocation_cancels_an_approval_exactly_once() {
     // An exchange depends on both the agent and its token, so two rules cancel it.
     let exchange =
-        TokenSource { grant: GrantType::TokenExchange, parent: Some(tok(1)), ..source() };
+        TokenSource { grant: GrantType::TokenExchange, basis: Basis::Exchange(tok(1)), ..source() };
     for from in [source(), exchange] {
         let (mut world, has_parent) = (World::new(), from.parent.is_some());
         ask(&mut world, ALICE, from);

@@ -89,7 +89,7 @@ fn valid_mac_without_the_grant_secret_neither_redeems_nor_revokes() {
     for (n, presented) in [(2, CODE), (3, Presented::RefreshToken(1))] {
         let forged = GrantUse { presented_hash: hash(9), ..use_of(1, presented) };
         let token = world.grant_token(n, 1, presented);
-        let token = token.with(|it| it.source.person = Some(PersonProof::Grant(forged).into()));
+        let token = token.with(|it| it.source.basis = Basis::Grant(forged));
         assert_eq!(
             world.rejection(&by_holder(token)),
             Some(Rejection::GrantRejected(GrantRejection::Ended))
@@ -136,7 +136,7 @@ fn token_stays_within_its_grant_and_rejection_preserves_the_code() {
         ("scope", token().with(|it| it.scope = texts(&["db.write"]))),
         ("scope", token().with(|it| it.scope = texts(&["db.*"]))),
         ("target_service", token().with(|it| it.target_service = ANY_TARGET.into())),
-        ("subject_token", token().with(|it| it.source.parent = Some(tok(1)))),
+        ("subject_token", token().with(|it| it.source.basis = Basis::Exchange(tok(1)))),
     ] {
         assert_eq!(invalid_field(world.state.decide(T0, &by_holder(token))), field);
     }

@@ -43,18 +43,18 @@ pub fn new_tool(name: &str, scope: &str) -> Tool {
 
 /// Returns the allowed call `n` that agent `of` makes to read resource 1 with token `bearer`.
 pub fn new_call(n: u128, of: u128, bearer: u128) -> DecideCall {
-    let request = TokenRequest {
-        scope: texts(&["db.read"]),
+    let request = CallRequest {
+        bearer: tok(bearer),
+        agent: agent(of),
         target_service: SERVICE.into(),
-        call: logged_refund(json!({ "cents": 5 }), n as u8),
-        has_prefix: false,
-        source: TokenSource::of_call(tok(bearer), false),
-        ..new_request(of, 0)
+        scope: texts(&["db.read"]),
+        call: Arc::new(refund(json!({ "cents": 5 }), n as u8).for_log(&[], true)),
+        approval: None,
+        attempt: hash_for(b'a', n),
     };
     DecideCall {
         request,
         evaluation: evaluation(of, S0, PolicyDecision::Allow(None)),
-        attempt: hash_for(b'a', n),
         id: apr(n),
         public_url: "https://auth.example".into(),
     }
@@ -62,7 +62,7 @@ pub fn new_call(n: u128, of: u128, bearer: u128) -> DecideCall {
 
 impl DecideCall {
     /// Changes the request.
-    pub fn with(mut self, change: impl FnOnce(&mut TokenRequest)) -> Self {
+    pub fn with(mut self, change: impl FnOnce(&mut CallRequest)) -> Self {
         change(&mut self.request);
         self
     }
@@ -77,8 +77,9 @@ impl World {
     }
 
     /// Returns a current evaluation that allows `request`.
-    pub fn allow(&self, request: &TokenRequest) -> Evaluation {
-        let of = u128::from_be_bytes(request.agent.0);
+    pub fn allow<'a>(&self, request: impl Into<RequestRef<'a>>) -> Evaluation {
+        let request = request.into();
+        let of = u128::from_be_bytes(request.agent().0);
         Evaluation {
             person: person_digest(&self.state, request),
             delegators: delegators_digest(&self.state, request),
@@ -93,7 +94,8 @@ pub fn by_caller(call: DecideCall) -> Command {
 }
 
 /// Returns the digest of a request's delegators, as a current evaluation would have it.
-pub fn delegators_digest(state: &State, request: &TokenRequest) -> Option<Hash> {
-    request.call.as_ref()?;
+pub fn delegators_digest<'a>(state: &State, request: impl Into<RequestRef<'a>>) -> Option<Hash> {
+    let request = request.into();
+    request.call()?;
     state.delegators_digest(&request.parties(state).ok()?.delegation_chain)
 }

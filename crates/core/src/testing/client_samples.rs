@@ -137,7 +137,7 @@ pub fn source() -> TokenSource {
 /// Returns the command that issues `token` in exchange for `parent`.
 pub fn exchanged(token: IssueToken, parent: TokenId) -> IssueToken {
     let grant = GrantType::TokenExchange;
-    token.with(|it| it.source = TokenSource { grant, parent: Some(parent), ..source() })
+    token.with(|it| it.source = TokenSource { grant, basis: Basis::Exchange(parent), ..source() })
 }
 
 /// Returns the command that issues a token that agent `may_act` can exchange.

@@ -268,7 +268,7 @@ impl World {
     /// Returns token `n` of a grant.
     pub fn grant_token(&self, n: u128, grant: u128, presented: Presented) -> IssueToken {
         let of = self.state.grants.get(&grt(grant)).map_or(agent(1), |grant| grant.agent);
-        let proof = PersonProof::Grant(use_of(grant, presented));
+        let proof = Basis::Grant(use_of(grant, presented));
         self.on_behalf(self.service_token(n, u128::from_be_bytes(of.0)), proof)
     }
 
@@ -284,11 +284,11 @@ impl World {
             issued_s,
             expires_s: issued_s + 300,
         };
-        self.on_behalf(self.service_token(n, 1), PersonProof::Assertion(asserted))
+        self.on_behalf(self.service_token(n, 1), Basis::Assertion(Box::new(asserted)))
     }
 
-    fn on_behalf(&self, token: IssueToken, proof: PersonProof) -> IssueToken {
-        let mut token = token.with(|it| it.source.person = Some(proof.into()));
+    fn on_behalf(&self, token: IssueToken, proof: Basis) -> IssueToken {
+        let mut token = token.with(|it| it.source.basis = proof);
         token.evaluation.person = person_digest(&self.state, &token.request);
         token
     }
@@ -315,6 +315,6 @@ pub fn by_holder(token: IssueToken) -> Command {
 }
 
 /// Returns the digest of a request's person, as a current evaluation would have it.
-pub fn person_digest(state: &State, request: &TokenRequest) -> Option<Hash> {
-    Some(request.parties(state).ok()?.person?.digest())
+pub fn person_digest<'a>(state: &State, request: impl Into<RequestRef<'a>>) -> Option<Hash> {
+    Some(request.into().parties(state).ok()?.person?.digest())
 }

@@ -149,5 +149,5 @@ pub fn a_domain() -> DnsDomain {
 /// Returns the command that records rejection `n` of a request by agent `of`.
 pub fn record_rejection(n: u128, of: u128) -> RecordRejection {
     let reason = DenialReason::NotAllowed(Rejected::Scope);
-    RecordRejection { id: n.to_be_bytes(), request: new_request(of, 300), reason }
+    RecordRejection { id: n.to_be_bytes(), request: new_request(of, 300).into(), reason }
 }

@@ -33,7 +33,7 @@ pub(crate) fn an_attempt() -> Attempt {
 
 #[test]
 fn call_action_encodings_are_stable() {
-    let mut call = new_call(1, 2, 3).with(|it| it.call = Some(a_call()));
+    let mut call = new_call(1, 2, 3).with(|it| it.call = a_call());
     let rule = RuleRef { policy: pol(4), rule: 5 };
     call.evaluation.result.throttles = vec![Charge { rule, agent: agent(6), cost: 7 }];
     call.evaluation.delegators = Some(hash(8));

@@ -140,10 +140,9 @@ fn client_action_encodings_are_stable() {
     let full = TokenSource {
         grant: GrantType::JwtBearer,
         client_auth: ClientAuth::Workload,
-        parent: Some(tok(1)),
         may_act: Some(agent(2)),
         workload: Some(proof(1, 2, 3)),
-        person: Some(Box::new(PersonProof::Grant(use_of(4, Presented::Code(()))))),
+        basis: Basis::Grant(use_of(4, Presented::Code(()))),
         asked_scope: vec!["a".into()],
         ..source()
     };

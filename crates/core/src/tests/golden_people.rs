@@ -256,11 +256,11 @@ fn grant_action_encodings_are_stable() {
     };
     check(&[
         (
-            PersonProof::Assertion(asserted),
+            Basis::Assertion(Box::new(asserted)),
             "01010000000000000000000000000000000102000000000000000000000000000000030405050505050505050505050505050505050505050505050505050505050505050607",
         ),
         (
-            PersonProof::Grant(used),
+            Basis::Grant(used),
             "01020000000000000000000000000000000102024e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e\
              4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e\
              4e4e4e4e01",

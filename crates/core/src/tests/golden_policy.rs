@@ -77,7 +77,7 @@ pub(crate) fn an_approval() -> Approval {
         tenant: Tenant::live(org(1)),
         agent: agent(1),
         scope: vec!["a".into()],
-        ttl_s: 2,
+        ttl_s: Some(2),
         target_service: "b".into(),
         intent: None,
         rule: a_rule_ref(),

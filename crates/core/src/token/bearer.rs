@@ -5,44 +5,43 @@
 use std::sync::Arc;
 
 use super::{
-    ANY_TARGET, DelegationChain, Provenance, Rejected, RequestAttributes, TokenRequest,
+    ANY_TARGET, DelegationChain, Provenance, Rejected, RequestAttributes, RequestRef,
     checked::Checked, granting::check_scope,
 };
 use crate::{
     Millis, Rejection, State,
     agent::Agent,
     approval::{Approval, ApprovalSource},
+    call::CallRequest,
     id::{ApprovalId, TokenId},
     policy::Evaluation,
-    text::invalid,
 };
 
-impl TokenRequest {
-    /// Checks a call that `agent` makes at `at` with the token `id`.
+impl CallRequest {
+    /// Checks a call that `agent` makes at `at`.
     ///
     /// # Errors
     ///
     /// [`Rejection::CallerUnknown`] if the token is no longer valid.
-    pub(super) fn check_bearer<'a>(
+    pub(super) fn check<'a>(
         &self,
         state: &'a State,
         at: Millis,
         agent: &Agent,
-        id: TokenId,
         evaluation: Option<&Evaluation>,
     ) -> Result<Checked<'a>, Rejection> {
-        let held = state.presented(at / 1000, agent.tenant, &id).filter(|it| {
+        let held = state.presented(at / 1000, agent.tenant, &self.bearer).filter(|it| {
             it.token.live.agent == agent.id
                 && !it.token.is_single_use()
                 && *it.access.target_service == self.target_service
                 && self.target_service != ANY_TARGET
         });
         let held = held.ok_or(Rejection::CallerUnknown(()))?;
-        if self.call.is_none() || self.ttl_s != 0 || self.intent.is_some() {
-            return Err(invalid("tool", "must be given in place of a lifetime and an intent"));
-        }
+
+        let request = RequestRef::Call(self);
         // A tool that its resource does not list has no scope, and is always denied.
-        let is_unlisted = || self.rejected_by_resource(state, agent.tenant) == Some(Rejected::Tool);
+        let is_unlisted =
+            || request.rejected_by_resource(state, agent.tenant) == Some(Rejected::Tool);
         if !(self.scope.is_empty() && is_unlisted()) {
             check_scope(&self.scope)?;
         }
@@ -52,7 +51,7 @@ impl TokenRequest {
             depth: u8::try_from(chain.ancestors.len()).unwrap_or(u8::MAX),
             on_approval: self.scope.iter().filter(|it| !held.covers(it)).cloned().collect(),
             parent_agent_id: held.token.ancestors().last().map(|it| it.agent.to_string()),
-            is_target_shortened: self.is_target_shortened(),
+            is_target_shortened: request.is_target_shortened(),
             ..RequestAttributes::default()
         };
         Ok(Checked {
@@ -62,10 +61,10 @@ impl TokenRequest {
             needs_approval: !attributes.on_approval.is_empty(),
             single_use: false,
             provenance: Arc::new(Provenance {
-                call: self.call_facts(state, chain, evaluation)?,
+                call: request.call_facts(state, chain, evaluation)?,
                 requesters: held.access.requesters.clone(),
                 attributes,
-                ..Provenance::new(&self.source, held.delegation_chain)
+                ..Provenance::of_call(held.delegation_chain)
             }),
         })
     }

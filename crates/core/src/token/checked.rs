@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use super::{
-    AssertedPerson, ClientAuth, DelegationChain, Exchange, PersonProof, Provenance,
-    RequestAttributes, TokenContext, TokenRequest,
+    AssertedPerson, Basis, ClientAuth, DelegationChain, Exchange, Provenance, RequestAttributes,
+    RequestRef, TokenContext, TokenRequest,
 };
 use crate::{
     GrantRejection, Hash, Millis, Party, Rejection, Seconds, SecretHolders, State,
@@ -53,27 +53,30 @@ impl TokenRequest {
             let issuer = proof.check(state, at, agent)?;
             nonces.extend(proof.used_until(issuer).map(|until| (proof.nonce, until)));
         }
-        let (mut grant, mut provider, mut delegation_chain) =
-            (None, None, DelegationChain::of_agent(agent.id));
-        match source.person.as_deref() {
-            Some(_) if source.parent.is_some() => return Err(Exchange::not_valid()),
-            Some(PersonProof::Assertion(asserted)) => {
+
+        let mut delegation_chain = DelegationChain::of_agent(agent.id);
+        let mut grant = None;
+        let mut provider = None;
+        match &source.basis {
+            Basis::Assertion(asserted) => {
                 delegation_chain.on_behalf_of = Some(asserted.check(state, at, agent)?);
                 nonces.push((asserted.nonce, remembered_until(asserted.expires_s)));
                 provider = Some(asserted.provider);
             }
-            Some(PersonProof::Grant(used)) => {
+            Basis::Grant(used) => {
                 let used = self.check_grant(state, at, agent, *used)?;
-                (delegation_chain.on_behalf_of, grant) = (Some(used.on_behalf_of()), Some(used));
+                delegation_chain.on_behalf_of = Some(used.on_behalf_of());
+                grant = Some(used);
             }
-            None => {}
+            Basis::Own(()) | Basis::Exchange(_) => {}
         }
         if agent.is_host && grant.is_none() {
             return Err(Rejection::forbidden(
                 "a host agent only gets tokens through a person's consent",
             ));
         }
-        let exchange = source.parent.map(|parent| state.exchange(at / 1000, agent, &parent));
+        let exchange =
+            source.basis.parent().map(|parent| state.exchange(at / 1000, agent, &parent));
         let exchange = exchange.transpose()?;
         if let Some(exchange) = &exchange {
             exchange.check(&self.scope, &self.target_service)?;
@@ -85,7 +88,7 @@ impl TokenRequest {
             provider,
             may_act: source.may_act,
             attributes: self.attributes(state, exchange.as_ref()),
-            call: self.call_facts(state, &delegation_chain, Some(evaluation))?,
+            call: RequestRef::Token(self).call_facts(state, &delegation_chain, Some(evaluation))?,
             requesters: inherited
                 .fold(self.secret_holders(state, caller), SecretHolders::and)
                 .bounded()?,
@@ -108,9 +111,9 @@ impl TokenRequest {
         exchange: Option<&Exchange<'_>>,
     ) -> RequestAttributes {
         let (source, target) = (&self.source, &self.target_service);
-        let provider = match source.person.as_deref() {
-            Some(PersonProof::Assertion(it)) => state.identity_providers.get(&it.provider),
-            Some(PersonProof::Grant(_)) | None => None,
+        let provider = match &source.basis {
+            Basis::Assertion(asserted) => state.identity_providers.get(&asserted.provider),
+            Basis::Own(()) | Basis::Exchange(_) | Basis::Grant(_) => None,
         };
         let platform =
             source.workload.as_ref().and_then(|it| state.trusted_issuers.get(&it.issuer));
@@ -122,7 +125,7 @@ impl TokenRequest {
             changes_target: exchange.is_some_and(|it| !it.access.includes_target(target)),
             depth: u8::try_from(depth).unwrap_or(u8::MAX),
             has_asserted_scope: source.has_asserted_scope,
-            is_target_shortened: self.is_target_shortened(),
+            is_target_shortened: RequestRef::Token(self).is_target_shortened(),
             on_approval: self.scope.iter().filter(is_beyond).cloned().collect(),
             parent_agent_id: exchange.map(|it| it.token.live.agent.to_string()),
             scope: source.asked_scope.clone(),
@@ -131,12 +134,6 @@ impl TokenRequest {
             trusted_issuer: issuer.map(|url| without_secrets(url)),
             ttl: Some(self.ttl_s),
         }
-    }
-
-    /// See [`RequestAttributes::is_target_shortened`].
-    pub(super) fn is_target_shortened(&self) -> bool {
-        let target = &self.target_service;
-        target.contains(['@', '?', '#']) && without_secrets(target) != *target
     }
 
     /// Checks that the request is within the grant, and returns the updated grant.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    LiveToken, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
+    LiveToken, RequestRef, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
     checked::Checked,
     granting::{Granted, Granting, check_ttl},
     signatures,
@@ -53,7 +53,6 @@ impl Decide for IssueToken {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
-        self.request.check_wants_token()?;
         let signing_key = state.signing_keys.by_id(self.signing_key);
         let signing_key = signing_key.ok_or(Rejection::SigningKeyInactive(()))?;
         if self.was_issued(state, signing_key.number)? {
@@ -109,7 +108,7 @@ impl Decide for IssueToken {
 impl IssueToken {
     fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
         let Self { request, evaluation, id, .. } = self;
-        Granting { request, agent, evaluation, id: id.0, caller }
+        Granting { request: RequestRef::Token(request), agent, evaluation, id: id.0, caller }
     }
 
     fn details(&self) -> TokenDetails {
@@ -233,15 +232,15 @@ pub struct DenyToken {
 impl DenyToken {
     fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
         let Self { request, evaluation, id, .. } = self;
-        Granting { request, agent, evaluation, id: id.0, caller }
+        Granting { request: RequestRef::Token(request), agent, evaluation, id: id.0, caller }
     }
 }
 
-impl TokenRequest {
+impl RequestRef<'_> {
     /// If `evaluation` requires approval, returns the approval that already settles an identical
     /// request. This lets a client poll by retrying its request.
     pub fn answered(
-        &self,
+        self,
         state: &State,
         at: Millis,
         evaluation: &Evaluation,
@@ -249,7 +248,7 @@ impl TokenRequest {
         let PolicyDecision::RequireApproval(rule) = evaluation.result.decision else {
             return None;
         };
-        let (agent, id) = (state.agents.get(&self.agent)?, ApprovalId([0; 16]));
+        let (agent, id) = (state.agents.get(&self.agent())?, ApprovalId([0; 16]));
         let caller = Caller::Agent(agent);
         let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
         let new = granting.approval(state, at, id, rule, &granting.check_source(state, at).ok()?);
@@ -263,7 +262,6 @@ impl Decide for DenyToken {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
-        self.request.check_wants_token()?;
 
         if let Some(known) = state.approvals.find(agent.tenant, self.id) {
             return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(known))));

@@ -22,8 +22,8 @@ pub struct Denial {
     pub caller: Option<Party>,
     /// The requested scopes.
     pub scope: Vec<String>,
-    /// The requested lifetime.
-    pub ttl_s: Seconds,
+    /// The requested lifetime, or `None` for a call made with an access token.
+    pub ttl_s: Option<Seconds>,
     /// The requested target.
     pub target_service: String,
     /// The stated purpose.
@@ -50,8 +50,8 @@ impl Denial {
             "target_service": without_secrets(&self.target_service),
             "rule": self.reason.rule().map(|rule| rule.rule),
         }));
-        if self.provenance.bearer().is_none() {
-            data.extend(object(json!({ "ttl": self.ttl_s, "intent": self.intent })));
+        if let Some(ttl_s) = self.ttl_s {
+            data.extend(object(json!({ "ttl": ttl_s, "intent": self.intent })));
         }
         data.extend(self.provenance.data(self.ttl_s));
         data.extend(self.provenance.call.iter().flat_map(|call| call.shared_data()));

@@ -148,7 +148,7 @@ impl<'a> IssuedData<'a> {
             kid: Text(details.signing_key),
             may_act: may_act.map(Text),
             parent_token_id: delegation_chain.ancestors.last().copied().map(Text),
-            request: from.attributes.for_event(ttl),
+            request: from.attributes.for_event(Some(ttl)),
             root_token_id: delegation_chain.ancestors.first().copied().map(Text),
             scope: &details.scope,
             subject: delegation_chain.subject(),

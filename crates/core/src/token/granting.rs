@@ -5,8 +5,8 @@ use std::sync::Arc;
 use authrai_token::scope;
 
 use super::{
-    Denial, DenialReason, Provenance, Rejected, RequestId, TokenRequest, checked::Checked, denying,
-    signatures,
+    Denial, DenialReason, Provenance, Rejected, RequestId, RequestRef, TokenRequest,
+    checked::Checked, denying, signatures,
 };
 use crate::{
     Decided, Decision, Event, Fact, Millis, Rejection, Seconds, State,
@@ -26,7 +26,7 @@ use crate::{
 
 /// A token request or call being decided.
 pub(crate) struct Granting<'a> {
-    pub(crate) request: &'a TokenRequest,
+    pub(crate) request: RequestRef<'a>,
     pub(crate) agent: &'a Arc<Agent>,
     pub(crate) evaluation: &'a Evaluation,
     pub(crate) id: RequestId,
@@ -44,7 +44,8 @@ pub(crate) struct Granted {
 impl Granting<'_> {
     /// Checks the agent's signature and returns the event that consumes its nonce.
     pub(crate) fn admit(&self, state: &State, at: Millis) -> Result<Option<Event>, Rejection> {
-        let used = signatures::admit(state, at, self.agent, self.request.signed.as_ref())?;
+        let signed = self.request.token().and_then(|request| request.signed.as_ref());
+        let used = signatures::admit(state, at, self.agent, signed)?;
         Ok(used.map(|event| Event::new(self.agent.tenant, event)))
     }
 
@@ -72,17 +73,17 @@ impl Granting<'_> {
         at: Millis,
     ) -> Result<Checked<'a>, Rejection> {
         let Self { request, agent, caller, evaluation, .. } = *self;
-        let checked = match request.source.bearer {
-            Some(token) => request.check_bearer(state, at, agent, token, Some(evaluation)),
-            None => request.check(state, at, agent, caller, evaluation),
+        let checked = match request {
+            RequestRef::Call(request) => request.check(state, at, agent, Some(evaluation)),
+            RequestRef::Token(request) => request.check(state, at, agent, caller, evaluation),
         }?;
         let delegators = || state.delegators_digest(&checked.provenance.delegation_chain);
         let person = checked.person().and_then(|id| state.people.get(&id));
         let (tenant, person) = (self.agent.tenant, person.map(|person| state.facts_of(person)));
         let is_current = state.policies.count(&tenant) == 0
             || evaluation.person == person.as_ref().map(PersonFacts::digest)
-                && (request.call.is_none() || evaluation.delegators == delegators());
-        let target = &self.request.target_service;
+                && (request.call().is_none() || evaluation.delegators == delegators());
+        let target = self.request.target_service();
         let overlooks_exclusion =
             !matches!(self.evaluation.result.decision, PolicyDecision::Deny(_))
                 && person
@@ -93,17 +94,17 @@ impl Granting<'_> {
     /// Checks that the agent may get tokens, and validates the request.
     pub(crate) fn check(&self, state: &State) -> Result<(), Rejection> {
         check_active(state, self.agent)?;
-        check_scope(&self.request.scope)?;
-        if !self.request.source.asked_scope.is_empty() {
-            check_scope(&self.request.source.asked_scope)?;
+        check_scope(self.request.scope())?;
+        if let Some(request) = self.request.token() {
+            check_requested_scope(request)?;
         }
         self.check_allowed_scope()?;
         if let Some(part) = self.request.rejected_by_resource(state, self.agent.tenant) {
             let message = format!("has a {} that the resource does not accept", part.as_str());
             return Err(invalid("authorization_details", message));
         }
-        text::target_service(&self.request.target_service)?;
-        text::intent(self.request.intent.as_deref())
+        text::target_service(self.request.target_service())?;
+        text::intent(self.request.intent())
     }
 
     /// Rejects scopes outside the agent's `allowed_scope`.
@@ -112,7 +113,7 @@ impl Granting<'_> {
             return Ok(());
         };
         let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-        match self.request.scope.iter().find(|one| !is_allowed(one)) {
+        match self.request.scope().iter().find(|one| !is_allowed(one)) {
             None => Ok(()),
             Some(one) => {
                 Err(text::invalid_scope("scope", one, "is outside the agent's allowed_scope"))
@@ -138,13 +139,13 @@ impl Granting<'_> {
             id,
             tenant,
             agent: self.agent.id,
-            scope: self.request.scope.clone(),
-            ttl_s: self.request.lifetime_s(),
-            target_service: self.request.target_service.clone(),
-            intent: self.request.intent.clone(),
+            scope: self.request.scope().to_vec(),
+            ttl_s: self.request.token().map(TokenRequest::lifetime_s),
+            target_service: self.request.target_service().to_owned(),
+            intent: self.request.intent().map(str::to_owned),
             rule: place,
             rule_digest,
-            call: self.request.call.clone(),
+            call: self.request.call().cloned(),
             single_use: checked.single_use,
             approvers: effect.approvers.clone(),
             requesters: checked.requesters(state),
@@ -293,10 +294,10 @@ impl Granting<'_> {
             tenant: self.agent.tenant,
             caller: self.caller.party(),
             agent: self.agent.id,
-            scope: self.request.scope.clone(),
-            ttl_s: self.request.ttl_s,
-            target_service: self.request.target_service.clone(),
-            intent: self.request.intent.clone(),
+            scope: self.request.scope().to_vec(),
+            ttl_s: self.request.ttl_s(),
+            target_service: self.request.target_service().to_owned(),
+            intent: self.request.intent().map(str::to_owned),
             provenance: Arc::clone(&checked.provenance),
             reason,
             request: self.id,
@@ -325,6 +326,14 @@ pub(super) fn check_scope(scope: &[String]) -> Result<(), Rejection> {
         }
     }
     Ok(())
+}
+
+/// Validates all the scopes that a grant's client requested, if policies dropped some.
+pub(super) fn check_requested_scope(request: &TokenRequest) -> Result<(), Rejection> {
+    match request.source.asked_scope.as_slice() {
+        [] => Ok(()),
+        requested => check_scope(requested),
+    }
 }
 
 pub(super) fn check_ttl(ttl: Seconds) -> Result<(), Rejection> {

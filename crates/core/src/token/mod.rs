@@ -5,12 +5,14 @@
 //! evaluated outside the core, which checks that the evaluation is still current and tracks
 //! throttles and nonces exactly.
 
+mod any_request;
 mod attributes;
 mod bearer;
 mod blocks;
 #[cfg(test)]
 mod chain_tests;
 mod checked;
+mod claims;
 mod commands;
 mod consume;
 mod context;
@@ -25,6 +27,7 @@ mod index;
 mod lists;
 mod live_ids;
 mod nonces;
+mod parties;
 mod records;
 mod rejected;
 mod rejection;
@@ -40,6 +43,7 @@ mod with_call;
 
 pub use crate::token::attributes::RequestAttributes;
 pub use crate::token::context::{DelegationChain, EffectiveStatus};
+pub use any_request::{Request, RequestRef};
 pub(crate) use blocks::TokenBlock;
 pub(crate) use checked::Checked;
 pub use commands::{DenyToken, IssueToken, RevokeToken, TokenRef, UseAssertion};
@@ -53,14 +57,15 @@ pub(crate) use granting::{Granted, Granting};
 pub use index::Tokens;
 pub use lists::TokenLists;
 pub use nonces::{Nonces, SignedRequest};
+pub use parties::Parties;
 pub use records::{
     ANY_TARGET, Ancestor, LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint,
     TokenRecord,
 };
 pub use rejected::Rejected;
 pub use rejection::RecordRejection;
-pub use request::{Parties, TokenRequest};
+pub use request::TokenRequest;
 pub(crate) use restored::RestoredTokens;
 pub use restored::{IndexEntry, Indexer, InlineIndexer, TokenIndexes};
 pub use search::{TokenSearch, TokenSubject};
-pub use source::{AssertedPerson, ClientAuth, GrantType, PersonProof, Provenance, TokenSource};
+pub use source::{AssertedPerson, Basis, ClientAuth, GrantType, Provenance, TokenSource};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use authrai_token::scope;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -159,6 +160,16 @@ impl TokenRecord {
     /// Returns the ancestors followed by this token, which is what a child's ancestors would be.
     pub fn chain(&self) -> impl DoubleEndedIterator<Item = Ancestor> {
         self.ancestors().iter().copied().chain([Ancestor::from(&self.live)])
+    }
+
+    /// Returns the `requested` scopes that the token does not cover.
+    pub(super) fn missing_scopes(&self, requested: &[String]) -> Vec<String> {
+        let held = self.access.as_ref().map_or(&[][..], |access| &access.scope);
+        requested
+            .iter()
+            .filter(|wanted| !held.iter().any(|own| scope::covers(own, wanted)))
+            .cloned()
+            .collect()
     }
 
     /// Returns the call that the token is bound to.

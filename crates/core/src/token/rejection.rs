@@ -5,8 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DelegationChain, Denial, DenialReason, Provenance, RequestId, TokenRequest, denying,
-    granting::{check_scope, check_ttl},
+    Basis, DelegationChain, Denial, DenialReason, Provenance, Request, RequestId, RequestRef,
+    TokenRequest, denying,
+    granting::{check_requested_scope, check_scope, check_ttl},
 };
 use crate::{
     Decide, Decided, Decision, Millis, Rejection, State,
@@ -22,7 +23,7 @@ pub struct RecordRejection {
     /// A fresh id, so that a retried command counts once.
     pub id: RequestId,
     /// The request, with the rejected scopes. The scope list may be empty.
-    pub request: TokenRequest,
+    pub request: Request,
     pub reason: DenialReason,
 }
 
@@ -30,36 +31,36 @@ impl Decide for RecordRejection {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
-        let request = &self.request;
-        let agent = agent::find(state, caller, request.agent)?;
+        let request = self.request.to_ref();
+        let agent = agent::find(state, caller, request.agent())?;
         caller.check_acts_for(agent.id)?;
         if state.denials.reply_to(&self.id).is_some() {
             return Ok(Decision::unchanged(()));
         }
         check_active(state, agent)?;
-        if !request.scope.is_empty() {
-            check_scope(&request.scope)?;
+        if !request.scope().is_empty() {
+            check_scope(request.scope())?;
         }
-        if !request.source.asked_scope.is_empty() {
-            check_scope(&request.source.asked_scope)?;
-        }
-        let provenance = match request.source.bearer {
-            Some(token) => request.check_bearer(state, at, agent, token, None)?.provenance,
-            None => {
+
+        let provenance = match request {
+            RequestRef::Call(request) => request.check(state, at, agent, None)?.provenance,
+            RequestRef::Token(request) => {
+                check_requested_scope(request)?;
                 check_ttl(request.ttl_s)?;
-                Arc::new(self.provenance(state, at, agent)?)
+                Arc::new(provenance(request, state, at, agent)?)
             }
         };
-        text::target_service(&request.target_service)?;
-        text::intent(request.intent.as_deref())?;
+        text::target_service(request.target_service())?;
+        text::intent(request.intent())?;
+
         let denial = Denial {
             tenant: agent.tenant,
             agent: agent.id,
             caller: caller.party(),
-            scope: request.scope.clone(),
-            ttl_s: request.ttl_s,
-            target_service: request.target_service.clone(),
-            intent: request.intent.clone(),
+            scope: request.scope().to_vec(),
+            ttl_s: request.ttl_s(),
+            target_service: request.target_service().to_owned(),
+            intent: request.intent().map(str::to_owned),
             provenance,
             reason: self.reason,
             request: self.id,
@@ -69,30 +70,32 @@ impl Decide for RecordRejection {
     }
 }
 
-impl RecordRejection {
-    /// Ignores a subject token the agent cannot exchange: it may belong to another tenant, and its
-    /// person must not be charged for the attempt.
-    fn provenance(
-        &self,
-        state: &State,
-        at: Millis,
-        agent: &Agent,
-    ) -> Result<Provenance, Rejection> {
-        let source = &self.request.source;
-        let exchange = source.parent.and_then(|id| state.exchange(at / 1000, agent, &id).ok());
-        let mut delegation_chain = DelegationChain::of_agent(agent.id);
-        if let Some(exchange) = &exchange {
-            delegation_chain =
-                exchange.delegation_chain.clone().extended(exchange.token.live.id, agent.id);
-        } else if source.person.is_some() {
-            let org = |id| state.people.get(&id).map(|person| person.org);
-            let on_behalf_of = self.request.on_behalf_of(state);
-            delegation_chain.on_behalf_of =
-                on_behalf_of.filter(|it| org(it.person) == Some(agent.tenant.org));
+/// Ignores a subject token the agent cannot exchange: it may belong to another tenant, and its
+/// person must not be charged for the attempt.
+fn provenance(
+    request: &TokenRequest,
+    state: &State,
+    at: Millis,
+    agent: &Agent,
+) -> Result<Provenance, Rejection> {
+    let mut delegation_chain = DelegationChain::of_agent(agent.id);
+    let mut exchange = None;
+    match &request.source.basis {
+        Basis::Own(()) => {}
+        Basis::Exchange(parent) => exchange = state.exchange(at / 1000, agent, parent).ok(),
+        Basis::Assertion(_) | Basis::Grant(_) => {
+            delegation_chain.on_behalf_of = request
+                .on_behalf_of(state)
+                .filter(|authority| state.people.of(agent.tenant.org, authority.person).is_some());
         }
-        let mut attributes = self.request.attributes(state, exchange.as_ref());
-        attributes.on_approval.clear();
-        let call = self.request.call_facts(state, &delegation_chain, None)?;
-        Ok(Provenance { attributes, call, ..Provenance::new(source, delegation_chain) })
     }
+    if let Some(exchange) = &exchange {
+        delegation_chain =
+            exchange.delegation_chain.clone().extended(exchange.token.live.id, agent.id);
+    }
+
+    let mut attributes = request.attributes(state, exchange.as_ref());
+    attributes.on_approval.clear();
+    let call = RequestRef::Token(request).call_facts(state, &delegation_chain, None)?;
+    Ok(Provenance { attributes, call, ..Provenance::new(&request.source, delegation_chain) })
 }

@@ -52,11 +52,27 @@ stored_tags! {
 }
 
 stored_enum! {
-    /// Proof that an agent may act on behalf of a person.
+    /// The authority on which a token is requested.
     #[derive(Debug, Clone, PartialEq, Eq)]
-    pub enum PersonProof {
-        1 => Assertion(AssertedPerson),
-        2 => Grant(GrantUse),
+    pub enum Basis {
+        /// The agent's own.
+        1 => Own(()),
+        /// This subject token. The node has already matched the presented string to its record.
+        2 => Exchange(TokenId),
+        /// An identity provider's assertion about the person for whom the agent acts.
+        3 => Assertion(Box<AssertedPerson>),
+        /// A person's consent.
+        4 => Grant(GrantUse),
+    }
+}
+
+impl Basis {
+    /// Returns the subject token of an exchange.
+    pub const fn parent(&self) -> Option<TokenId> {
+        match self {
+            Self::Exchange(parent) => Some(*parent),
+            Self::Own(()) | Self::Assertion(_) | Self::Grant(_) => None,
+        }
     }
 }
 
@@ -86,16 +102,11 @@ pub struct TokenSource {
     pub client_auth: ClientAuth,
     /// The token's `iss` claim.
     pub issuer: String,
-    /// The subject token. The node has already matched the presented string to its record.
-    pub parent: Option<TokenId>,
-    /// The access token with which a call is made. Such a request gets no new token.
-    pub bearer: Option<TokenId>,
+    pub basis: Basis,
     /// An agent allowed to exchange the new token.
     pub may_act: Option<AgentId>,
     /// The token from the platform the agent runs on.
     pub workload: Option<WorkloadProof>,
-    /// Proof for the person the agent acts for.
-    pub person: Option<Box<PersonProof>>,
     /// Whether the identity provider's token restricts the scopes.
     pub has_asserted_scope: bool,
     /// All scopes the grant's client requested, if policies dropped some. Otherwise empty.
@@ -144,6 +155,12 @@ impl Provenance {
         }
     }
 
+    /// Starts with a call made with an access token, which involves no grant and no client.
+    pub(super) fn of_call(delegation_chain: DelegationChain) -> Self {
+        let source = TokenSource::new(GrantType::None, ClientAuth::None, String::new());
+        Self::new(&source, delegation_chain)
+    }
+
     /// Returns the rule that decided the request's call, if it has one.
     pub(crate) fn call_rule(&self) -> Option<RuleRef> {
         self.call.as_ref()?.rule
@@ -160,8 +177,8 @@ impl Provenance {
     }
 
     /// Returns the event fields for a request that got no token, in the same form as
-    /// `token.issued`. `ttl_s` is the requested lifetime.
-    pub(crate) fn data(&self, ttl_s: Seconds) -> Data {
+    /// `token.issued`. `ttl_s` is the requested lifetime, which a call lacks.
+    pub(crate) fn data(&self, ttl_s: Option<Seconds>) -> Data {
         let chain = &self.delegation_chain;
         let mut data = object(json!({ "subject": chain.subject() }));
         if self.bearer().is_none() {
@@ -188,21 +205,12 @@ impl TokenSource {
             grant,
             client_auth,
             issuer,
-            parent: None,
-            bearer: None,
+            basis: Basis::Own(()),
             may_act: None,
             workload: None,
-            person: None,
             has_asserted_scope: false,
             asked_scope: Vec::new(),
         }
-    }
-
-    /// Creates the source of a call made with the token `bearer`. If the call `needs_approval`
-    /// under the person's consent, token rules see it as a request of that grant's client.
-    pub fn of_call(bearer: TokenId, needs_approval: bool) -> Self {
-        let grant = if needs_approval { GrantType::RefreshToken } else { GrantType::None };
-        Self { bearer: Some(bearer), ..Self::new(grant, ClientAuth::None, String::new()) }
     }
 
     /// Whether the client presented a person's consent: an authorization code or refresh token.

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
-use super::{ANY_TARGET, DelegationChain, Rejected, TokenRequest};
+use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRequest};
 use crate::{
     Hash, Rejection, State,
     agent::Agent,
-    call::CallFacts,
+    call::{Call, CallFacts, CallRequest},
     codec,
     id::Tenant,
     limits,
@@ -16,18 +16,18 @@ use crate::{
     text::{invalid, invalid_scope},
 };
 
-impl TokenRequest {
+impl RequestRef<'_> {
     /// Checks that a call names one resource and only specific scopes.
     ///
     /// # Errors
     ///
     /// [`Rejection::Invalid`] on `target_service` or `scope`.
-    pub fn check_call_is_specific(&self) -> Result<(), Rejection> {
-        if self.call.is_none() {
+    pub fn check_call_is_specific(self) -> Result<(), Rejection> {
+        if self.call().is_none() {
             Ok(())
-        } else if self.target_service == ANY_TARGET {
+        } else if self.target_service() == ANY_TARGET {
             Err(invalid("target_service", "must name the resource that runs the call"))
-        } else if let Some(one) = self.scope.iter().find(|scope| scope.contains('*')) {
+        } else if let Some(one) = self.scope().iter().find(|scope| scope.contains('*')) {
             Err(invalid_scope("scope", one, "has a *; list the scopes that the call needs"))
         } else {
             Ok(())
@@ -35,43 +35,46 @@ impl TokenRequest {
     }
 
     /// Returns the part of the call that its resource's list of tools rules out.
-    pub fn rejected_by_resource(&self, state: &State, tenant: Tenant) -> Option<Rejected> {
-        let call = self.call.as_ref()?;
-        let resource = state.resources.at(tenant, &self.target_service)?;
+    pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
+        let call = self.call()?;
+        let resource = state.resources.at(tenant, self.target_service())?;
         resource.tools.as_ref()?;
         match resource.tool(&call.tool) {
-            Some(tool) => (!self.scope.contains(&tool.scope)).then_some(Rejected::Scope),
+            Some(tool) => (!self.scope().contains(&tool.scope)).then_some(Rejected::Scope),
             None => Some(Rejected::Tool),
         }
     }
 
-    /// Returns the request as it enters the log. See [`crate::call::Call::for_log`].
+    /// Returns the request as it enters the log. See [`Call::for_log`].
     #[must_use]
-    pub fn for_log(&self, state: &State, tenant: Tenant, opens_approval: bool) -> Self {
-        let call = self.call.as_ref().map(|call| {
-            let resource = state.resources.at(tenant, &self.target_service);
-            let tool = resource.and_then(|resource| resource.tool(&call.tool));
-            Arc::new(call.for_log(tool.map_or(&[], |it| &it.audit_arguments), opens_approval))
-        });
-        Self { call, ..self.clone() }
+    pub fn for_log(self, state: &State, tenant: Tenant, opens_approval: bool) -> Request {
+        match self {
+            Self::Token(request) => {
+                let call = request.call.as_ref();
+                let call = call.map(|call| self.logged(call, state, tenant, opens_approval));
+                TokenRequest { call, ..request.clone() }.into()
+            }
+            Self::Call(request) => {
+                let call = self.logged(&request.call, state, tenant, opens_approval);
+                CallRequest { call, ..request.clone() }.into()
+            }
+        }
     }
 
-    /// Rejects a call made with an access token, which must never yield another token.
-    pub(super) fn check_wants_token(&self) -> Result<(), Rejection> {
-        match self.source.bearer {
-            Some(_) => Err(Rejection::forbidden("an access token cannot request a token")),
-            None => Ok(()),
-        }
+    fn logged(self, call: &Call, state: &State, tenant: Tenant, opens_approval: bool) -> Arc<Call> {
+        let resource = state.resources.at(tenant, self.target_service());
+        let tool = resource.and_then(|resource| resource.tool(&call.tool));
+        Arc::new(call.for_log(tool.map_or(&[], |tool| &tool.audit_arguments), opens_approval))
     }
 
     /// Validates the call, and returns what events record about it.
     pub(super) fn call_facts(
-        &self,
+        self,
         state: &State,
         chain: &DelegationChain,
         evaluation: Option<&Evaluation>,
     ) -> Result<Option<Box<CallFacts>>, Rejection> {
-        let Some(call) = &self.call else { return Ok(None) };
+        let Some(call) = self.call() else { return Ok(None) };
         call.check()?;
         self.check_call_is_specific()?;
         let has_cost = |charge: &&Charge| {
@@ -82,7 +85,7 @@ impl TokenRequest {
         let grant = chain.grant().and_then(|id| state.grants.get(&id));
         Ok(Some(Box::new(CallFacts {
             call: Arc::clone(call),
-            bearer: self.source.bearer,
+            bearer: self.bearer(),
             client_name: grant.map(|grant| grant.client.name.clone()),
             is_client_unverified: grant.is_some_and(|grant| grant.client.is_registered()),
             cost: charges.map(|charge| charge.cost.min(limits::JSON_INTEGER_MAX)).max(),

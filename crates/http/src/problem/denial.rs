@@ -8,7 +8,7 @@ use authrai_core::{
     policy::{Effect, Rule, RuleRef},
     protected_resource::Exclusion,
     reply::Throttled,
-    token::{Parties, Rejected, TokenRequest},
+    token::{Parties, Rejected, RequestRef, TokenRequest},
 };
 use authrai_policy::Baseline;
 use authrai_token::visible::VISIBLE_MAX_BYTES;
@@ -26,7 +26,7 @@ pub fn denied(
     rule: Option<RuleRef>,
 ) -> Problem {
     let (agent, target) = (&parties.agent, &request.target_service);
-    let mut problem = match (Baseline::of(state, request, parties), rule) {
+    let mut problem = match (Baseline::of(state, RequestRef::Token(request), parties), rule) {
         (Baseline::Excluded(why), _) => return Code::POLICY_DENIED.problem(excluded(target, why)),
         (Baseline::Environment(_) | Baseline::Covered, None) | (_, Some(_)) => by_rule(state, rule),
         (Baseline::NeedsRule, None) => not_granted(agent.id),

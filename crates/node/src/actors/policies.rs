@@ -26,7 +26,7 @@ use authrai_core::{
     id::{OrgId, PolicyId, Tenant},
     policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
     protected_resource::ProtectedResource,
-    token::{Parties, TokenRequest},
+    token::{Parties, Request, TokenRequest},
     verify::{View, Views},
 };
 use authrai_policy::{
@@ -75,7 +75,7 @@ static NOTHING_VISIBLE: LazyLock<Arc<Visible>> = LazyLock::new(Arc::default);
 /// A token request with the state to evaluate it against.
 #[derive(Clone)]
 struct ResolvedRequest {
-    request: Arc<TokenRequest>,
+    request: Request,
     tenant: Tenant,
     view: Arc<View>,
     parties: Parties,
@@ -90,15 +90,16 @@ struct ResolvedRequest {
 }
 
 impl ResolvedRequest {
-    fn new(view: Arc<View>, request: Arc<TokenRequest>, parties: Parties) -> Self {
-        let baseline = Baseline::of(&view.state, &request, &parties);
-        let normal_target = match target::normalized(&request.target_service) {
+    fn new(view: Arc<View>, request: Request, parties: Parties) -> Self {
+        let target = request.to_ref().target_service();
+        let baseline = Baseline::of(&view.state, request.to_ref(), &parties);
+        let normal_target = match target::normalized(target) {
             Cow::Borrowed(_) => None,
             Cow::Owned(normal) => Some(normal),
         };
         let (tenant, origin) =
-            (parties.agent.tenant, RequestOrigin::new(&request.source, &parties));
-        let resource = view.state.resources.at(tenant, &request.target_service).cloned();
+            (parties.agent.tenant, RequestOrigin::new(request.to_ref(), &parties));
+        let resource = view.state.resources.at(tenant, target).cloned();
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
@@ -117,25 +118,27 @@ impl ResolvedRequest {
 
     fn input(&self) -> PolicyInput<'_> {
         let Self { request, parties, origin, at, normal_target, .. } = self;
+        let request = request.to_ref();
+        let token = request.token();
         let resource = self.resource.as_deref();
         PolicyInput {
             resource,
             agent: &parties.agent,
-            scope: &request.scope,
-            ttl_s: request.lifetime_s(),
-            target_service: normal_target.as_deref().unwrap_or(&request.target_service),
-            intent: request.intent.as_deref(),
-            signed: request.signed.is_some(),
+            scope: request.scope(),
+            ttl_s: token.map_or(0, TokenRequest::lifetime_s),
+            target_service: normal_target.as_deref().unwrap_or(request.target_service()),
+            intent: request.intent(),
+            signed: token.is_some_and(|token| token.signed.is_some()),
             origin,
             person: parties.person.as_deref(),
-            call: request.call.as_ref().map(|call| CallInput {
+            call: request.call().map(|call| CallInput {
                 tool: &call.tool,
                 listed: resource.and_then(|resource| resource.tool(&call.tool)),
                 arguments: call.visible.as_ref().unwrap_or(&NOTHING_VISIBLE),
                 delegators: &parties.delegators,
-                has_token: request.source.bearer.is_some(),
+                has_token: request.bearer().is_some(),
             }),
-            single_use: request.single_use,
+            single_use: token.is_some_and(|token| token.single_use),
             now_ms: at.unwrap_or_else(clock::now_ms),
         }
     }
@@ -191,7 +194,7 @@ impl Policies {
     /// Fails if the agent does not exist or too many evaluations are queued.
     pub(super) async fn evaluate(
         &self,
-        request: Arc<TokenRequest>,
+        request: Request,
         now_ms: impl Fn() -> Millis,
     ) -> Result<(Evaluation, Parties), CommandError> {
         let resolved = self.resolve(request)?;
@@ -205,8 +208,8 @@ impl Policies {
             person: resolved.parties.person.as_ref().map(|person| person.digest()),
             delegators: resolved
                 .request
-                .call
-                .as_ref()
+                .to_ref()
+                .call()
                 .and_then(|_| state.delegators_digest(&resolved.parties.delegation_chain)),
             at: now_ms(),
         };
@@ -233,13 +236,12 @@ impl Policies {
     /// Fails like `Policies::evaluate`, or if the changes are rejected.
     pub async fn explain<T: Send + 'static>(
         &self,
-        request: TokenRequest,
+        request: Request,
         parties: Parties,
         changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        let resolved =
-            ResolvedRequest::new(self.views.load_full(), Arc::new(request), parties).checked()?;
+        let resolved = ResolvedRequest::new(self.views.load_full(), request, parties).checked()?;
         let org = resolved.tenant.org;
         let explained = if changes.0.is_empty() {
             let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.parties.agent));
@@ -253,9 +255,9 @@ impl Policies {
         self.run(org, cost, move || show(&explained)).await
     }
 
-    fn resolve(&self, request: Arc<TokenRequest>) -> Result<ResolvedRequest, CommandError> {
+    fn resolve(&self, request: Request) -> Result<ResolvedRequest, CommandError> {
         let view = self.views.load_full();
-        let parties = request.parties(&view.state).map_err(CommandError::Refused)?;
+        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Refused)?;
         ResolvedRequest::new(view, request, parties).checked()
     }
 

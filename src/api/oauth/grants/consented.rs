@@ -11,7 +11,7 @@ use authrai_core::{
     GrantRejection, Rejection,
     grant::{Grant, GrantUse, Presented, ReportReuse},
     policy::PolicyDecision,
-    token::{DenialReason, GrantType, PersonProof, TokenRequest, TokenSource},
+    token::{Basis, DenialReason, GrantType, RequestRef, TokenRequest, TokenSource},
 };
 use authrai_http::{
     caller_rate::{self, RatedCaller, count_write},
@@ -165,8 +165,8 @@ impl Consented {
             Presented::Code(()) => GrantType::AuthorizationCode,
             Presented::RefreshToken(_) => GrantType::RefreshToken,
         };
-        let person = Some(Box::new(PersonProof::Grant(self.used)));
-        let source = TokenSource { person, ..parameters::source(request, client, kind) };
+        let basis = Basis::Grant(self.used);
+        let source = TokenSource { basis, ..parameters::source(request, client, kind) };
         let token = rejections::read_or_record(request, client, source, Some(&bounds)).await?;
         let wanted_s = request.form.get("ttl").map_or(u64::MAX, |_| token.ttl_s);
         let token = TokenRequest { ttl_s: wanted_s.min(resource.token_ttl_s), ..token };
@@ -184,7 +184,8 @@ async fn allowed_part(
         return Ok(token);
     }
     let parties = token.parties(&client.view(request.app).state)?;
-    let baseline = Baseline::of(&client.view(request.app).state, &token, &parties);
+    let baseline =
+        Baseline::of(&client.view(request.app).state, RequestRef::Token(&token), &parties);
     if matches!(baseline, Baseline::Excluded(_)) {
         // The whole request is denied, and recorded like any other denial.
         return Ok(token);

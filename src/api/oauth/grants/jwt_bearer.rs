@@ -1,7 +1,7 @@
 //! The JWT bearer grant (RFC 7523, section 2.1). The assertion is either a token from the agent's
 //! platform or an identity provider's assertion about the person that the agent acts for.
 
-use authrai_core::token::{GrantType, PersonProof, TokenRequest, TokenSource};
+use authrai_core::token::{Basis, GrantType, TokenRequest, TokenSource};
 use authrai_http::{limits, problem::ApiResult};
 use authrai_protocol::oauth::{Form, ID_JAG, Jws};
 
@@ -25,8 +25,8 @@ pub(super) async fn read(
     }
     let (bounds, proof) = Box::pin(identify_person(request, jws, client)).await?;
     let has_asserted_scope = bounds.scope.is_some();
-    let person = Some(Box::new(PersonProof::Assertion(proof)));
-    let source = TokenSource { person, has_asserted_scope, ..source };
+    let basis = Basis::Assertion(Box::new(proof));
+    let source = TokenSource { basis, has_asserted_scope, ..source };
     rejections::read_or_record(request, client, source, Some(&bounds)).await
 }
 

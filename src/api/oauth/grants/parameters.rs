@@ -37,7 +37,7 @@ pub(super) fn read(
     let (form, agent) = (request.form, &client.agent);
     let serving = serve(request.app)?;
     let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
-    let exchange = source.parent.map(|id| state.exchange(now_s, agent, &id)).transpose()?;
+    let exchange = source.basis.parent().map(|id| state.exchange(now_s, agent, &id)).transpose()?;
     let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
     let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
     let (target, scope) =

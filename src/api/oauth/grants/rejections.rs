@@ -5,7 +5,7 @@ use std::slice;
 
 use authrai_core::{
     limits,
-    token::{ANY_TARGET, DenialReason, Rejected, TokenRequest, TokenSource},
+    token::{ANY_TARGET, DenialReason, Rejected, RequestRef, TokenRequest, TokenSource},
 };
 use authrai_http::{
     extract::rules::check_line,
@@ -67,7 +67,12 @@ pub(super) async fn record(
     reason: DenialReason,
 ) {
     let context = request.context(client.agent.id, client.credential.clone());
-    request.app.requests.agents().record_rejection(context, &attempt, reason).await;
+    request
+        .app
+        .requests
+        .agents()
+        .record_rejection(context, RequestRef::Token(&attempt), reason)
+        .await;
 }
 
 fn rejected_part(problem: &Problem) -> Option<Rejected> {

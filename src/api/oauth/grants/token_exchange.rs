@@ -2,7 +2,9 @@
 
 use authrai_core::{
     id::TokenId,
-    token::{EffectiveStatus, Exchange, GrantType, TokenFingerprint, TokenRequest, TokenSource},
+    token::{
+        Basis, EffectiveStatus, Exchange, GrantType, TokenFingerprint, TokenRequest, TokenSource,
+    },
 };
 use authrai_http::{
     freshness::{catch_up::catch_up, serving::serve},
@@ -20,11 +22,13 @@ const TYPES: [&str; 2] =
 pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> ApiResult<TokenRequest> {
     let parent = read_subject(request, client).await?;
     let source = parameters::source(request, client, GrantType::TokenExchange);
-    if parent.is_none() {
+    let Some(parent) = parent else {
         Box::pin(rejections::record_unknown_subject(request, client, source)).await;
         return Err(Exchange::not_valid().into());
-    }
-    rejections::read_or_record(request, client, TokenSource { parent, ..source }, None).await
+    };
+
+    let source = TokenSource { basis: Basis::Exchange(parent), ..source };
+    rejections::read_or_record(request, client, source, None).await
 }
 
 /// Returns the subject token's ID, or `None` if it is unknown.

@@ -172,7 +172,7 @@ fn facts(state: &State, approval: &Approval) -> Markup {
                 @match &summary {
                     Some(parts) => { @for part in parts { (summary_part(part)) } }
                     None if approval.single_use => { "Get access once" }
-                    None => { "Get access for " (exactly(approval.ttl_s)) }
+                    None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (exactly(ttl_s)) } }
                 }
             }
             p { span.muted { "Asked by " } (requester(state, approval)) }
@@ -194,9 +194,9 @@ fn access(state: &State, approval: &Approval) -> Markup {
     html! {
         dl.facts {
             dt { "Resource" } dd { (service(state, approval)) }
-            @if let Some(call) = &approval.call { dt { "Tool" } dd { code { (call.tool) } } } @else {
+            @if let Some(call) = &approval.call { dt { "Tool" } dd { code { (call.tool) } } } @else if let Some(ttl_s) = approval.ttl_s {
                 dt { "Valid for" }
-                dd { (exactly(approval.ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
+                dd { (exactly(ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
             }
             @if let Some(other) = approval.source.as_ref().and_then(|source| source.may_act) {
                 dt { "Can delegate to" } dd { (agent(state, other)) }

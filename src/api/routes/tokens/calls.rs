@@ -5,9 +5,9 @@ use std::sync::Arc;
 use authrai_core::{
     Rejection, State,
     approval::ApprovalStatus,
-    call::Call,
+    call::{Call, CallRequest},
     id::ApprovalId,
-    token::{ANY_TARGET, DenialReason, Rejected, TokenRequest, TokenSource},
+    token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
     verify::{Valid, VerifyRequest},
 };
 use authrai_http::{
@@ -34,7 +34,7 @@ use axum::{
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::wire::{
-    call::{CallDecision, CallRequest, DecideCall, HeldCall, needed_scope},
+    call::{CallBody, CallDecision, DecideCall, HeldCall, needed_scope},
     token::verdict::ValidToken,
 };
 
@@ -80,14 +80,13 @@ impl FromRequestParts<App> for Admitted {
 async fn decide(
     extract::State(app): extract::State<App>,
     Admitted(token): Admitted,
-    Json(body): Json<CallRequest>,
+    Json(body): Json<CallBody>,
 ) -> ApiResult<Response> {
     let view = token.view(&app);
     let valid = AccessToken::check(&view, &body.conditions(&token.text))?;
-    let (agents, attempt) = (app.requests.agents(), body.attempt);
+    let agents = app.requests.agents();
     let request = Arc::new(request_for(&view.state, &valid, body)?);
-    let decided =
-        agents.decide_call(token.context(), token.caller(), request.clone(), attempt).await;
+    let decided = agents.decide_call(token.context(), token.caller(), Arc::clone(&request)).await;
     let completed = match decided {
         Ok(completed) => completed,
         Err(CommandError::Refused(why)) => {
@@ -111,7 +110,7 @@ async fn decide(
 }
 
 /// Builds the request for a call that the holder of `token` makes.
-fn request_for(state: &State, token: &Valid<'_>, body: CallRequest) -> ApiResult<TokenRequest> {
+fn request_for(state: &State, token: &Valid<'_>, body: CallBody) -> ApiResult<CallRequest> {
     let target = &*token.access.target_service;
     if target == ANY_TARGET {
         return Err(invalid_token("it is for any resource, but a call needs a token for this one"));
@@ -131,19 +130,14 @@ fn request_for(state: &State, token: &Valid<'_>, body: CallRequest) -> ApiResult
     if !scope.iter().all(is_usable) {
         return Err(insufficient_scope(&scope));
     }
-    let needs_approval = scope.iter().any(|one| token.on_approval.contains(one));
-    Ok(TokenRequest {
+    Ok(CallRequest {
+        bearer: token.token_id,
         agent: token.agent.id,
-        scope,
-        ttl_s: 0,
         target_service: target.to_owned(),
-        intent: None,
-        call: Some(Arc::new(Call::new(body.call, mint::salt()))),
-        single_use: false,
+        scope,
+        call: Arc::new(Call::new(body.call, mint::salt())),
         approval: body.approval,
-        signed: None,
-        has_prefix: false,
-        source: TokenSource::of_call(token.token_id, needs_approval),
+        attempt: body.attempt,
     })
 }
 
@@ -152,7 +146,7 @@ fn request_for(state: &State, token: &Valid<'_>, body: CallRequest) -> ApiResult
 async fn rejected(
     app: &App,
     token: &AccessToken,
-    request: &TokenRequest,
+    request: &CallRequest,
     why: Rejection,
 ) -> ApiResult<Response> {
     let message = match why {
@@ -189,7 +183,10 @@ async fn rejected(
         other => return Err(other.into()),
     };
     let reason = DenialReason::NotAllowed(Rejected::Approval);
-    app.requests.agents().record_rejection(token.context(), request, reason).await;
+    app.requests
+        .agents()
+        .record_rejection(token.context(), RequestRef::Call(request), reason)
+        .await;
     Ok(Json(CallDecision::denied(message, None)).into_response())
 }
 

@@ -15,7 +15,7 @@ use authrai_core::{
     grant::RevokeRefreshToken,
     id::{ApprovalId, TokenId},
     limits,
-    token::{DenialReason, Rejected, TokenRecord, TokenRef, TokenRequest},
+    token::{DenialReason, Rejected, RequestRef, TokenRecord, TokenRef, TokenRequest},
 };
 use authrai_http::{
     app::App,
@@ -168,6 +168,7 @@ async fn issue(
 /// Records a request that was rejected before policy evaluation as a denial.
 async fn record_rejection<P>(caller: &Caller<P>, request: &TokenRequest, part: Rejected) {
     let reason = DenialReason::NotAllowed(part);
+    let request = RequestRef::Token(request);
     Box::pin(caller.app.requests.agents().record_rejection(caller.context(), request, reason))
         .await;
 }

@@ -299,9 +299,9 @@ impl ReplayGroup {
             seq: *seq,
             at: precise(*at),
             tool: change.tool.clone(),
-            ttl: request.source.bearer.is_none().then_some(request.ttl_s),
-            target_service: request.target_service.clone(),
-            intent: request.intent.clone(),
+            ttl: request.to_ref().ttl_s(),
+            target_service: request.to_ref().target_service().to_owned(),
+            intent: request.to_ref().intent().map(str::to_owned),
         };
         let agent = states[0].agents.get(&change.agent);
         Self {

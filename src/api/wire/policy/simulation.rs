@@ -5,11 +5,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_core::{
     Millis, Role, State,
     agent::Agent,
+    call::{Call, CallRequest},
     id::{AgentId, PersonId, TokenId},
     limits::{CHAIN_TOKENS_MAX, GROUP_MAX_CHARS, GROUPS_PER_PERSON_MAX},
     person::{PersonFacts, UnknownGroups},
     policy::{Effect, PolicyDecision, RuleRef},
-    token::{ClientAuth, GrantType, Parties, Rejected, SignedRequest, TokenRequest, TokenSource},
+    token::{
+        ClientAuth, GrantType, Parties, Rejected, Request, RequestRef, SignedRequest, TokenRequest,
+    },
 };
 use authrai_http::{
     extract::{
@@ -156,27 +159,37 @@ fn set_source(source: RequestSource, request: &mut TokenRequest, parties: &mut P
     match_resource(request, parties);
 }
 
-/// Makes an API key's request look like a call with an access token, which the agents in
+/// Turns an API key's request into `call`, made with an access token that the agents in
 /// `delegated_by` held before.
-fn set_bearer(
+fn as_call(
     state: &State,
     delegated_by: &[AgentId],
-    request: &mut TokenRequest,
+    mut request: TokenRequest,
+    call: Arc<Call>,
     parties: &mut Parties,
-) -> ApiResult<()> {
-    let token = TokenId::from_ulid(0);
-    (request.source, request.ttl_s) = (TokenSource::of_call(token, false), 0);
-    match_resource(request, parties);
+) -> ApiResult<CallRequest> {
+    match_resource(&mut request, parties);
     let resource = state.resources.at(parties.agent.tenant, &request.target_service);
-    let tool = resource.zip(request.call.as_ref()).and_then(|(it, call)| it.tool(&call.tool));
-    request.scope = needed_scope(request.scope.clone(), tool.map(|it| &it.scope))
+    let tool = resource.and_then(|resource| resource.tool(&call.tool));
+    let scope = needed_scope(request.scope, tool.map(|tool| &tool.scope))
         .map_err(|rule| Problem::invalid_field("scope", rule))?;
+
+    let token = TokenId::from_ulid(0);
     let chain = &mut parties.delegation_chain;
     chain.ancestors = vec![token; delegated_by.len()];
     chain.holders = delegated_by.iter().copied().chain([request.agent]).collect();
     parties.delegators = state.delegators(chain).cloned().collect();
     parties.parent_agent = delegated_by.last().copied();
-    Ok(())
+
+    Ok(CallRequest {
+        bearer: token,
+        agent: request.agent,
+        target_service: request.target_service,
+        scope,
+        call,
+        approval: None,
+        attempt: Default::default(),
+    })
 }
 
 /// The token endpoint matches a person's resource by any equivalent form of its URL.
@@ -198,7 +211,7 @@ impl Simulate {
         state: &State,
         agent: Arc<Agent>,
         issuer: String,
-    ) -> ApiResult<(TokenRequest, Parties, Vec<PolicyChange>)> {
+    ) -> ApiResult<(Request, Parties, Vec<PolicyChange>)> {
         self.check_entry_point()?;
         let has_token = self.call.is_some();
         let body = IssueToken {
@@ -215,17 +228,22 @@ impl Simulate {
         let signed = (self.signed == Some(true)).then_some(SignedRequest::ANY);
         // A simulated request is never stored, so its call needs no secret salt.
         let mut request = body.into_request(issuer, signed, || [0; 16]);
-        request.check_call_is_specific()?;
+        RequestRef::Token(&request).check_call_is_specific()?;
         let (usual, mut parties) = match self.person.map(|it| it.into_facts(state, &agent)) {
             Some(person) => (RequestSource::Consent, Parties::of_consent(agent, person)),
             None => (RequestSource::ApiKey, Parties::of_agent(agent)),
         };
-        if has_token {
-            set_bearer(state, &self.delegated_by.unwrap_or_default(), &mut request, &mut parties)?;
-        } else {
-            set_source(self.source.unwrap_or(usual), &mut request, &mut parties);
-            request.check_size(state)?;
-        }
+        let request = match request.call.clone().filter(|_| has_token) {
+            Some(call) => {
+                let delegated_by = self.delegated_by.unwrap_or_default();
+                as_call(state, &delegated_by, request, call, &mut parties)?.into()
+            }
+            None => {
+                set_source(self.source.unwrap_or(usual), &mut request, &mut parties);
+                request.check_size(state)?;
+                request.into()
+            }
+        };
         Ok((request, parties, self.changes.unwrap_or_default()))
     }
 
@@ -311,7 +329,7 @@ impl Simulation {
     pub fn new(
         explained: &Explained,
         at: Millis,
-        request: &TokenRequest,
+        request: RequestRef<'_>,
         parties: &Parties,
     ) -> Self {
         let (decision, rule, message) = outcome(explained, at, request, parties);
@@ -339,13 +357,13 @@ impl Simulation {
 fn outcome(
     explained: &Explained,
     at: Millis,
-    request: &TokenRequest,
+    request: RequestRef<'_>,
     parties: &Parties,
 ) -> (&'static str, Option<RuleRef>, Option<String>) {
     let [allow, deny, throttle, require_approval] = Effect::NAMES;
     let (state, result) = (&explained.view.state, &explained.explanation.result);
     let person = parties.person.as_ref().map(|person| person.id);
-    let has_token = request.source.bearer.is_some();
+    let has_token = request.bearer().is_some();
     if let Some(message) = rejection(state, &explained.agent, request) {
         return (deny, None, Some(message));
     }
@@ -365,23 +383,23 @@ fn outcome(
             Some(rule)
         }
         PolicyDecision::RequireApproval(rule) => {
-            return match request.call.iter().all(|call| call.is_reviewable()) {
+            return match request.call().iter().all(|call| call.is_reviewable()) {
                 true => (require_approval, Some(rule), None),
                 false => (deny, None, Some(denial::not_allowed(Rejected::Arguments))),
             };
         }
     };
-    let message = match has_token {
-        true => denial::call_message(state, rule),
-        false => denial::denied(state, request, parties, rule).detail.into(),
+    let message = match request {
+        RequestRef::Call(_) => denial::call_message(state, rule),
+        RequestRef::Token(request) => denial::denied(state, request, parties, rule).detail.into(),
     };
     (deny, rule, Some(message))
 }
 
 /// Explains why the request is rejected regardless of the policies, if it is.
-fn rejection(state: &State, agent: &Agent, request: &TokenRequest) -> Option<String> {
+fn rejection(state: &State, agent: &Agent, request: RequestRef<'_>) -> Option<String> {
     let excess = excess_scope(agent, request);
-    if request.source.bearer.is_none() {
+    if let RequestRef::Token(request) = request {
         return details::check(state, request).err().map(|it| it.detail.into()).or(excess);
     }
     let part = request.rejected_by_resource(state, agent.tenant);
@@ -389,10 +407,10 @@ fn rejection(state: &State, agent: &Agent, request: &TokenRequest) -> Option<Str
 }
 
 /// Explains why no policy can grant the request, if it exceeds the agent's `allowed_scope`.
-fn excess_scope(agent: &Agent, request: &TokenRequest) -> Option<String> {
+fn excess_scope(agent: &Agent, request: RequestRef<'_>) -> Option<String> {
     let allowed = agent.client.allowed_scope.as_ref()?;
     let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-    let excess = request.scope.iter().find(|one| !is_allowed(one))?;
+    let excess = request.scope().iter().find(|one| !is_allowed(one))?;
     Some(format!(
         "The scope {excess} is beyond the agent's allowed_scope, so no token can have it. The API \
          rejects such a request, and the token endpoint drops the scope."

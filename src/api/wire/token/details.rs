@@ -3,7 +3,7 @@
 use authrai_core::{
     State,
     call::Call,
-    token::{Rejected, TokenRequest},
+    token::{Rejected, RequestRef, TokenRequest},
 };
 use authrai_http::{
     extract::{Checked, fields::FieldErrors},
@@ -66,11 +66,13 @@ pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
 ///
 /// [`Code::INVALID_AUTHORIZATION_DETAILS`] if the resource's list of tools rules the call out.
 pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
-    request.check_call_is_specific()?;
+    RequestRef::Token(request).check_call_is_specific()?;
     let tenant =
         request.call.as_ref().and_then(|_| state.agents.get(&request.agent)).map(|it| it.tenant);
     let (Some(call), Some(tenant)) = (&request.call, tenant) else { return Ok(()) };
-    let Some(part) = request.rejected_by_resource(state, tenant) else { return Ok(()) };
+    let Some(part) = RequestRef::Token(request).rejected_by_resource(state, tenant) else {
+        return Ok(());
+    };
     let (name, target) = (&call.tool, &request.target_service);
     let tool = state.resources.at(tenant, target).and_then(|resource| resource.tool(name));
     Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(

@@ -29,7 +29,7 @@ impl Node {
         self.world.accepts(&by_person(2, new_key(9, 1, Environment::Live)));
         let token = delegable(self.world.service_token(30, 1), 4);
         self.world.events(Actor::ApiKey(key(9)), token.into());
-        self.issue(31, 4, |it| it.source.parent = Some(tok(30)));
+        self.issue(31, 4, |it| it.source.basis = Basis::Exchange(tok(30)));
         self.world.events(ALICE, DeleteApiKey(key(9)).into());
         self.restart();
     }
@@ -70,7 +70,7 @@ fn an_approval_is_bound_to_its_digest_scope_and_target() {
     let other_iban = json!({ "cents": 5, "iban": "other" });
     type Change<'a> = &'a dyn Fn(&mut TokenRequest);
     let changes: [(u128, Change<'_>); 5] = [
-        (OWN, &|it| it.call = logged_refund(other_iban.clone(), 1)),
+        (OWN, &|it| it.call = Arc::new(refund(other_iban.clone(), 1))),
         (OWN, &with_tool("other", None)),
         (OWN, &with_tool("refund", Some("1"))),
         (OWN, &with_scope("db.write")),
@@ -91,8 +91,8 @@ fn an_approval_is_bound_to_its_digest_scope_and_target() {
 fn only_its_caller_can_see_or_use_an_approval() {
     let mut base = reviewed();
     // A sibling and a child of other callers' tokens, and Dana's second grant.
-    base.issue(30, 4, |it| it.source.parent = Some(tok(OWN)));
-    base.issue(31, 1, |it| it.source.parent = Some(tok(DANA)));
+    base.issue(30, 4, |it| it.source.basis = Basis::Exchange(tok(OWN)));
+    base.issue(31, 1, |it| it.source.basis = Basis::Exchange(tok(DANA)));
     base.world.accepts(&by_person(1, new_consent(3)));
     base.world.accepts(&by_holder(base.world.grant_token(32, 3, Presented::Code(()))));
     let callers = [OWN, DELEGATED, OTHER_AGENT, DANA, SAM, 30, 31, 32];
@@ -225,7 +225,7 @@ fn whoever_requested_the_token_or_an_ancestor_cannot_approve_its_calls() {
         let id = held(node.call_with(bearer, 5, |_| {}));
         assert_eq!([2, 3].map(|person| node.can_approve(person, id)), [false, true], "{bearer}");
     }
-    let id = held(node.request_token(5, |it| it.source.parent = Some(tok(30))));
+    let id = held(node.request_token(5, |it| it.source.basis = Basis::Exchange(tok(30))));
     assert_eq!([2, 3].map(|person| node.can_approve(person, id)), [false, true], "an exchange");
 }
 
@@ -270,7 +270,7 @@ fn large_held_calls_fill_only_their_callers_share_of_the_state() {
     node.set_plan(10);
     let large = |node: &mut Node, bearer, n: u64| {
         let arguments = arguments_of(limits::REVIEWED_ARGUMENTS_MAX_BYTES - n);
-        node.call_with(bearer, 5, |it| it.call = Some(Arc::new(refund(arguments, 1))))
+        node.call_with(bearer, 5, |it| it.call = Arc::new(refund(arguments, 1)))
     };
     let rejection = (0..50).find_map(|n| large(&mut node, DANA, n).err());
     assert_eq!(rejection, Some(Rejection::ApprovalBacklog("for this person".into())));

@@ -4,9 +4,9 @@ use super::*;
 
 impl Node {
     /// Makes a call of 5 cents under the `attempt_id` that all these tests use.
-    fn attempt(&mut self, bearer: u128, change: impl FnOnce(&mut TokenRequest)) -> Answered {
+    fn attempt(&mut self, bearer: u128, change: impl FnOnce(&mut CallRequest)) -> Answered {
         let call = self.propose(bearer, 5, change);
-        self.run(&by_caller(DecideCall { attempt: hash(1), ..call }))
+        self.run(&by_caller(call.with(|request| request.attempt = hash(1))))
     }
 }
 
@@ -48,7 +48,9 @@ fn an_attempt_belongs_to_one_request() {
     let (mut node, first) = admitted(OWN);
     node.issue(30, 1, |it| it.target_service = ELSEWHERE.into());
     let answers = [
-        node.attempt(OWN, |it| it.call = logged_refund(json!({ "cents": 5, "iban": "other" }), 1)),
+        node.attempt(OWN, |it| {
+            it.call = Arc::new(refund(json!({ "cents": 5, "iban": "other" }), 1))
+        }),
         node.attempt(OWN, with_tool("other", None)),
         node.attempt(OWN, with_tool("refund", Some("1"))),
         node.attempt(OWN, with_scope("db.write")),

@@ -128,7 +128,7 @@ fn a_command_with_more_arguments_than_a_node_would_log_is_rejected() {
         Call { audited: vec![argument(limits::ARGUMENT_NAME_MAX_BYTES + 1, 1)], ..sample() },
         Call { audited: vec![argument(1, 2 * limits::AUDITED_ARGUMENT_MAX_BYTES)], ..sample() },
     ] {
-        let call = by_caller(node.world.call(1, OWN).with(|it| it.call = Some(Arc::new(call))));
+        let call = by_caller(node.world.call(1, OWN).with(|it| it.call = Arc::new(call)));
         assert_eq!(invalid_field(node.world.state.decide(T0, &call)), "arguments");
     }
 }

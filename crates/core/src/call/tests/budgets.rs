@@ -87,9 +87,10 @@ fn a_delegated_call_charges_each_counter_in_its_chain_once() {
 fn delegating_neither_escapes_nor_multiplies_a_budget() {
     let mut node = Node::new(vec![budget("b", 10, Per::Agent)]);
     node.issue(30, 4, |it| {
-        (it.source.parent, it.source.may_act) = (Some(tok(OWN)), Some(agent(1)));
+        it.source.basis = Basis::Exchange(tok(OWN));
+        it.source.may_act = Some(agent(1));
     });
-    node.issue(31, 1, |it| it.source.parent = Some(tok(30)));
+    node.issue(31, 1, |it| it.source.basis = Basis::Exchange(tok(30)));
     assert_eq!([(OWN, 4), (31, 6)].map(|(it, cents)| node.call(it, cents)), [ALLOWED; 2]);
     assert_eq!(node.call(DELEGATED, 1), THROTTLED);
     assert_eq!(node.spent(), [10, 6]);

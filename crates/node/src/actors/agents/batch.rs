@@ -7,13 +7,13 @@
 use std::{sync::Arc, time::Instant};
 
 use authrai_core::{
-    Action, Hash, Millis, State,
+    Action, Millis, State,
     call::DecideCall,
     codec,
     id::{ApprovalId, TokenId},
     policy::{Evaluation, PolicyDecision},
     reply::TokenReply,
-    token::{DenyToken, IssueToken, Parties, TokenRequest},
+    token::{DenyToken, IssueToken, Parties, Request},
 };
 use authrai_sys::mint;
 use authrai_token::Entropy;
@@ -32,37 +32,38 @@ pub(super) type BatchReply = ProposalResult<(TokenReply, Option<ReplySecret>)>;
 
 /// An evaluated request, in the form in which it enters the log.
 pub(super) struct Evaluated {
-    pub(super) request: TokenRequest,
+    pub(super) request: Request,
     pub(super) evaluation: Evaluation,
     pub(super) parties: Parties,
-    /// For a call made with an access token: the SHA-256 of its `attempt_id`.
-    pub(super) attempt: Option<Hash>,
 }
 
 impl Evaluated {
     /// Drops the arguments that the log does not need, and finds the approval of a retried request.
     pub(super) fn new(
         node: &NodeContext,
-        request: &TokenRequest,
+        request: &Request,
         evaluation: Evaluation,
         parties: Parties,
-        attempt: Option<Hash>,
     ) -> Self {
-        let (view, tenant) = (node.views.load(), parties.agent.tenant);
+        let view = node.views.load();
+        let tenant = parties.agent.tenant;
+        let request = request.to_ref();
         let mut logged = request.for_log(&view.state, tenant, false);
-        if let (PolicyDecision::RequireApproval(_), None) =
-            (evaluation.result.decision, request.approval)
-        {
-            match logged.answered(&view.state, node.proposals.now_ms(), &evaluation) {
-                None => logged = request.for_log(&view.state, tenant, true),
+
+        let needs_approval =
+            matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_));
+        if needs_approval && request.approval().is_none() {
+            let known = logged.to_ref().answered(&view.state, node.proposals.now_ms(), &evaluation);
+            match (known, &mut logged) {
+                (None, _) => logged = request.for_log(&view.state, tenant, true),
                 // The core picks a call's approval itself, so that a call that loses the race for
                 // one can open another.
-                Some(_) if attempt.is_some() => {}
+                (Some(_), Request::Call(_)) => {}
                 // A caller retrying its request does not have to specify the approval.
-                known => logged.approval = known,
+                (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = known,
             }
         }
-        Self { request: logged, evaluation, parties, attempt }
+        Self { request: logged, evaluation, parties }
     }
 }
 
@@ -132,15 +133,20 @@ impl CommandBuilder<'_> {
     /// Builds the command for a request, and signs its token if it is granted one.
     fn command(
         &self,
-        Evaluated { request, evaluation, parties, attempt }: Evaluated,
+        Evaluated { request, evaluation, parties }: Evaluated,
         id: ApprovalId,
         entropy: &Entropy,
     ) -> Result<(Action, Option<ReplySecret>), CommandError> {
         let public_url = || Arc::clone(self.public_url);
-        if let Some(attempt) = attempt {
-            let call = DecideCall { request, evaluation, attempt, id, public_url: public_url() };
-            return Ok((call.into(), None));
-        }
+        let request = match request {
+            Request::Token(request) => Arc::unwrap_or_clone(request),
+            Request::Call(request) => {
+                let request = Arc::unwrap_or_clone(request);
+                let call = DecideCall { request, evaluation, id, public_url: public_url() };
+                return Ok((call.into(), None));
+            }
+        };
+
         let is_granted = match evaluation.result.decision {
             PolicyDecision::Allow(_) => true,
             PolicyDecision::Deny(_) => false,

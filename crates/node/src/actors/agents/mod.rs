@@ -35,10 +35,11 @@ use std::{
 };
 
 use authrai_core::{
-    Hash, Rejection,
+    Rejection,
+    call::CallRequest,
     id::OrgId,
     reply::TokenReply,
-    token::{DenialReason, RecordRejection, TokenRequest},
+    token::{DenialReason, RecordRejection, Request, RequestRef, TokenRequest},
 };
 use authrai_sys::mint;
 
@@ -87,7 +88,7 @@ impl Agents {
         request: Arc<TokenRequest>,
     ) -> ProposalResult<TokenOutcome> {
         let call = request.call.clone();
-        self.decide(&context, &request, None).await?.try_map(|(reply, token)| {
+        self.decide(&context, &Request::Token(request)).await?.try_map(|(reply, token)| {
             TokenOutcome::of(reply, |granted| {
                 let TokenReply::Issued(details) = granted else { return None };
                 let token = token.unwrap_or_default();
@@ -98,7 +99,7 @@ impl Agents {
     }
 
     /// Decides a call made with an access token. `caller` is the id of the person or agent whose
-    /// share of the queue it uses, and `attempt` is the SHA-256 of its `attempt_id`.
+    /// share of the queue it uses.
     ///
     /// # Errors
     ///
@@ -107,11 +108,10 @@ impl Agents {
         &self,
         context: RequestContext,
         caller: [u8; 16],
-        request: Arc<TokenRequest>,
-        attempt: Hash,
+        request: Arc<CallRequest>,
     ) -> ProposalResult<CallOutcome> {
         let _share = self.admission.enter_caller(context.org, caller).await?;
-        self.decide(&context, &request, Some(attempt)).await?.try_map(|(reply, _)| {
+        self.decide(&context, &Request::Call(request)).await?.try_map(|(reply, _)| {
             CallOutcome::of(
                 reply,
                 |it| if let TokenReply::Admitted(it) = it { Some(it) } else { None },
@@ -124,11 +124,11 @@ impl Agents {
     pub async fn record_rejection(
         &self,
         context: RequestContext,
-        request: &TokenRequest,
+        request: RequestRef<'_>,
         reason: DenialReason,
     ) {
         let view = self.node.views.load_full();
-        let Some(agent) = view.state.agents.get(&request.agent) else { return };
+        let Some(agent) = view.state.agents.get(&request.agent()) else { return };
         let request = request.for_log(&view.state, agent.tenant, false);
         drop(view);
         let rejection = RecordRejection { id: mint::ulid().to_be_bytes(), request, reason };
@@ -139,16 +139,11 @@ impl Agents {
 
     /// Retries if the policies or the signing key change in the meantime, or if a short-lived token
     /// expires before it is committed.
-    async fn decide(
-        &self,
-        context: &RequestContext,
-        request: &Arc<TokenRequest>,
-        attempt: Option<Hash>,
-    ) -> BatchReply {
+    async fn decide(&self, context: &RequestContext, request: &Request) -> BatchReply {
         let permit = self.admission.enter(context.org).await?;
         let mut retries = 1..limits::EVALUATION_ATTEMPTS_MAX;
         loop {
-            match self.submit(&permit, context, request, attempt).await {
+            match self.submit(&permit, context, request).await {
                 Err(CommandError::Refused(
                     Rejection::Stale(())
                     | Rejection::SigningKeyInactive(())
@@ -169,10 +164,9 @@ impl Agents {
         &self,
         permit: &TokenPermit,
         context: &RequestContext,
-        request: &Arc<TokenRequest>,
-        attempt: Option<Hash>,
+        request: &Request,
     ) -> BatchReply {
-        let evaluated = self.evaluate(request, attempt).await?;
+        let evaluated = self.evaluate(request).await?;
         call(&self.slot, |reply| {
             let (permit, since, context) = (permit.clone(), Instant::now(), context.clone());
             let request = PendingRequest { permit, since, context, evaluated, reply };
@@ -181,21 +175,20 @@ impl Agents {
         .await?
     }
 
-    async fn evaluate(
-        &self,
-        request: &Arc<TokenRequest>,
-        attempt: Option<Hash>,
-    ) -> Result<Evaluated, CommandError> {
+    async fn evaluate(&self, request: &Request) -> Result<Evaluated, CommandError> {
         let now_ms = || self.node.proposals.now_ms();
-        let (evaluation, parties) = self.policies.evaluate(Arc::clone(request), now_ms).await?;
+        let (evaluation, parties) = self.policies.evaluate(request.clone(), now_ms).await?;
         // Picking the audited arguments parses all of them again.
-        match request.call.as_ref().map_or(0, |it| it.bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT)
+        match request
+            .to_ref()
+            .call()
+            .map_or(0, |it| it.bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT)
         {
-            0 => Ok(Evaluated::new(&self.node, request, evaluation, parties, attempt)),
+            0 => Ok(Evaluated::new(&self.node, request, evaluation, parties)),
             cost => {
-                let (node, request) = (Arc::clone(&self.node), Arc::clone(request));
+                let (node, request) = (Arc::clone(&self.node), request.clone());
                 let org = parties.agent.tenant.org;
-                let work = move || Evaluated::new(&node, &request, evaluation, parties, attempt);
+                let work = move || Evaluated::new(&node, &request, evaluation, parties);
                 Box::pin(self.policies.run(org, cost, work)).await
             }
         }

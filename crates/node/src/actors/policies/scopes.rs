@@ -30,7 +30,7 @@ impl Policies {
         let has_policies = policies.list(&tenant).any(|policy| policy.is_active);
         let without_scope = TokenRequest { scope: Vec::new(), ..request.clone() };
         let resolve = |request: TokenRequest| {
-            ResolvedRequest::new(Arc::clone(&view), Arc::new(request), parties.clone()).checked()
+            ResolvedRequest::new(Arc::clone(&view), request.into(), parties.clone()).checked()
         };
         if !has_policies {
             let decision =

@@ -70,7 +70,7 @@ impl Replicas {
         if let (Action::DecideCall(call), Ok(Outcome::CallAdmitted(admission))) =
             (&command.action, &applied.reply)
         {
-            let bearer = call.request.source.bearer.expect("a token");
+            let bearer = call.request.bearer;
             assert!(is_live(self.first.state(), &bearer), "a dead token made a call: {call:?}");
             assert!(applied.records.last().is_none_or(|event| event.seq == admission.seq));
         }

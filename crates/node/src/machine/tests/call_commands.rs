@@ -15,16 +15,16 @@ use serde_json::json;
 
 use super::{commands::decision, people_commands::choose};
 
-fn refunds() -> impl Strategy<Value = Option<Arc<Call>>> {
+fn refunds() -> impl Strategy<Value = Arc<Call>> {
     (0u8..2, any::<u8>(), proptest::bool::weighted(0.9)).prop_map(|(cents, salt, is_whole)| {
         let call = refund(json!({ "cents": cents, "share": 0.5 }), salt);
-        Some(Arc::new(call.for_log(&["share".into()], is_whole)))
+        Arc::new(call.for_log(&["share".into()], is_whole))
     })
 }
 
 /// Returns what a request costs in every throttle.
-pub(super) fn cost_of(request: &TokenRequest) -> u64 {
-    request.call.as_ref().map_or(1, |call| u64::from(call.salt[0] % 3))
+pub(super) fn cost_of(request: RequestRef<'_>) -> u64 {
+    request.call().map_or(1, |call| u64::from(call.salt[0] % 3))
 }
 
 pub(super) fn calls() -> impl Strategy<Value = Action> {
@@ -36,14 +36,15 @@ pub(super) fn calls() -> impl Strategy<Value = Action> {
             let (n, call, decision, approval) = request;
             let new = new_call(n, 1, bearer).with(|it| {
                 (it.call, it.approval) = (call, approval.map(apr));
+                it.attempt = hash(attempt);
                 it.scope.extend(writes.then(|| "db.write".to_owned()));
             });
-            DecideCall { attempt: hash(attempt), evaluation: evaluation(1, S0, decision), ..new }.into()
+            DecideCall { evaluation: evaluation(1, S0, decision), ..new }.into()
         }),
         5 => (request(), any::<bool>()).prop_map(|((n, call, decision, approval), collects)| {
             let token = new_token(n, 1, S0, 60).with(|it| {
                 (it.scope, it.target_service) = (texts(&["db.read"]), SERVICE.into());
-                (it.call, it.approval) = (call, approval.or(collects.then_some(n)).map(apr));
+                (it.call, it.approval) = (Some(call), approval.or(collects.then_some(n)).map(apr));
             });
             if token.request.approval.is_some() || decision == PolicyDecision::Allow(None) {
                 return token.into();
@@ -56,15 +57,16 @@ pub(super) fn calls() -> impl Strategy<Value = Action> {
 }
 
 /// Points a call at an existing token for one target, valid or not, and at an existing approval.
-pub(super) fn fit_call(state: &State, request: &mut TokenRequest) {
+pub(super) fn fit_call(state: &State, request: &mut CallRequest) {
     let existing =
         |id: id::ApprovalId| choose(state.approvals.values(), id.0).map_or(id, |it| it.id);
     request.approval = request.approval.map(existing);
     let tokens = state.tokens.iter().filter_map(|it| Some((it.live, it.access.as_ref()?)));
     let specific = tokens.filter(|(_, access)| *access.target_service != *ANY_TARGET);
-    let Some((live, access)) = request.source.bearer.and_then(|id| choose(specific, id.0)) else {
+    let Some((live, access)) = choose(specific, request.bearer.0) else {
         return;
     };
-    (request.source.bearer, request.agent) = (Some(live.id), live.agent);
+    request.bearer = live.id;
+    request.agent = live.agent;
     request.target_service = access.target_service.to_string();
 }

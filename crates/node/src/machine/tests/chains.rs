@@ -23,8 +23,8 @@ fn step() -> impl Strategy<Value = Step> {
     let issue =
         (1u128..1_000, any_agent(), any_agent(), 1u64..20, option::weighted(0.8, any_token()))
             .prop_map(|(id, of, next, ttl_s, parent)| {
-                let parent = parent.map(|n| tok(n.into()));
-                let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
+                let basis = parent.map_or(Basis::Own(()), |n| Basis::Exchange(tok(n.into())));
+                let source = TokenSource { basis, may_act: Some(agent(next)), ..source() };
                 command(ALICE, new_token(id, of, S0, ttl_s).with(|it| it.source = source).into())
             });
     let revoke = (any_agent(), any_token()).prop_map(|(by, token)| {

@@ -20,7 +20,7 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
     new.request.approval = None;
     let signing_key = state.signing_keys.values().find(|key| key.can_sign());
     new.signing_key = signing_key.map_or(new.signing_key, |key| key.id);
-    if let Some(parent) = &mut source.parent {
+    if let Basis::Exchange(parent) = &mut source.basis {
         let count = state.tokens.len().max(1);
         let chosen = state.tokens.iter().nth(usize::from(parent.0[15]) % count);
         let Some(TokenRecord { live, context, access, .. }) = chosen else { return };
@@ -68,8 +68,8 @@ pub(super) fn sources() -> impl Strategy<Value = TokenSource> {
         option::weighted(0.3, people_commands::proofs()),
     )
         .prop_map(|(parent, may_act, workload, person)| {
-            let person = person.filter(|_| parent.is_none());
-            TokenSource { parent, may_act, workload, person, ..source() }
+            let basis = parent.map(Basis::Exchange).or(person).unwrap_or(Basis::Own(()));
+            TokenSource { basis, may_act, workload, ..source() }
         })
 }
 

@@ -109,7 +109,7 @@ fn grant_use() -> impl Strategy<Value = GrantUse> {
 }
 
 /// Generates the proof that an agent acts for a person.
-pub(super) fn proofs() -> impl Strategy<Value = Box<PersonProof>> {
+pub(super) fn proofs() -> impl Strategy<Value = Basis> {
     let asserted = (any_number(), any::<u8>()).prop_map(|(n, nonce)| AssertedPerson {
         provider: idp(1),
         revision: 0,
@@ -119,7 +119,7 @@ pub(super) fn proofs() -> impl Strategy<Value = Box<PersonProof>> {
         issued_s: S0,
         expires_s: S0 + 300,
     });
-    prop_oneof![1 => asserted.prop_map(PersonProof::Assertion), 2 => grant_use().prop_map(PersonProof::Grant)].prop_map(Box::new)
+    prop_oneof![1 => asserted.prop_map(Box::new).prop_map(Basis::Assertion), 2 => grant_use().prop_map(Basis::Grant)]
 }
 
 fn grants() -> impl Strategy<Value = Action> {
@@ -133,7 +133,7 @@ fn grants() -> impl Strategy<Value = Action> {
         2 => grant_use().prop_map(|used| ReportReuse(used).into()),
         10 => token.prop_map(|(n, ttl_s, proof, single_use, has_call)| {
             let token = new_token(n, 1, S0, ttl_s).with(|it| {
-                (it.source.person, it.single_use) = (Some(proof), single_use);
+                (it.source.basis, it.single_use) = (proof, single_use);
                 if has_call {
                     (it.scope, it.target_service) = (texts(&["db.read"]), SERVICE.into());
                     it.call = logged_refund(serde_json::json!({}), n as u8);
@@ -261,8 +261,8 @@ pub(super) fn fit_to_state(state: &State, command: &mut Command) {
 
 /// Points an on-behalf-of request at an existing person or grant.
 pub(super) fn fit_request(state: &State, at: Millis, request: &mut TokenRequest) {
-    match request.source.person.as_deref_mut() {
-        Some(PersonProof::Assertion(asserted)) => {
+    match &mut request.source.basis {
+        Basis::Assertion(asserted) => {
             let Some(person) = choose(state.people.values(), asserted.person.0) else { return };
             let Some(provider) = state.provider_of(person) else { return };
             (asserted.provider, asserted.revision) = (provider.id, provider.revision);
@@ -270,11 +270,11 @@ pub(super) fn fit_request(state: &State, at: Millis, request: &mut TokenRequest)
             asserted.issued_s = at.max(state.clock) / 1000;
             asserted.expires_s = asserted.issued_s + 300;
         }
-        Some(PersonProof::Grant(used)) => {
+        Basis::Grant(used) => {
             let Some(grant) = choose(state.grants.values(), used.grant.0) else { return };
             (used.grant, request.agent) = (grant.id, grant.agent);
             (request.scope, request.target_service) = (grant.scope.clone(), SERVICE.into());
         }
-        None => {}
+        Basis::Own(()) | Basis::Exchange(_) => {}
     }
 }

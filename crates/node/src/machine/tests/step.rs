@@ -62,7 +62,7 @@ impl Step {
             }
             Action::DecideCall(call) => {
                 call_commands::fit_call(state, &mut call.request);
-                make_current(state, at, &mut call.request, &mut call.evaluation);
+                update_evaluation(state, at, RequestRef::Call(&call.request), &mut call.evaluation);
                 if command.actor == Actor::Agent(agent(1)) {
                     command.actor = Actor::Agent(call.request.agent);
                 }
@@ -127,8 +127,20 @@ fn make_current(
     request: &mut TokenRequest,
     evaluation: &mut Evaluation,
 ) {
+    update_evaluation(state, at, RequestRef::Token(request), evaluation);
+    if let Some(signed) = &mut request.signed {
+        signed.created_s += evaluation.at / 1000 - S0;
+    }
+}
+
+fn update_evaluation(
+    state: &State,
+    at: Millis,
+    request: RequestRef<'_>,
+    evaluation: &mut Evaluation,
+) {
     let now = at.max(state.clock);
-    if let Some(agent) = state.agents.get(&request.agent) {
+    if let Some(agent) = state.agents.get(&request.agent()) {
         evaluation.policy_epoch += state.policies.epoch(agent.tenant);
         evaluation.agent = agent.policy_digest();
         evaluation.person = person_digest(state, request);
@@ -150,7 +162,4 @@ fn make_current(
         }
     }
     evaluation.at = now;
-    if let Some(signed) = &mut request.signed {
-        signed.created_s += now / 1000 - S0;
-    }
 }

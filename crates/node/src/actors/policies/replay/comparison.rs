@@ -97,8 +97,9 @@ impl Comparison {
 
     /// Runs one evaluation per side. Returns the result after the last step.
     pub fn step(&mut self, sides: &[Side; 2]) -> Result<Option<Compared>, Ineligible> {
-        let request = &self.resolved.request;
-        let next = request.scope.get(self.by_scope.len()).filter(|_| request.is_decided_by_scope());
+        let request = self.resolved.request.to_ref();
+        let is_by_scope = request.token().is_some_and(TokenRequest::is_decided_by_scope);
+        let next = request.scope().get(self.by_scope.len()).filter(|_| is_by_scope);
         if let Some(scope) = next {
             let one = self.with_scope(vec![scope.clone()]);
             self.by_scope.push([sides[0].decide(&one)?, sides[1].decide(&one)?]);
@@ -114,7 +115,7 @@ impl Comparison {
         let rejected = |decisions: &[PolicyDecision; 2], at: usize| {
             !matches!(decisions[at], PolicyDecision::Allow(_))
         };
-        let scopes = self.resolved.request.scope.iter().zip(&self.by_scope);
+        let scopes = self.resolved.request.to_ref().scope().iter().zip(&self.by_scope);
         let (withheld, granted): (Vec<_>, Vec<_>) = scopes.partition(|(_, it)| rejected(it, at));
         let names = |scopes: &[(&String, _)]| scopes.iter().map(|it| it.0.clone()).collect();
         let only_here = withheld.iter().find(|(_, it)| !rejected(it, 1 - at));
@@ -144,8 +145,7 @@ impl Comparison {
     }
 
     fn with_scope(&self, scope: Vec<String>) -> ResolvedRequest {
-        let request =
-            Arc::new(TokenRequest { scope, ..TokenRequest::clone(&self.resolved.request) });
+        let request = self.resolved.request.to_ref().with_scope(scope);
         ResolvedRequest { request, ..self.resolved.clone() }
     }
 }

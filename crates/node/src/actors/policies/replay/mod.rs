@@ -221,8 +221,7 @@ impl Replay {
         let view = &self.sides[0].view;
         let parties = past.meet(&view.state)?;
         let PastRequest { seq, at, count, request, origin, is_target_shortened, .. } = past;
-        let request = Arc::new(request);
-        let resolved = ResolvedRequest::new(Arc::clone(view), Arc::clone(&request), parties);
+        let resolved = ResolvedRequest::new(Arc::clone(view), request.clone(), parties);
         let resolved = ResolvedRequest { origin, at: Some(at), ..resolved };
         Ok((Example { seq, at, count, request }, Comparison::new(resolved, is_target_shortened)))
     }

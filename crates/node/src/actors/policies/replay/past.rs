@@ -7,12 +7,12 @@ use authrai_audit::Entry;
 use authrai_core::{
     Millis, State,
     agent::{Agent, check_active},
-    call::Call,
+    call::{Call, CallRequest},
     id::{AgentId, PersonId, TokenId},
     person::PersonFacts,
     rfc3339,
     token::{
-        ClientAuth, DelegationChain, GrantType, Parties, RequestAttributes, SignedRequest,
+        ClientAuth, DelegationChain, GrantType, Parties, Request, RequestAttributes, SignedRequest,
         TokenRequest, TokenSource,
     },
 };
@@ -76,7 +76,7 @@ pub struct PastRequest {
     /// The number of identical requests that the event represents.
     pub count: u64,
     /// The request as the policies saw it.
-    pub request: TokenRequest,
+    pub request: Request,
     /// How it arrived, and on whose behalf.
     pub origin: RequestOrigin,
     /// See [`RequestAttributes::is_target_shortened`].
@@ -128,28 +128,44 @@ impl PastRequest {
         let (source, person) = (data.source()?, data.subject.parse().ok());
         let (call, holders) = (data.call().map(Arc::new), data.holders(agent));
         let Data { scope, ttl, target_service, intent, subject, request: asked, .. } = data;
+        let scope = if asked.scope.is_empty() { scope } else { asked.scope };
+        let request: Request = match source {
+            Some(source) => TokenRequest {
+                agent,
+                scope,
+                ttl_s: asked.ttl.unwrap_or(ttl),
+                target_service,
+                intent,
+                call,
+                single_use: asked.single_use,
+                approval: None,
+                signed: asked.signed.then_some(SignedRequest::ANY),
+                has_prefix: false,
+                source,
+            }
+            .into(),
+            // Policies see neither the token nor the attempt.
+            None => CallRequest {
+                bearer: TokenId::default(),
+                agent,
+                target_service,
+                scope,
+                call: call.ok_or("it has neither a client nor a tool")?,
+                approval: None,
+                attempt: Default::default(),
+            }
+            .into(),
+        };
+        let (grant_type, client_auth) = RequestOrigin::grant_and_client(request.to_ref());
         let origin = RequestOrigin {
-            grant_type: source.grant.as_str(),
-            client_auth: source.client_auth.as_str(),
+            grant_type,
+            client_auth,
             trusted_issuer: asked.trusted_issuer.unwrap_or_default(),
             depth: asked.depth,
             subject: if asked.depth > 0 || person.is_some() { subject } else { String::new() },
             parent_agent: asked.parent_agent_id.unwrap_or_default(),
             on_approval: asked.on_approval,
             changes_target: asked.changes_target,
-        };
-        let request = TokenRequest {
-            agent,
-            scope: if asked.scope.is_empty() { scope } else { asked.scope },
-            ttl_s: asked.ttl.unwrap_or(ttl),
-            target_service,
-            intent,
-            call,
-            single_use: asked.single_use,
-            approval: None,
-            signed: asked.signed.then_some(SignedRequest::ANY),
-            has_prefix: false,
-            source,
         };
         let (seq, is_target_shortened) = (entry.seq, asked.is_target_shortened);
         let at = rfc3339::parse_ms(&at).ok_or("it has no timestamp")?;
@@ -159,13 +175,13 @@ impl PastRequest {
 
     /// Looks up the parties in `state`, and drops scopes that the agent is no longer allowed.
     pub fn meet(&mut self, state: &State) -> Result<Parties, Ineligible> {
-        let agent = state.agents.get(&self.request.agent);
+        let agent = state.agents.get(&self.request.to_ref().agent());
         let agent = agent.filter(|agent| check_active(state, agent).is_ok());
         let agent = agent.ok_or(Ineligible::AgentInactive)?;
         let person = self.person.map(|id| facts_of(state, id).ok_or(Ineligible::PersonInactive));
         let person = person.transpose()?.map(Box::new);
         self.restrict(agent)?;
-        if self.request.rejected_by_resource(state, agent.tenant).is_some() {
+        if self.request.to_ref().rejected_by_resource(state, agent.tenant).is_some() {
             return Err(Ineligible::AgentRestricted);
         }
         let chain = DelegationChain { holders: self.holders.clone(), ..DelegationChain::default() };
@@ -180,18 +196,18 @@ impl PastRequest {
 
     /// The token endpoint drops scopes outside `allowed_scope`, whereas the API rejects them.
     fn restrict(&mut self, agent: &Agent) -> Result<(), Ineligible> {
-        let request = &mut self.request;
-        if agent.require_signature && request.signed.is_none() && request.source.bearer.is_none() {
+        let request = self.request.to_ref();
+        if agent.require_signature && request.token().is_some_and(|token| token.signed.is_none()) {
             return Err(Ineligible::AgentRestricted);
         }
         let Some(allowed) = &agent.client.allowed_scope else { return Ok(()) };
-        let scope = within(&request.scope, allowed);
-        let is_api = request.source.grant == GrantType::None || request.source.bearer.is_some();
-        if scope.is_empty() || is_api && scope != request.scope {
+        let scope = within(request.scope(), allowed);
+        let is_api = request.token().is_none_or(|token| token.source.grant == GrantType::None);
+        if scope.is_empty() || is_api && scope != request.scope() {
             return Err(Ineligible::AgentRestricted);
         }
         self.origin.on_approval = within(&self.origin.on_approval, allowed);
-        request.scope = scope;
+        self.request = request.with_scope(scope);
         Ok(())
     }
 }
@@ -223,22 +239,17 @@ impl Data {
         ids.filter_map(|id| id.parse().ok()).chain([agent]).collect()
     }
 
-    /// Returns just enough of the token source to determine the default decision.
-    fn source(&self) -> Result<TokenSource, String> {
-        let Some(client_auth) = &self.client_auth else {
-            return Ok(TokenSource::of_call(
-                TokenId::default(),
-                !self.request.on_approval.is_empty(),
-            ));
-        };
+    /// Returns just enough of the token source to determine the default decision, or `None` for a
+    /// call made with an access token.
+    fn source(&self) -> Result<Option<TokenSource>, String> {
+        let Some(client_auth) = &self.client_auth else { return Ok(None) };
         let name = self.grant_type.as_deref().unwrap_or_default();
         let grant = GrantType::ALL.into_iter().find(|known| known.as_str() == name);
         let auth = ClientAuth::ALL.into_iter().find(|known| known.as_str() == client_auth);
         let (grant, auth) = grant.zip(auth).ok_or("its grant_type or client_auth is unknown")?;
-        Ok(TokenSource {
-            parent: (self.request.depth > 0).then(Default::default),
+        Ok(Some(TokenSource {
             has_asserted_scope: self.request.has_asserted_scope,
             ..TokenSource::new(grant, auth, String::new())
-        })
+        }))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use authrai_core::{Millis, id::AgentId, token::TokenRequest};
+use authrai_core::{Millis, id::AgentId, token::Request};
 
 use super::{
     comparison::{Compared, Decision, Outcome},
@@ -74,7 +74,7 @@ pub struct Example {
     /// The number of identical requests that it represents.
     pub count: u64,
     /// What was requested.
-    pub request: Arc<TokenRequest>,
+    pub request: Request,
 }
 
 impl Tally {
@@ -103,10 +103,11 @@ impl Tally {
             (false, Decision::Deny) => &mut self.denied,
             (false, Decision::RequireApproval) => &mut self.need_approval,
         } += example.count;
-        let mut scope = example.request.scope.clone();
+        let request = example.request.to_ref();
+        let mut scope = request.scope().to_vec();
         scope.sort_unstable();
-        let tool = example.request.call.as_ref().map(|call| call.tool.clone());
-        let change = Change { agent: example.request.agent, scope, tool, outcomes };
+        let tool = request.call().map(|call| call.tool.clone());
+        let change = Change { agent: request.agent(), scope, tool, outcomes };
         self.group(change, example, is_uncertain);
     }
 
@@ -126,8 +127,9 @@ impl Tally {
         group.requests += example.count;
         group.uncertain += example.count * u64::from(is_uncertain);
         if has_room && group.examples.len() < REPLAY_GROUP_MAX_EXAMPLES {
-            let TokenRequest { target_service, intent, .. } = &*example.request;
-            self.text_bytes += target_service.len() + intent.as_ref().map_or(0, String::len);
+            let request = example.request.to_ref();
+            self.text_bytes +=
+                request.target_service().len() + request.intent().map_or(0, str::len);
             group.examples.push(example);
         }
     }
@@ -145,7 +147,7 @@ mod tests {
             let mut tally = Tally::default();
             for number in (0..600).chain(0..600) {
                 let scope = vec![format!("{number:0scope_bytes$}")];
-                let request = Arc::new(TokenRequest { scope, ..new_request(1, 300) });
+                let request = TokenRequest { scope, ..new_request(1, 300) }.into();
                 let outcomes = [Decision::Allow, Decision::Deny].map(|decision| Outcome {
                     decision,
                     rule: None,

@@ -1,0 +1,29 @@
+//! The request for a decision on a call, from `POST /v1/calls`.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::Call;
+use crate::{
+    Hash,
+    id::{AgentId, ApprovalId, TokenId},
+};
+
+/// A call made with an access token. It gets a decision, and never another token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallRequest {
+    /// The caller's access token. The node has already matched the presented string to its record.
+    pub bearer: TokenId,
+    /// The token's holder.
+    pub agent: AgentId,
+    /// The token's target, which must be a registered resource.
+    pub target_service: String,
+    /// The scopes that the call needs. Empty only if the resource does not list the tool.
+    pub scope: Vec<String>,
+    pub call: Arc<Call>,
+    /// The only approval that the call may consume.
+    pub approval: Option<ApprovalId>,
+    /// SHA-256 of the `attempt_id`.
+    pub attempt: Hash,
+}
