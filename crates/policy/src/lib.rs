@@ -7,23 +7,23 @@ mod agents;
 mod approval;
 mod calls;
 mod check;
+mod checker;
 mod condition;
 mod defaults;
 mod evaluate;
 #[cfg(test)]
 mod fixtures;
 mod input;
-mod lint;
 mod matching;
 mod rule;
 mod target_pattern;
 
 pub use agents::rules_for;
 pub use check::{RuleDraft, RuleError, ValidationCost, check};
+pub use checker::{Checker, Finding, Level, Subject, check_all, check_change, check_identifiers};
 pub use condition::{
     Condition, ConditionError, Failure, Patterns, Stage, Variables, on_parser_stack,
 };
 pub use defaults::{Baseline, RequestSource};
 pub use evaluate::{CompiledPolicy, Explanation, Matched, PolicySet, default_decision};
 pub use input::{CallInput, PolicyInput, RequestOrigin};
-pub use lint::{Linter, Warning, check_identifiers, rules_left_by};

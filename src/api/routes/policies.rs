@@ -20,7 +20,7 @@ use authrai_http::{
     schema,
 };
 use authrai_node::actors::{Completed, Explained};
-use authrai_policy::{Linter, RuleError, ValidationCost};
+use authrai_policy::{Checker, RuleError, ValidationCost};
 use authrai_sys::{clock, log_limit::log_limited, mint};
 use axum::{
     Extension,
@@ -75,7 +75,7 @@ async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult
         .app
         .pages
         .run(tenant.org, move || {
-            Policy::linted(&policy, &view.state, &mut Linter::new(&view.state, tenant))
+            Policy::linted(&policy, &view.state, &mut Checker::new(&view.state, tenant))
         })
         .await
 }
@@ -132,9 +132,9 @@ async fn list(
     let is_wanted =
         move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
     let make = move |state: &State| {
-        let (found, mut linter) =
-            (state.policies.search(&[tenant], most, span, is_wanted), Linter::new(state, tenant));
-        List::of(&span, found, |policy| Policy::linted(&policy, state, &mut linter))
+        let (found, mut checker) =
+            (state.policies.search(&[tenant], most, span, is_wanted), Checker::new(state, tenant));
+        List::of(&span, found, |policy| Policy::linted(&policy, state, &mut checker))
     };
     caller.list(make).await
 }

@@ -137,11 +137,12 @@ async fn update(
     Json(body): Json<PatchAgent>,
 ) -> WriteResult<UpdatedAgent> {
     caller.check_unread_responses()?;
-    let old = caller.view().state.agents.get(&id).cloned();
+    let before = caller.view().state.clone();
+    let old = before.agents.get(&id).cloned();
     let completed =
         caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
     let warnings = match old.filter(|old| old.policy_digest() != completed.value.policy_digest()) {
-        Some(old) => rules_left(&caller, old, Arc::clone(&completed.value)).await,
+        Some(old) => rules_left(&caller, before, old).await,
         None => Vec::new(),
     };
     let state = &caller.view().state;
@@ -152,17 +153,21 @@ async fn update(
 /// busy to compute them.
 async fn rules_left(
     caller: &Caller<perm::AgentsWrite>,
+    before: authrai_core::State,
     old: Arc<agent::Agent>,
-    new: Arc<agent::Agent>,
 ) -> Vec<PolicyWarning> {
     let view = caller.view();
     let can_read = caller.permissions().contains(Permission::PoliciesRead);
     let find = move || {
-        let describe = |warning: authrai_policy::Warning| {
-            let policy = view.state.policies.get(&warning.at.policy).filter(|_| can_read);
-            PolicyWarning::new(warning, policy.map(|it| it.name.as_str()))
-        };
-        authrai_policy::rules_left_by(&view.state, &old, &new).into_iter().map(describe).collect()
+        let findings = authrai_policy::check_change(&before, &view.state, old.tenant, &[old.id]);
+        findings
+            .into_iter()
+            .filter(|finding| finding.subject == authrai_policy::Subject::Agent(old.id))
+            .filter_map(|finding| {
+                let policy = view.state.policies.get(&finding.rule?.policy).filter(|_| can_read);
+                PolicyWarning::new(finding, policy.map(|policy| policy.name.as_str()))
+            })
+            .collect()
     };
     caller.app.pages.run(caller.org(), find).await.unwrap_or_default()
 }

@@ -137,15 +137,15 @@ pub(super) fn warn_about_rules(planner: &mut Planner) {
         updated.filter_map(|it| Some((it.id.as_ref()?.parse::<AgentId>().ok()?, it.path.clone()?)));
     let (before, after) = (planner.before.clone(), planner.state().clone());
     for (id, path) in Vec::from_iter(updated.take(PLAN_WARNINGS_MAX)) {
-        let Some((old, new)) = before.agents.get(&id).zip(after.agents.get(&id)) else { continue };
-        for warning in authrai_policy::rules_left_by(&after, old, new) {
-            let name =
-                after.policies.get(&warning.at.policy).filter(|_| planner.can_read_policies());
-            let name = name.map_or_else(|| warning.at.policy.to_string(), |it| quoted(&it.name));
-            planner.warn(
-                path.clone(),
-                format!("Policy {name}, {}: {}", warning.field, warning.message),
-            );
+        for finding in authrai_policy::check_change(&before, &after, planner.tenant, &[id]) {
+            let (authrai_policy::Subject::Agent(_), Some(at)) = (finding.subject, finding.rule)
+            else {
+                continue;
+            };
+            let name = after.policies.get(&at.policy).filter(|_| planner.can_read_policies());
+            let name = name.map_or_else(|| at.policy.to_string(), |policy| quoted(&policy.name));
+            let message = format!("Policy {name}, rules[{}]: {}", at.rule, finding.message);
+            planner.warn(path.clone(), message);
         }
     }
 }

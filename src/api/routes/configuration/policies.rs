@@ -15,7 +15,7 @@ use authrai_http::{
     problem::{ApiResult, FieldError, Problem},
 };
 use authrai_node::actors::CheckError;
-use authrai_policy::{Linter, ValidationCost};
+use authrai_policy::{Checker, ValidationCost};
 use authrai_sys::mint;
 use serde_json::json;
 
@@ -103,9 +103,9 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
     );
     apply(planner, changes);
     let after = planner.state().clone();
-    let mut linter = Linter::new(&after, tenant);
+    let mut checker = Checker::new(&after, tenant);
     for (path, id) in listed {
-        for warning in after.policies.get(&id).iter().flat_map(|it| linter.check(id, &it.rules)) {
+        for warning in after.policies.get(&id).iter().flat_map(|policy| checker.policy(policy)) {
             planner.warn(format!("{path}.{}", warning.field), warning.message);
         }
     }

@@ -8,7 +8,7 @@ use authrai_core::{
     reply::PoliciesApplied,
 };
 use authrai_http::extract::{Checked, Fields, FromFields, fields, request_body, rules};
-use authrai_policy::{Linter, RuleError};
+use authrai_policy::{Checker, RuleError};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -172,7 +172,7 @@ pub fn lint(
     changes: &policy::ApplyPolicies,
     applied: &PoliciesApplied,
 ) -> Vec<PolicyWarning> {
-    let mut linter = Linter::new(state, tenant);
+    let mut checker = Checker::new(state, tenant);
     // Take the IDs from the reply, since a replayed request has those of the original.
     let per_policy = changes.0.iter().zip(&applied.0).filter_map(|(change, (id, _))| {
         let old = state.policies.find(tenant, *id);
@@ -183,7 +183,21 @@ pub fn lint(
         };
         let name = name.or(old.map(|it| &it.name)).map(String::as_str);
         let rules = rules.map(|it| &it.rules).or(old.map(|it| &it.rules))?;
-        Some(linter.check(*id, rules).into_iter().map(move |it| PolicyWarning::new(it, name)))
+        let policy = policy::Policy {
+            id: *id,
+            tenant,
+            name: name?.to_owned(),
+            description: None,
+            priority: old.map_or(limits::PRIORITY_DEFAULT, |old| old.priority),
+            rules: rules.clone(),
+            steps: 0,
+            is_active: true,
+            created_at: 0,
+            updated_at: 0,
+            revision: 0,
+        };
+        let findings = checker.policy(&policy).into_iter();
+        Some(findings.filter_map(move |finding| PolicyWarning::new(finding, name)))
     });
     per_policy.flatten().take(limits::POLICY_CHANGES_MAX).collect()
 }

@@ -16,7 +16,7 @@ use authrai_core::{
     policy::{self, Effect},
 };
 use authrai_http::extract::{Checked, FromQuery, Parameters, fields, request_body, rules};
-use authrai_policy::{Linter, RuleDraft, RuleError, ValidationCost};
+use authrai_policy::{Checker, RuleDraft, RuleError, ValidationCost};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
@@ -386,9 +386,10 @@ pub struct Policy {
 
 impl Policy {
     /// Describes a policy with its warnings.
-    pub fn linted(policy: &policy::Policy, state: &State, linter: &mut Linter<'_>) -> Self {
-        let warnings = linter.check(policy.id, &policy.rules).into_iter();
-        let warnings = warnings.map(|it| PolicyWarning::new(it, Some(&policy.name)));
+    pub fn linted(policy: &policy::Policy, state: &State, checker: &mut Checker<'_>) -> Self {
+        let warnings = checker.policy(policy).into_iter();
+        let warnings =
+            warnings.filter_map(|finding| PolicyWarning::new(finding, Some(&policy.name)));
         Self { warnings: Some(warnings.collect()), ..Self::new(policy, state) }
     }
 

@@ -1,6 +1,6 @@
 //! DTOs for warnings about rules.
 
-use authrai_policy::Warning;
+use authrai_policy::{Finding, Subject};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -24,11 +24,20 @@ pub struct PolicyWarning {
 }
 
 impl PolicyWarning {
-    /// Describes a warning about the policy with this name.
-    pub fn new(Warning { at, field, message }: Warning, policy_name: Option<&str>) -> Self {
-        let (policy_id, policy_name) =
-            (schema::PolicyId(at.policy.to_string()), policy_name.map(str::to_owned));
-        Self { policy_id, policy_name, rule: at.rule, field, message }
+    /// Describes a finding about the policy with this name. Returns `None` if it concerns no rule.
+    pub fn new(finding: Finding, policy_name: Option<&str>) -> Option<Self> {
+        let at = finding.rule?;
+        let field = match finding.subject {
+            Subject::Policy(_) => finding.field,
+            Subject::Resource(_) | Subject::Agent(_) => format!("rules[{}]", at.rule),
+        };
+        Some(Self {
+            policy_id: schema::PolicyId(at.policy.to_string()),
+            policy_name: policy_name.map(str::to_owned),
+            rule: at.rule,
+            field,
+            message: finding.message,
+        })
     }
 }
 

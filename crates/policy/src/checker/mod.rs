@@ -5,6 +5,7 @@
 //! since the agent or group may be created later. Warnings are computed on demand and never stored.
 
 mod catalog;
+mod finding;
 mod max_ttl;
 mod selector;
 
@@ -13,53 +14,84 @@ use std::{cell::LazyCell, collections::BTreeMap};
 use authrai_core::{
     State,
     agent::Agent,
-    id::{PolicyId, Tenant},
+    id::{AgentId, Tenant},
     limits,
-    policy::{Rule, RuleRef},
+    policy::{Policy, Rule, RuleRef},
     token::ANY_TARGET,
 };
 
+pub use self::finding::{Finding, Level, Subject};
 use self::{
     catalog::{Catalog, OverBudget},
     selector::{Kind, Selector},
 };
 use crate::{RuleError, agents::AgentLists};
 
-/// A part of a rule that probably does not do what its author intended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Warning {
-    /// The rule.
-    pub at: RuleRef,
-    /// The path within the policy, such as `rules[2].agents[0]`.
-    pub field: String,
-    /// A complete sentence.
-    pub message: String,
+fn warning(at: RuleRef, field: String, message: impl Into<String>) -> Finding {
+    Finding {
+        level: Level::Warning,
+        subject: Subject::Policy(at.policy),
+        rule: Some(at),
+        field,
+        position: None,
+        message: message.into(),
+    }
 }
 
-impl Warning {
-    fn on_rule(at: RuleRef, message: impl Into<String>) -> Self {
-        Self { at, field: format!("rules[{}]", at.rule), message: message.into() }
+fn on_rule(at: RuleRef, message: impl Into<String>) -> Finding {
+    warning(at, format!("rules[{}]", at.rule), message)
+}
+
+/// Checks a tenant's whole configuration.
+pub fn check_all(state: &State, tenant: Tenant) -> Vec<Finding> {
+    let mut checker = Checker::new(state, tenant);
+    state.policies.list(&tenant).flat_map(|policy| checker.policy(policy)).collect()
+}
+
+/// Returns everything about `after` that the change from `before` can affect. Only the errors that
+/// the change introduces are reported as errors. `agents` lists the agents that it updates.
+pub fn check_change(
+    before: &State,
+    after: &State,
+    tenant: Tenant,
+    agents: &[AgentId],
+) -> Vec<Finding> {
+    let mut checker = Checker::new(after, tenant);
+    let mut findings = Vec::new();
+    for policy in after.policies.list(&tenant) {
+        if before.policies.get(&policy.id) != Some(policy) {
+            findings.extend(checker.policy(policy));
+        }
     }
+
+    for id in agents {
+        if let Some((old, new)) = before.agents.get(id).zip(after.agents.get(id)) {
+            let left = rules_left_by(after, old, new).into_iter();
+            findings
+                .extend(left.map(|finding| Finding { subject: Subject::Agent(*id), ..finding }));
+        }
+    }
+    findings
 }
 
 /// Finds selectors that match nothing in a tenant. Its total work is bounded, so use one per
 /// request.
-pub struct Linter<'a>(Catalog<'a>);
+pub struct Checker<'a>(Catalog<'a>);
 
-impl<'a> Linter<'a> {
-    /// Creates a linter for `tenant`'s policies.
+impl<'a> Checker<'a> {
+    /// Creates a checker for `tenant`'s policies.
     pub const fn new(state: &'a State, tenant: Tenant) -> Self {
         Self(Catalog::new(state, tenant))
     }
 
     /// Returns the first [`limits::WARNINGS_MAX`] warnings about a policy's rules.
-    pub fn check(&mut self, policy: PolicyId, rules: &[Rule]) -> Vec<Warning> {
+    pub fn policy(&mut self, policy: &Policy) -> Vec<Finding> {
         let mut warnings = Vec::new();
-        for (index, rule) in (0..=u16::MAX).zip(rules) {
-            let at = RuleRef { policy, rule: index };
+        for (index, rule) in (0..=u16::MAX).zip(policy.rules.iter()) {
+            let at = RuleRef { policy: policy.id, rule: index };
             let Ok(found) = self.check_rule(at, rule) else {
                 let message = "This rule and the later ones were not checked: there is too much to compare in one request.";
-                warnings.push(Warning::on_rule(at, message));
+                warnings.push(on_rule(at, message));
                 break;
             };
             warnings.extend(found);
@@ -71,7 +103,7 @@ impl<'a> Linter<'a> {
         warnings
     }
 
-    fn check_rule(&mut self, at: RuleRef, rule: &Rule) -> Result<Vec<Warning>, OverBudget> {
+    fn check_rule(&mut self, at: RuleRef, rule: &Rule) -> Result<Vec<Finding>, OverBudget> {
         let mut selectors = selector::in_lists(rule);
         if let Some(condition) = selector::relevant_condition(rule) {
             self.0.budget.spend(condition.len() * limits::LINT_STEPS_PER_CONDITION_BYTE)?;
@@ -81,7 +113,7 @@ impl<'a> Linter<'a> {
         for selector in &selectors {
             if !self.0.knows(selector, rule)? {
                 let field = format!("rules[{}].{}", at.rule, selector.field);
-                warnings.push(Warning { at, field, message: unmatched(selector) });
+                warnings.push(warning(at, field, unmatched(selector)));
             }
         }
         let lists = AgentLists::of(rule);
@@ -89,13 +121,12 @@ impl<'a> Linter<'a> {
             && lists.is_combination()
             && !self.0.has_agent(&lists, selectors.len())?
         {
-            warnings
-                .push(Warning::on_rule(at, "No single agent matches all of this rule's lists."));
+            warnings.push(on_rule(at, "No single agent matches all of this rule's lists."));
         }
         if let Some(message) =
             max_ttl::warning(self.0.state, self.0.tenant, rule, &mut self.0.budget)?
         {
-            warnings.push(Warning { at, field: format!("rules[{}].max_ttl", at.rule), message });
+            warnings.push(warning(at, format!("rules[{}].max_ttl", at.rule), message));
         }
         Ok(warnings)
     }
@@ -151,7 +182,7 @@ fn is_plain_target(Selector { kind, value, .. }: &Selector) -> bool {
 }
 
 /// Returns the active rules that may stop applying to an agent when it changes from `old` to `new`.
-pub fn rules_left_by(state: &State, old: &Agent, new: &Agent) -> Vec<Warning> {
+fn rules_left_by(state: &State, old: &Agent, new: &Agent) -> Vec<Finding> {
     let variables = [
         ("agent.name", old.name != new.name),
         ("agent.owner", old.owner != new.owner),
@@ -164,17 +195,14 @@ pub fn rules_left_by(state: &State, old: &Agent, new: &Agent) -> Vec<Warning> {
     let warning = |(at, rule): (RuleRef, &Rule)| {
         let (effect, name) = (rule.effect.as_str(), &new.name);
         if !AgentLists::of(rule).matches(new) {
-            return Some(Warning::on_rule(
-                at,
-                format!("This {effect} rule no longer applies to {name:?}."),
-            ));
+            return Some(on_rule(at, format!("This {effect} rule no longer applies to {name:?}.")));
         }
         let condition = rule.condition.as_ref()?;
         let (variable, _) =
             variables.iter().find(|(it, has_changed)| *has_changed && condition.contains(it))?;
         let message =
             format!("This {effect} rule reads {variable}, so it may no longer apply to {name:?}.");
-        Some(Warning::on_rule(at, message))
+        Some(on_rule(at, message))
     };
     let applied = crate::rules_for(old, state.policies.list(&old.tenant).map(AsRef::as_ref));
     applied.into_iter().filter_map(warning).take(limits::WARNINGS_MAX).collect()

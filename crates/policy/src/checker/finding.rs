@@ -1,0 +1,55 @@
+//! What the checker reports.
+
+use authrai_core::{
+    id::{AgentId, PolicyId, ResourceId},
+    policy::RuleRef,
+};
+
+/// How serious a finding is. The most serious level sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    /// The configuration must not be stored.
+    Error,
+    /// A rule probably does not do what its author intended. Fails `--strict`.
+    Warning,
+    /// A consequence that the author should know about. Never fails `--strict`.
+    Note,
+}
+
+impl Level {
+    /// Returns the name in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Error => "error",
+            Self::Warning => "warning",
+            Self::Note => "note",
+        }
+    }
+}
+
+/// The object that has a finding's `field`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Subject {
+    /// The message does not repeat the policy's name or the field.
+    Policy(PolicyId),
+    /// A change to the resource affects a rule. The message names the policy and the rule.
+    Resource(ResourceId),
+    /// A change to the agent affects a rule. The message does not name the policy, because the
+    /// caller may not be allowed to read policies.
+    Agent(AgentId),
+}
+
+/// A problem with a rule, or with a change that affects one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    pub level: Level,
+    pub subject: Subject,
+    /// The rule concerned, at its position after the change.
+    pub rule: Option<RuleRef>,
+    /// The path within the subject, such as `rules[2].tools[0]` or `identifier`.
+    pub field: String,
+    /// The 1-based line and column within the rule's condition or cost, in characters.
+    pub position: Option<(usize, usize)>,
+    /// Complete sentences that give the cause and the fix.
+    pub message: String,
+}
