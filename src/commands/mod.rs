@@ -6,6 +6,7 @@ mod backup;
 mod certs;
 mod cluster;
 mod config;
+mod configuration;
 mod exit;
 mod explain;
 mod gateway;
@@ -142,6 +143,8 @@ pub fn run() -> ExitCode {
         }
         Some(("delegate", flags)) => return report(block_on(agent::delegate(flags))),
         Some(("call", flags)) => return report(block_on(agent::call::run(flags))),
+        Some(("plan", flags)) => return report(block_on(configuration::plan(flags))),
+        Some(("apply", flags)) => return report(block_on(configuration::apply(flags))),
         _ => {}
     }
     if let Some(work) = remote::work(&matches) {

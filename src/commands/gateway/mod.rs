@@ -3,7 +3,7 @@
 mod add;
 mod config_text;
 mod pin;
-mod resource;
+pub mod resource;
 mod run;
 
 use authrai_cli::{Failure, remote::with_connection};

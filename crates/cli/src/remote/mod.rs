@@ -22,11 +22,12 @@ pub use self::api::{
     render::{items, text},
     request::Request,
 };
+pub use self::manual::configuration;
 
 use self::{
     api::{contexts, flags, operations},
     generated::call,
-    manual::{configuration, doctor, follow, login, session, tree, watch},
+    manual::{doctor, follow, login, session, tree, watch},
 };
 use crate::Failure;
 
@@ -86,8 +87,6 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
         "version" => return Some(session::version(inner).boxed_local()),
         "context" => return Some(async { contexts::choose(inner) }.boxed_local()),
         "doctor" => return Some(doctor::run(inner).boxed_local()),
-        "plan" => return Some(configuration::plan(inner).boxed_local()),
-        "apply" => return Some(configuration::apply(inner).boxed_local()),
         "export" => return Some(configuration::export(inner).boxed_local()),
         "schema" => return Some(async { configuration::schema() }.boxed_local()),
         _ => {}

@@ -1,115 +1,147 @@
 //! Merges files into one configuration, and remembers where each part came from.
 
-use std::{
-    cell::OnceCell,
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, rc::Rc};
 
 use authrai_protocol::webhook::format_of;
-use authrai_sys::untrusted;
-use clap::ArgMatches;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::outline::Outline;
-use crate::{Exit, Failure, output::unreadable};
-
-/// Maximum YAML nodes in a file. The parser's default is too low for 20,000 agents.
-const NODES_MAX: usize = 1_000_000;
+use super::source::{Source, invalid};
+use crate::{Exit, Failure};
 
 /// A configuration and its sources.
 pub struct Files {
+    /// The merged sections, as `POST /v1/configuration/plan` takes them.
     pub configuration: Value,
-    files: Vec<File>,
-    /// For each section, the documents that add to it, in order.
+    /// For each section, what adds to it, in order.
     parts: BTreeMap<String, Vec<Part>>,
 }
 
-struct File {
-    name: String,
-    text: String,
-    /// One per YAML document. Parsed only when a line number is needed.
-    outlines: OnceCell<Vec<Outline>>,
-}
-
-/// One document's share of a section.
+/// A share of a section.
 struct Part {
-    file: usize,
-    document: usize,
     /// The index of its first entry in the merged section.
     start: usize,
+    definition: Definition,
+}
+
+enum Definition {
+    /// The entries are written in this YAML document.
+    Written { source: Rc<Source>, document: usize },
+    /// One entry is derived from files of another format.
+    Derived(Vec<Origin>),
+}
+
+/// Where a field of a derived entry is defined.
+pub struct Origin {
+    field: String,
+    source: Rc<Source>,
+    path: String,
+}
+
+impl Origin {
+    /// States that `field` and everything in it come from `path` in `source`. The field is a suffix
+    /// such as `.tools[2]`, or empty for the whole entry. The longest field that matches applies.
+    pub fn new(field: impl Into<String>, source: &Rc<Source>, path: impl Into<String>) -> Self {
+        Self { field: field.into(), source: Rc::clone(source), path: path.into() }
+    }
+
+    /// Translates a path within the entry to one within the source, if this origin covers it.
+    fn translate(&self, field: &str) -> Option<String> {
+        let rest = field.strip_prefix(&self.field)?;
+        (rest.is_empty() || rest.starts_with(['.', '['])).then(|| format!("{}{rest}", self.path))
+    }
+}
+
+impl Default for Files {
+    fn default() -> Self {
+        Self { configuration: json!({}), parts: BTreeMap::new() }
+    }
 }
 
 impl Files {
-    /// Reads the files and folders in `--file`.
+    /// Merges the `documents` of `source`.
     ///
     /// # Errors
-    /// If one cannot be read or parsed, or holds a secret, or if there is nothing to apply.
-    pub fn read(flags: &ArgMatches) -> Result<Self, Failure> {
-        let mut paths = Vec::new();
-        for given in flags.get_many::<String>("file").into_iter().flatten() {
-            collect(Path::new(given), &mut paths)?;
-        }
-        let mut all = Self { configuration: json!({}), files: Vec::new(), parts: BTreeMap::new() };
-        for path in paths {
-            let (name, text) = match path.to_str() {
-                Some("-") => ("(standard input)".into(), std::io::read_to_string(std::io::stdin())),
-                _ => (path.display().to_string(), std::fs::read_to_string(&path)),
-            };
-            let text = text.map_err(|error| unreadable(&name, &error))?;
-            all.add(name, text)?;
-        }
-        if all.parts.is_empty() {
-            let message = "found no configuration. Pass YAML or JSON files with sections such as `agents`; `authrai export` shows the format";
-            return Err(Failure::new(Exit::Data, message));
-        }
-        all.resolve_urls(|name| std::env::var(name).ok())?;
-        Ok(all)
-    }
-
-    fn add(&mut self, name: String, text: String) -> Result<(), Failure> {
-        let documents: Vec<Value> = parse(&text).map_err(|error| {
-            let line = error.location().map_or(1, |it| it.line());
-            invalid(&format!("{name}:{line}: {}", error.without_snippet()))
-        })?;
-        self.files.push(File { name, text, outlines: OnceCell::new() });
-        let file = self.files.len() - 1;
+    /// If one is not a map of sections, or sets a section that cannot be combined.
+    pub fn add(&mut self, source: Source, documents: Vec<Value>) -> Result<(), Failure> {
+        let source = Rc::new(source);
         for (document, value) in documents.into_iter().enumerate() {
             let Value::Object(sections) = value else {
+                let place = source.place(document, "");
                 return Err(invalid(&format!(
-                    "{}: must be a map of sections, such as `agents`",
-                    self.place(file, document, "")
+                    "{place}: must be a map of sections, such as `agents`"
                 )));
             };
-            // A null section is not managed, so a file that was cut short prunes nothing.
-            for (section, value) in
-                sections.into_iter().filter(|(name, it)| name != "$schema" && !it.is_null())
-            {
-                self.merge(Part { file, document, start: 0 }, section, value)?;
+
+            for (section, value) in sections {
+                // A null section is not managed, so a file that was cut short prunes nothing.
+                if section == "$schema" || value.is_null() {
+                    continue;
+                }
+
+                let definition = Definition::Written { source: Rc::clone(&source), document };
+                if !self.merge(&section, value, definition) {
+                    let here = source.place(document, &section);
+                    let first = self.place(&section);
+                    return Err(invalid(&format!(
+                        "{here}: {section} is also set at {first}, and only lists can be combined"
+                    )));
+                }
             }
         }
         Ok(())
     }
 
-    fn merge(&mut self, mut part: Part, section: String, value: Value) -> Result<(), Failure> {
-        match (&mut self.configuration[&section], value) {
+    /// Appends an entry that is derived from files of another format.
+    ///
+    /// # Errors
+    /// If a file sets `section` to something other than a list.
+    pub fn add_derived(
+        &mut self,
+        section: &str,
+        entry: Value,
+        origins: Vec<Origin>,
+    ) -> Result<(), Failure> {
+        if self.merge(section, Value::Array(vec![entry]), Definition::Derived(origins)) {
+            return Ok(());
+        }
+
+        Err(invalid(&format!("{}: {section} must be a list", self.place(section))))
+    }
+
+    /// Returns whether `value` could be combined with the rest of its section.
+    fn merge(&mut self, section: &str, value: Value, definition: Definition) -> bool {
+        let mut start = 0;
+        match (&mut self.configuration[section], value) {
             (Value::Array(all), Value::Array(more)) => {
-                part.start = all.len();
+                start = all.len();
                 all.extend(more);
             }
             (unset @ Value::Null, value) => *unset = value,
-            _ => {
-                let (here, (first, _)) =
-                    (self.place(part.file, part.document, &section), self.locate(&section));
-                let first = first.trim_end_matches([':', ' ']);
-                return Err(invalid(&format!(
-                    "{here}: {section} is also set at {first}, and only lists can be combined"
-                )));
-            }
+            _ => return false,
         }
-        self.parts.entry(section).or_default().push(part);
-        Ok(())
+
+        self.parts.entry(section.to_owned()).or_default().push(Part { start, definition });
+        true
+    }
+
+    /// Completes the configuration after the last file, with the URLs from environment variables.
+    ///
+    /// # Errors
+    /// If a file holds a secret, or there is nothing to apply.
+    pub fn finish(&mut self) -> Result<(), Failure> {
+        if self.parts.is_empty() {
+            let message = "found no configuration. Pass YAML or JSON files with sections such as \
+                           `agents`; `authrai export` shows the format";
+            return Err(Failure::new(Exit::Data, message));
+        }
+
+        self.resolve_urls(|name| std::env::var(name).ok())
+    }
+
+    /// Removes a section that the node does not store, such as `tests`. [`Files::locate`] still finds
+    /// its entries.
+    pub fn take(&mut self, section: &str) -> Option<Value> {
+        self.configuration.as_object_mut()?.remove(section)
     }
 
     /// Sets each webhook's `url` from the variable in its `url_env`, and rejects a chat's URL in a file.
@@ -143,67 +175,53 @@ impl Files {
 
     /// Maps a path in the configuration, such as `agents[3].owner`, to a prefix like `a.yaml:12: ` and
     /// the field within its entry. The prefix is empty if no file has the path.
-    pub fn locate<'a>(&self, path: &'a str) -> (String, &'a str) {
-        let section = path.split(['[', '.']).next().unwrap_or_default();
-        let indexed = path[section.len()..].strip_prefix('[').and_then(|it| it.split_once(']'));
-        let indexed = indexed.and_then(|(index, rest)| Some((index.parse::<usize>().ok()?, rest)));
-        let mut parts = self.parts.get(section).into_iter().flatten();
-        let found = match indexed {
-            Some((index, rest)) => parts.rfind(|it| it.start <= index).map(|part| {
-                (
-                    part,
-                    format!("{section}[{}]{rest}", index - part.start),
-                    rest.strip_prefix('.').unwrap_or("this entry"),
-                )
-            }),
-            None => parts.next().map(|part| (part, path.to_owned(), path)),
-        };
-        found.map_or((String::new(), path), |(part, local, field)| {
-            (self.place(part.file, part.document, &local) + ": ", field)
-        })
-    }
-
-    /// Returns `file:line` for a path within one document.
-    fn place(&self, file: usize, document: usize, path: &str) -> String {
-        let File { name, text, outlines } = &self.files[file];
-        let outline = outlines.get_or_init(|| parse(text).unwrap_or_default()).get(document);
-        format!("{name}:{}", outline.and_then(|it| it.line_of(path)).unwrap_or(1))
-    }
-}
-
-fn parse<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, serde_saphyr::Error> {
-    let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_nodes: NODES_MAX, max_events: 2 * NODES_MAX },
-        // As in YAML 1.2, `no` and `on` are strings.
-        strict_booleans: true,
-    };
-    serde_saphyr::from_multiple_with_options(text, options)
-}
-
-fn invalid(message: &str) -> Failure {
-    Failure::new(Exit::Data, untrusted::line(message))
-}
-
-/// Adds `path` or, if it is a folder, the YAML and JSON files below it, in order of their names.
-fn collect(path: &Path, all: &mut Vec<PathBuf>) -> Result<(), Failure> {
-    if !path.is_dir() {
-        all.extend((!all.iter().any(|it| it == path)).then(|| path.to_owned()));
-        return Ok(());
-    }
-    let entries = path.read_dir().and_then(|it| it.map(|entry| Ok(entry?.path())).collect());
-    let mut entries: Vec<PathBuf> = entries.map_err(|error| unreadable(&path.display(), &error))?;
-    entries.sort();
-    for entry in entries {
-        let name = entry.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-        let is_document = [".yaml", ".yml", ".json"].iter().any(|end| name.ends_with(end));
-        if !name.starts_with('.')
-            && !name.ends_with(".schema.json")
-            && (is_document || entry.is_dir())
-        {
-            collect(&entry, all)?;
+    pub fn locate(&self, path: &str) -> (String, String) {
+        match self.find(path) {
+            Some((place, field)) => (place + ": ", field),
+            None => (String::new(), path.to_owned()),
         }
     }
-    Ok(())
+
+    /// Returns `file:line` for a path in the configuration, or the path itself if no file has it.
+    pub fn place(&self, path: &str) -> String {
+        self.find(path).map_or_else(|| path.to_owned(), |(place, _)| place)
+    }
+
+    fn find(&self, path: &str) -> Option<(String, String)> {
+        let section = path.split(['[', '.']).next()?;
+        let parts = self.parts.get(section)?;
+        let Some((index, rest)) = split_index(&path[section.len()..]) else {
+            return match &parts.first()?.definition {
+                Definition::Written { source, document } => {
+                    Some((source.place(*document, path), path.to_owned()))
+                }
+                Definition::Derived(origins) => find_origin(origins, ""),
+            };
+        };
+
+        let part = parts.iter().rfind(|part| part.start <= index)?;
+        match &part.definition {
+            Definition::Written { source, document } => {
+                let local = format!("{section}[{}]{rest}", index - part.start);
+                let field = rest.strip_prefix('.').unwrap_or("this entry");
+                Some((source.place(*document, &local), field.to_owned()))
+            }
+            Definition::Derived(origins) => find_origin(origins, rest),
+        }
+    }
+}
+
+/// Splits `[3].owner` into 3 and `.owner`.
+fn split_index(path: &str) -> Option<(usize, &str)> {
+    let (index, rest) = path.strip_prefix('[')?.split_once(']')?;
+    Some((index.parse().ok()?, rest))
+}
+
+/// Returns `file:line` and the path in that file for a field of a derived entry.
+fn find_origin(origins: &[Origin], field: &str) -> Option<(String, String)> {
+    let candidates = origins.iter().filter_map(|origin| Some((origin, origin.translate(field)?)));
+    let (origin, path) = candidates.max_by_key(|(origin, _)| origin.field.len())?;
+    Some((origin.source.place(0, &path), path))
 }
 
 #[cfg(test)]
@@ -211,9 +229,11 @@ mod tests {
     use super::*;
 
     fn files(texts: &[&str]) -> Result<Files, String> {
-        let mut all = Files { configuration: json!({}), files: Vec::new(), parts: BTreeMap::new() };
+        let mut all = Files::default();
         for (name, text) in ('a'..).zip(texts) {
-            all.add(name.to_string(), (*text).to_owned()).map_err(|it| it.message)?;
+            let source = Source::new(name.to_string().into(), (*text).to_owned());
+            let documents = source.documents().map_err(|failure| failure.message)?;
+            all.add(source, documents).map_err(|failure| failure.message)?;
         }
         all.resolve_urls(|name| (name == "SET").then(|| "https://a".into()))
             .map_err(|it| it.message)?;
@@ -234,7 +254,31 @@ mod tests {
             ("prune", "prune"),
         ] {
             let (place, field) = all.locate(path);
-            assert_eq!(place + field, located);
+            assert_eq!(place + &field, located);
+        }
+    }
+
+    #[test]
+    fn a_derived_entry_leads_to_the_file_that_defines_each_field() {
+        let mut all = files(&["resources: [{name: a}]"]).unwrap();
+        let source = |name: &str, text: &str| Rc::new(Source::new(name.into(), text.into()));
+        let main = source("main", "upstreams:\n  b:\n    token_ttl: 1\n");
+        let tools = source("tools", "tools:\n  get: {}\n  put:\n    summary: x\n");
+        let origins = vec![
+            Origin::new("", &main, "upstreams.b"),
+            Origin::new(".tools[1]", &tools, "tools.put"),
+        ];
+        all.add_derived("resources", json!({"name": "b"}), origins).unwrap();
+
+        for (path, located) in [
+            ("resources[0].name", "a:1: name"),
+            ("resources[1]", "main:2: upstreams.b"),
+            ("resources[1].token_ttl", "main:3: upstreams.b.token_ttl"),
+            ("resources[1].tools[1].summary", "tools:4: tools.put.summary"),
+            ("resources[1].tools[10]", "main:2: upstreams.b.tools[10]"),
+        ] {
+            let (place, field) = all.locate(path);
+            assert_eq!(place + &field, located);
         }
     }
 

@@ -1,0 +1,76 @@
+//! Errors, warnings and notes about a configuration, each with its file and line.
+
+use authrai_sys::untrusted;
+use clap::ArgMatches;
+use serde_json::Value;
+
+use super::files::Files;
+use crate::{
+    Exit, Failure,
+    output::counted,
+    styled::{self, Look, Text},
+};
+
+/// Builds the failure for the `errors` of a 422 problem, each with a `field` and a `message`.
+pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
+    let mut report = "the configuration is not valid, so nothing was changed:".to_owned();
+    for error in errors {
+        let path = error["field"].as_str().unwrap_or_default();
+        let (place, field) = files.locate(path.strip_prefix("configuration.").unwrap_or(path));
+        let message = error["message"].as_str().unwrap_or_default();
+        let message = message.replace("field of this request", "known field");
+
+        report += "\n  ";
+        report += &untrusted::line(&format!("{place}{field} {message}"));
+    }
+
+    Failure::new(Exit::Data, report)
+}
+
+/// Returns one line for each of a plan's `warnings`, which have a `level`, a `path` and a `message`.
+pub fn lines(files: &Files, warnings: &[Value]) -> Vec<Text> {
+    warnings.iter().map(|warning| line(files, warning)).collect()
+}
+
+fn line(files: &Files, warning: &Value) -> Text {
+    let level = if is_note(warning) { Look::Faint.of("note") } else { Look::Waiting.of("warning") };
+    let (place, field) = files.locate(warning["path"].as_str().unwrap_or_default());
+    let message = warning["message"].as_str().unwrap_or_default();
+
+    if field.is_empty() {
+        return level + format!(": {message}");
+    }
+    level + format!(": {place}{field}: {message}")
+}
+
+/// Prints a plan's `warnings` to standard output.
+///
+/// # Errors
+/// If standard output cannot be written.
+pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
+    let room = styled::columns();
+    let wrapped: Vec<_> =
+        lines(files, warnings).iter().flat_map(|line| line.wrapped(room)).collect();
+    styled::show(&wrapped)
+}
+
+/// Enforces `--strict`.
+///
+/// # Errors
+/// With [`Exit::Data`] if the flag is set and there is a warning. Notes never fail.
+pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Failure> {
+    let count = warnings.iter().filter(|warning| !is_note(warning)).count();
+    if count == 0 || !flags.get_flag("strict") {
+        return Ok(());
+    }
+
+    let message = format!(
+        "the configuration has {}, and --strict allows none. Nothing was changed",
+        counted(count, "warning")
+    );
+    Err(Failure::new(Exit::Data, message))
+}
+
+fn is_note(warning: &Value) -> bool {
+    warning["level"] == "note"
+}

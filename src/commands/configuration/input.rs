@@ -1,0 +1,45 @@
+//! Reads the files of `plan`, `apply` and `check`.
+
+use authrai_cli::{
+    Failure,
+    remote::{
+        Client, Request,
+        configuration::{Files, Source, not_drift},
+    },
+};
+use authrai_gateway::config::Config;
+use clap::ArgMatches;
+
+use crate::commands::gateway::resource;
+
+/// Everything that `--file` names.
+pub struct Input {
+    /// The merged configuration.
+    pub files: Files,
+    /// The gateways whose upstreams define resources in it.
+    gateways: Vec<Config>,
+}
+
+impl Input {
+    /// Reads the files, without a secret or the network.
+    pub fn read(flags: &ArgMatches) -> Result<Self, Failure> {
+        let mut files = Files::default();
+        for source in Source::read_all(flags)? {
+            let documents = source.documents()?;
+            files.add(source, documents)?;
+        }
+
+        files.finish()?;
+        Ok(Self { files, gateways: Vec::new() })
+    }
+
+    /// Checks that every gateway is for the organization and environment of the client's key.
+    pub async fn check_tenant(&self, client: &Client) -> Result<(), Failure> {
+        if self.gateways.is_empty() {
+            return Ok(());
+        }
+
+        let session = client.send(&Request::get("/v1/session")).await.map_err(not_drift)?;
+        self.gateways.iter().try_for_each(|config| resource::check_tenant(config, &session))
+    }
+}
