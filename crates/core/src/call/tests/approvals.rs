@@ -68,7 +68,7 @@ fn an_approval_is_bound_to_its_digest_scope_and_target() {
     node.issue(30, 1, |it| it.target_service = ELSEWHERE.into());
     let id = node.approved(OWN, 5);
     let other_iban = json!({ "cents": 5, "iban": "other" });
-    type Change<'a> = &'a dyn Fn(&mut TokenRequest);
+    type Change<'a> = &'a dyn Fn(&mut CallRequest);
     let changes: [(u128, Change<'_>); 5] = [
         (OWN, &|it| it.call = Arc::new(refund(other_iban.clone(), 1))),
         (OWN, &with_tool("other", None)),
@@ -252,7 +252,7 @@ fn a_reviewer_cannot_use_their_approval_with_a_token_that_they_requested() {
 fn a_reviewer_sees_all_arguments_or_the_call_is_denied() {
     let most = limits::REVIEWED_ARGUMENTS_MAX_BYTES;
     let sized = |bytes| {
-        move |it: &mut TokenRequest| it.call = Some(Arc::new(refund(arguments_of(bytes), 1)))
+        move |request: &mut CallRequest| request.call = Arc::new(refund(arguments_of(bytes), 1))
     };
     let mut node = reviewed();
     let id = held(node.call_with(OWN, 5, sized(most)));
@@ -260,7 +260,8 @@ fn a_reviewer_sees_all_arguments_or_the_call_is_denied() {
     assert!(stored.as_deref() == Some(arguments_of(most).to_string().as_str()));
     let too_large = Ok(Outcome::NotAllowed(Rejected::Arguments));
     assert_eq!(node.call_with(OWN, 5, sized(most + 1)), too_large);
-    assert_eq!(node.request_token(5, sized(most + 1)), too_large);
+    let call = Arc::new(refund(arguments_of(most + 1), 1));
+    assert_eq!(node.request_token(5, |request| request.call = Some(call)), too_large);
     assert_eq!(kind(Node::new(Vec::new()).call_with(OWN, 5, sized(most + 1))), ALLOWED);
 }
 
