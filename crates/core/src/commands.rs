@@ -316,11 +316,11 @@ commands! { command;
     150 Restore: &[Setup], Committed, Harmless, Never;
     151 LiftSuspension: &[Operator], Everywhere, Harmless, Never;
     // Must be visible everywhere: a resource limits its tokens' scopes, and that limit is enforced
-    // by the nodes, not the core.
-    160 CreateResource: &[Key(ResourcesWrite)], Everywhere, Harmless, AtQuota;
+    // by the nodes, not the core. Creating, moving or deleting one also revokes tokens.
+    160 CreateResource: &[KeyWithBoth(ResourcesWrite, PoliciesWrite)], Everywhere, Harmless, AtQuota;
     161 UpdateResource: &[Key(ResourcesWrite)], Everywhere, RestoresAccess,
             if command.only_sets_limits() { AtDouble } else { AtQuota };
-    162 DeleteResource: &[Key(ResourcesWrite)], Everywhere,
+    162 DeleteResource: &[KeyWithBoth(ResourcesWrite, PoliciesWrite)], Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never;
     // An issuer's keys are a credential for every agent that trusts it.
     170 CreateTrustedIssuer: &[KeyWithBoth(TrustedIssuersWrite, AgentsWrite)],

@@ -20,6 +20,7 @@ use super::{
     id::Tenant,
     idempotency::IdempotencyEvent,
     policy::PolicyEvent,
+    protected_resource::ProtectedResourceEvent,
     scim_user::ScimUserEvent,
     session::SessionEvent,
     signing_key::SigningKeyEvent,
@@ -77,6 +78,9 @@ impl State {
         let grants = self.grants.due(at).take(most_large).map(|it| GrantEvent::Forgotten(it.id));
         let users = self.scim_users.orphans().take(most_large).map(ScimUserEvent::Forgotten);
         let budgets = self.budgets.expired(at).copied().map(BillingEvent::BudgetForgotten);
+        let targets = self.revoked_targets.all.expired(at).map(|(tenant, key)| {
+            ProtectedResourceEvent::RevocationForgotten(*tenant, Arc::clone(key))
+        });
         let replies = self.replies.records.expired(at);
         let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
         let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
@@ -95,6 +99,7 @@ impl State {
             .chain(grants.map(system))
             .chain(users.map(system))
             .chain(budgets.map(system))
+            .chain(targets.map(system))
             .chain(self.orphaned_key_removals(at).take(most_large).map(system))
             .chain(approvals)
             .chain(agents.map(system))

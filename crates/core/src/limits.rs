@@ -383,6 +383,9 @@ pub const AGENT_KEYS_MAX: usize = 4;
 
 /// Maximum protected resources per environment.
 pub const RESOURCES_PER_TENANT_MAX: usize = 1_000;
+/// Maximum URLs per environment whose earlier tokens and approvals are revoked, because a resource
+/// was created, moved or deleted there.
+pub const REVOKED_TARGETS_PER_TENANT_MAX: usize = 10_000;
 /// Maximum scopes per protected resource.
 pub const RESOURCE_SCOPES_MAX: usize = 100;
 /// Maximum length of a resource's documentation URL.

@@ -54,6 +54,7 @@ pub struct State {
     pub domains: crate::dns_domain::Domains,
     /// Protected resources.
     pub resources: crate::protected_resource::ProtectedResources,
+    pub revoked_targets: crate::protected_resource::RevokedTargets,
     pub trusted_issuers: crate::trust::TrustedIssuers,
     /// Agents' identities at trusted issuers.
     pub identities: crate::trust::Identities,

@@ -46,16 +46,18 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// tokens for it by URL, limited to its scopes. It is closed to people until you set
 /// `allowed_people`.
 ///
+/// Earlier tokens and approvals for the URL are revoked, because no rule of the resource saw them.
+///
 /// Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
 /// `agent_id` also requires the `agents:write` permission, because that agent can exchange the
 /// resource's tokens.
 #[utoipa::path(
     post, path = "/v1/resources", tag = "Resources", operation_id = "createResource",
     responses((status = 201, description = "The new resource.", body = Resource)),
-    security(("api_key" = ["resources:write"])),
+    security(("api_key" = ["resources:write", "policies:write"])),
 )]
 async fn create(
-    caller: Caller<perm::ResourcesWrite>,
+    caller: Caller<(perm::ResourcesWrite, perm::PoliciesWrite)>,
     Json(body): Json<CreateResource>,
 ) -> WriteResult<Resource> {
     caller.check_unread_responses()?;
@@ -112,7 +114,11 @@ async fn get(
 /// Update a resource
 ///
 /// Updates the fields that the request contains and returns the resource. Changes apply to new
-/// tokens. Changing `agent_id` also requires the `agents:write` permission.
+/// tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
+/// URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+///
+/// Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
+/// only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
 #[utoipa::path(
     patch, path = "/v1/resources/{id}", tag = "Resources", operation_id = "updateResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
@@ -125,21 +131,27 @@ async fn update(
     Json(body): Json<PatchResource>,
 ) -> WriteResult<Resource> {
     caller.check_unread_responses()?;
-    let completed = caller.propose(body.into_update(id)).await?;
+    let update = body.into_update(id);
+    if let Some(identifier) = &update.identifier {
+        check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
+    }
+
+    let completed = caller.propose(update).await?;
     Ok(Reply::ok(completed.map(|resource| resource.as_ref().into())))
 }
 
 /// Delete a resource
 ///
-/// Deletes a resource. Its tokens remain valid until they expire.
+/// Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
+/// `validation_failed` if an active rule names it.
 #[utoipa::path(
     delete, path = "/v1/resources/{id}", tag = "Resources", operation_id = "deleteResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The resource was deleted.", body = Deleted)),
-    security(("api_key" = ["resources:write"])),
+    security(("api_key" = ["resources:write", "policies:write"])),
 )]
 async fn delete(
-    caller: Caller<perm::ResourcesWrite>,
+    caller: Caller<(perm::ResourcesWrite, perm::PoliciesWrite)>,
     Id(id): Id<ResourceId>,
 ) -> WriteResult<Deleted> {
     Ok(Deleted::reply(caller.propose(protected_resource::DeleteResource(id)).await?, id))

@@ -7,7 +7,7 @@ use std::{
 
 use super::{Approval, ApprovalEvent, ApprovalStatus};
 use crate::{
-    Event, Millis, State,
+    Event, Fact, Millis, State,
     capacity::requester::Requester,
     id::{AgentId, OrgId},
     limits,
@@ -36,15 +36,19 @@ pub(crate) fn canceled_by(
 }
 
 /// Finds the open approvals that `events` invalidate. Diffing the state before and after catches
-/// every way of revoking a person, grant or token. Approvals beyond the recheck limit stay listed
+/// every way of revoking a person, grant, token or target. Approvals beyond the recheck limit stay listed
 /// but cannot be approved or collected.
 fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Arc<Approval>> {
     let orgs: BTreeSet<_> = events.iter().map(|event| event.chain.org).collect();
-    let with_source = orgs.into_iter().flat_map(OrgId::tenants).flat_map(|tenant| {
+    let revokes_target = events.iter().any(
+        |event| matches!(&event.fact, Fact::Resource(event) if !event.revoked_targets().is_empty()),
+    );
+    let candidates = orgs.into_iter().flat_map(OrgId::tenants).flat_map(|tenant| {
         let open = state.approvals.open_of(Requester::Tenant(tenant));
-        open.take_while(|it| it.source.is_some()).take(limits::APPROVALS_RECHECKED_MAX)
+        open.take_while(move |approval| revokes_target || approval.source.is_some())
+            .take(limits::APPROVALS_RECHECKED_MAX)
     });
-    let mut approvals: Vec<_> = with_source.collect();
+    let mut approvals: Vec<_> = candidates.collect();
     if !approvals.is_empty() {
         let mut after = state.clone();
         events.iter().for_each(|event| after.apply(event));
@@ -56,14 +60,23 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
 }
 
 impl State {
-    /// Whether the person, the grant and the subject token behind `approval` are still valid.
+    /// Whether no resource was created, moved or deleted at the approval's target since the request.
+    pub(super) fn target_holds(&self, approval: &Approval) -> bool {
+        let Approval { tenant, target_service, policy_epoch, .. } = approval;
+        !self.revoked_targets.revokes(*tenant, target_service, *policy_epoch)
+    }
+
+    /// Whether the target, the person, the grant and the subject token behind `approval` are still valid.
     pub(super) fn source_holds(&self, approval: &Approval, at: Millis) -> bool {
         let is_live = |id| self.tokens.get(&id).is_some_and(|it| !self.has_ended(it, at / 1000));
         let is_granted = |id| self.grants.get(&id).is_some_and(|it| self.is_live(it, at));
-        approval.source.as_ref().is_none_or(|source| {
-            source.on_behalf_of.is_none_or(|it| self.holds(&it) && it.grant.is_none_or(is_granted))
-                && source.parent.is_none_or(is_live)
-        })
+        self.target_holds(approval)
+            && approval.source.as_ref().is_none_or(|source| {
+                source
+                    .on_behalf_of
+                    .is_none_or(|it| self.holds(&it) && it.grant.is_none_or(is_granted))
+                    && source.parent.is_none_or(is_live)
+            })
     }
 
     /// Returns the approval's single-use token if it was collected and could still be consumed.

@@ -61,6 +61,8 @@ pub struct Approval {
     pub ttl_s: Option<Seconds>,
     /// The requested target.
     pub target_service: String,
+    /// The tenant's policy epoch at the request. See [`crate::protected_resource::RevokedTargets`].
+    pub policy_epoch: u64,
     /// The stated purpose.
     pub intent: Option<String>,
     /// The rule that requires the approval.

@@ -136,7 +136,11 @@ pub(crate) fn collect(
     let is_rule_same = approval.rule.policy == requested.rule.policy
         && approval.rule_digest == requested.rule_digest;
     let is_agent_same = approval.agent_digest == requested.agent_digest;
-    if !is_rule_same || !is_agent_same || !state.are_reviews_valid(approval, at) {
+    if !is_rule_same
+        || !is_agent_same
+        || !state.target_holds(approval)
+        || !state.are_reviews_valid(approval, at)
+    {
         return Err(Rejection::ApprovalStale(()));
     }
     let mut new = Approval { status: ApprovalStatus::Consumed, token, ..Approval::clone(approval) };

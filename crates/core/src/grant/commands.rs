@@ -12,6 +12,7 @@ use crate::{
     authority::caller::Caller,
     id::{AgentId, GrantId, PersonId, ResourceId},
     jwk, limits,
+    protected_resource::ProtectedResource,
     reply::Deleted,
     text::{self, invalid},
 };
@@ -62,7 +63,9 @@ impl Decide for Consent {
         if state.grants.contains(&self.id) {
             return Err(Rejection::IdTaken(KIND));
         }
-        self.check(state, caller)?;
+        let resource = state.resources.find(tenant, self.resource);
+        let resource = resource.ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
+        self.check(state, caller, resource)?;
         let (agent, created) = self.agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
         let grant = Arc::new(Grant {
@@ -76,6 +79,7 @@ impl Decide for Consent {
             agent_epoch: agent.token_epoch,
             client: self.client.clone(),
             resource: self.resource,
+            resource_moves: resource.moves,
             scope: self.scope.clone(),
             on_approval: self.on_approval.clone(),
             code_hash: self.code_hash,
@@ -98,9 +102,12 @@ impl Decide for Consent {
 }
 
 impl Consent {
-    fn check(&self, state: &State, caller: Caller<'_>) -> Result<(), Rejection> {
-        let resource = state.resources.find(caller.tenant()?, self.resource);
-        let resource = resource.ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
+    fn check(
+        &self,
+        state: &State,
+        caller: Caller<'_>,
+        resource: &ProtectedResource,
+    ) -> Result<(), Rejection> {
         let person = caller.session().and_then(|session| state.people.get(&session.person));
         if person.is_none_or(|it| resource.allowed_people.excludes(&state.facts_of(it)).is_some()) {
             return Err(Rejection::forbidden("the resource's allowed_people does not include you"));

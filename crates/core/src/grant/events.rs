@@ -11,6 +11,7 @@ use crate::{
     audited::{events, object, only, time},
     capacity::stored::Size,
     id::GrantId,
+    protected_resource::ProtectedResource,
 };
 
 events! {
@@ -64,11 +65,19 @@ impl GrantEvent {
 }
 
 impl State {
+    /// Returns the grant's resource, unless it was moved or deleted since the consent.
+    pub(crate) fn resource_of(&self, grant: &Grant) -> Option<&Arc<ProtectedResource>> {
+        self.resources
+            .get(&grant.resource)
+            .filter(|resource| resource.moves == grant.resource_moves)
+    }
+
     /// Whether the grant is unexpired at `at` and has not been revoked along with its person, its
-    /// agent or the agent's tokens.
+    /// agent, the agent's tokens or its resource.
     pub fn is_live(&self, grant: &Grant, at: Millis) -> bool {
         at < grant.ends_at()
             && self.holds(&grant.on_behalf_of())
+            && self.resource_of(grant).is_some()
             && self.agents.get(&grant.agent).is_some_and(|it| {
                 it.status != AgentStatus::Revoked && it.token_epoch == grant.agent_epoch
             })

@@ -90,6 +90,8 @@ pub struct Grant {
     pub client: GrantClient,
     /// The resource the tokens are for.
     pub resource: ResourceId,
+    /// The resource's [`crate::protected_resource::ProtectedResource::moves`] at consent.
+    pub resource_moves: u32,
     /// The scopes its tokens may have.
     pub scope: Vec<String>,
     /// Scopes available only through token exchange, with an approval each time.

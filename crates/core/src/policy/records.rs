@@ -85,7 +85,7 @@ pub struct Policies {
     pub(crate) steps: Counts<Tenant>,
     /// The digests of each policy's rules, computed when the policy is written.
     rule_digests: OrdMap<PolicyId, Arc<[Hash]>>,
-    /// Per tenant, how many times its policies or default decision have changed.
+    /// Per tenant, how many times its policies, resources or default decision have changed.
     pub(crate) epochs: OrdMap<Tenant, u64>,
     /// Open windows.
     pub(crate) windows: Windows,

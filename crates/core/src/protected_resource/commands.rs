@@ -10,7 +10,7 @@ use super::{
     TokenFormat, Tool, folded_name, tools,
 };
 use crate::{
-    Decide, Decided, Decision, Millis, Rejection, ResourceKind, Seconds, State, agent,
+    Decide, Decided, Decision, Millis, Permission, Rejection, ResourceKind, Seconds, State, agent,
     audited::{set, without_secrets},
     authority::caller::Caller,
     id::{AgentId, ResourceId},
@@ -74,6 +74,7 @@ impl Decide for CreateResource {
             person_claims: self.person_claims.clone(),
             tools: self.tools.clone(),
             allowed_people: self.allowed_people.clone(),
+            moves: 0,
             created_at,
             updated_at: created_at,
         };
@@ -82,17 +83,10 @@ impl Decide for CreateResource {
             let is_same = known.tenant == tenant && (changed_since || **known == resource);
             return Decision::repeated(known, is_same, KIND);
         }
-        text::filled("identifier", &self.identifier, limits::TARGET_SERVICE_MAX_CHARS)?;
-        text::filled("identifier", &self.key, limits::TARGET_SERVICE_MAX_CHARS)?;
         if self.agent.is_some() {
             caller.check_can_vouch_for_agents("agent_id")?;
         }
-        // The name index holds both the original and normalized URL, and each must map to one
-        // resource.
-        let is_taken = |name: &str| state.resources.with_identifier(tenant, name).is_some();
-        if is_taken(&self.key) || is_taken(&self.identifier) {
-            return Err(Rejection::Exists(KIND));
-        }
+        check_identifier(state, &resource)?;
         check(state, caller, &resource)?;
         let most = limits::RESOURCES_PER_TENANT_MAX;
         Rejection::check_room(
@@ -104,7 +98,21 @@ impl Decide for CreateResource {
     }
 }
 
-/// Validates the mutable fields.
+/// Checks that `resource` can take its identifier.
+fn check_identifier(state: &State, resource: &ProtectedResource) -> Result<(), Rejection> {
+    // The index holds both the original and normalized URL, and each must map to one resource.
+    for url in [&resource.identifier, &resource.key] {
+        text::filled("identifier", url, limits::TARGET_SERVICE_MAX_CHARS)?;
+        let holder = state.resources.with_identifier(resource.tenant, url);
+        if holder.is_some_and(|holder| holder.id != resource.id) {
+            return Err(Rejection::Exists(KIND));
+        }
+    }
+
+    state.revoked_targets.check_room(resource.tenant)
+}
+
+/// Validates the other fields.
 fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Result<(), Rejection> {
     check_name(state, resource)?;
     if resource.scopes.is_empty() || resource.scopes.len() > limits::RESOURCE_SCOPES_MAX {
@@ -188,10 +196,21 @@ fn check_group_patterns(patterns: &[String]) -> Result<(), Rejection> {
     Ok(())
 }
 
+/// A resource's URL.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identifier {
+    /// The URL as entered by its owner.
+    pub url: String,
+    /// The normalized URL.
+    pub key: String,
+}
+
 /// Updates a protected resource. `None` leaves a field unchanged; `Some(None)` clears it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateResource {
     pub id: ResourceId,
+    /// Moves the resource, which revokes the earlier tokens, grants and approvals at both URLs.
+    pub identifier: Option<Identifier>,
     pub name: Option<String>,
     /// Replaces all scopes.
     pub scopes: Option<Vec<ResourceScope>>,
@@ -221,11 +240,12 @@ impl UpdateResource {
             person_claims: _,
             tools: _,
             allowed_people: _,
+            identifier,
             name,
             token_format,
             documentation,
         } = self;
-        name.is_none() && token_format.is_none() && documentation.is_none()
+        identifier.is_none() && name.is_none() && token_format.is_none() && documentation.is_none()
     }
 }
 
@@ -237,6 +257,14 @@ impl Decide for UpdateResource {
             state.resources.find(caller.tenant()?, self.id).ok_or(Rejection::NotFound(KIND))?;
         let mut new = ProtectedResource::clone(old);
         let mut changed = Vec::new();
+        if let Some(Identifier { url, key }) = &self.identifier
+            && *url != *old.identifier
+        {
+            new.identifier = url.as_str().into();
+            new.key = key.as_str().into();
+            new.moves = old.moves.wrapping_add(1);
+            changed.push("identifier");
+        }
         set(&mut new.name, &self.name, "name", &mut changed);
         set(&mut new.scopes, &self.scopes, "scopes", &mut changed);
         set(&mut new.default_scope, &self.default_scope, "default_scope", &mut changed);
@@ -250,8 +278,17 @@ impl Decide for UpdateResource {
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        if new.agent.is_some() && new.agent != old.agent {
+
+        let is_moved = new.moves != old.moves;
+        if is_moved || new.name != old.name || !only_hides(old, &new) {
+            check_can_change_rules(caller)?;
+        }
+        // The resource's agent can exchange the tokens for its URL.
+        if new.agent.is_some() && (is_moved || new.agent != old.agent) {
             caller.check_can_vouch_for_agents("agent_id")?;
+        }
+        if is_moved {
+            check_identifier(state, &new)?;
         }
         check(state, caller, &new)?;
         new.updated_at = at;
@@ -260,7 +297,30 @@ impl Decide for UpdateResource {
     }
 }
 
-/// Deletes a protected resource. Its tokens remain valid.
+/// Whether the tools of `new` are those of `old`, except that more may be hidden.
+fn only_hides(old: &ProtectedResource, new: &ProtectedResource) -> bool {
+    let (Some(old), Some(new)) = (&old.tools, &new.tools) else {
+        return old.tools == new.tools;
+    };
+
+    old.len() == new.len()
+        && old
+            .iter()
+            .zip(new)
+            .all(|(old, new)| old == new || *new == Tool { hidden: true, ..old.clone() })
+}
+
+/// Rules refer to a resource's name, URL and tools, so changing those changes what rules protect.
+fn check_can_change_rules(caller: Caller<'_>) -> Result<(), Rejection> {
+    caller.check_has(Permission::PoliciesWrite).map_err(|_| {
+        Rejection::forbidden(
+            "changing a resource's name, identifier or tools also requires the permission \
+             policies:write, because rules depend on them. Hiding a tool does not",
+        )
+    })
+}
+
+/// Deletes a protected resource, and revokes its tokens, grants and approvals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteResource(pub ResourceId);
 

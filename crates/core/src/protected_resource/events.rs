@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{ProtectedResource, Tool};
+use super::{ProtectedResource, TargetRevocation, Tool};
 use crate::{
     Data, State,
     audited::{change, events, object, without_secrets},
     capacity::stored::Size,
     cluster::TrustAnchor,
-    id::ResourceId,
+    id::{ResourceId, Tenant},
 };
 
 events! {
@@ -28,6 +28,8 @@ events! {
     bookkeeping {
         /// The resource's organization was deleted.
         Forgotten(ResourceId);
+        /// Everything that was revoked at this normalized URL has expired.
+        RevocationForgotten(Tenant, Arc<str>);
     }
 }
 
@@ -57,7 +59,7 @@ impl ProtectedResourceEvent {
             Self::Updated(resource, ..) => {
                 Size::changed(largest_field(resource), resource, state.resources.get(&resource.id))
             }
-            Self::Deleted(_) | Self::Forgotten(_) => None,
+            Self::Deleted(_) | Self::Forgotten(_) | Self::RevocationForgotten(..) => None,
         }
     }
 
@@ -65,9 +67,36 @@ impl ProtectedResourceEvent {
         match self {
             Self::Created(resource) | Self::Updated(resource, ..) => {
                 state.resources.insert(Arc::clone(resource));
+                self.invalidate_decisions(state, resource.tenant);
             }
-            Self::Deleted(resource) => forget(state, resource.id),
+            Self::Deleted(resource) => {
+                forget(state, resource.id);
+                self.invalidate_decisions(state, resource.tenant);
+            }
             Self::Forgotten(id) => forget(state, *id),
+            Self::RevocationForgotten(tenant, key) => state.revoked_targets.remove(*tenant, key),
+        }
+    }
+
+    /// Returns the normalized URLs whose earlier tokens, grants and approvals the event revokes.
+    pub fn revoked_targets(&self) -> Vec<&Arc<str>> {
+        match self {
+            Self::Created(resource) | Self::Deleted(resource) => vec![&resource.key],
+            Self::Updated(new, old, _) if new.key != old.key => vec![&old.key, &new.key],
+            Self::Updated(new, old, _) if new.identifier != old.identifier => vec![&new.key],
+            Self::Updated(..) | Self::Forgotten(_) | Self::RevocationForgotten(..) => Vec::new(),
+        }
+    }
+
+    /// Makes pending evaluations and checks stale, and revokes what was decided for a URL that
+    /// gained or lost its resource.
+    fn invalidate_decisions(&self, state: &mut State, tenant: Tenant) {
+        state.policies.advance_epoch(tenant);
+
+        let revocation =
+            TargetRevocation { policy_epoch: state.policies.epoch(tenant), at: state.clock };
+        for key in self.revoked_targets() {
+            state.revoked_targets.insert(tenant, Arc::clone(key), revocation);
         }
     }
 }

@@ -7,6 +7,7 @@ mod allowed_people;
 mod commands;
 mod events;
 mod records;
+mod revoked_targets;
 mod signature;
 #[cfg(test)]
 mod tests;
@@ -14,11 +15,12 @@ mod tools;
 mod unit;
 
 pub use allowed_people::{AllowedPeople, Exclusion};
-pub use commands::{CreateResource, DeleteResource, UpdateResource};
+pub use commands::{CreateResource, DeleteResource, Identifier, UpdateResource};
 pub use events::ProtectedResourceEvent;
 pub use records::{
     PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
 };
+pub use revoked_targets::{RevokedTargets, TargetRevocation};
 pub use signature::{ArrayType, ObjectType, Property, SchemaError, Signature, Type};
 pub use tools::{TemplatePart, Tool};
 pub use unit::{Unit, UnitError};

@@ -73,6 +73,8 @@ pub struct ProtectedResource {
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: AllowedPeople,
+    /// How often its identifier has changed. Each change revokes its grants.
+    pub moves: u32,
     /// When the resource was created.
     pub created_at: Millis,
     /// When the resource was last updated.

@@ -28,7 +28,7 @@ use crate::{
     organization::{Deletion, Organization, OrganizationStatus, Removed, Settings},
     person::Person,
     policy::{Policy, ThrottleKey, Window},
-    protected_resource::ProtectedResource,
+    protected_resource::{ProtectedResource, TargetRevocation},
     scim_user::ScimUser,
     session::Session,
     signing_key::SigningKey,
@@ -287,6 +287,11 @@ contents! { state, no_other;
         identity.id.0, state.identities.insert(identity),
         needs state.agents.tenant_of(identity.agent) == Some(identity.tenant),
         "an identity of an unknown agent";
+    74 RevokedTarget((tenant, key, revocation) => (Tenant, Arc<str>, TargetRevocation)):
+        state.revoked_targets.all.iter()
+            .map(|((tenant, key), revocation)| (*tenant, Arc::clone(key), *revocation)),
+        [tenant.chain_key().as_slice(), key.as_bytes()].concat(),
+        state.revoked_targets.insert(tenant, key, revocation);
     76 Settings((tenant, settings) => (Tenant, Settings)):
         state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, settings.clone())),
         tenant.chain_key(), state.organizations.configure(tenant, settings),

@@ -70,6 +70,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Budget", AnHour, AnHour),
     ("ThrottleWindow", AnHour, NoTime),
     ("Answer", ADay, ADay),
+    ("RevokedTarget", FortyDays, FortyDays),
     // An erased local person's session is only removed by expiry.
     ("Session", ADay, ADay),
     // The test never redeems this grant's code. A redeemed grant lasts as long as the consent

@@ -36,7 +36,7 @@ fn a_token_block() -> TokenBlock {
     state.signing_keys.insert(Arc::new(a_signing_key()));
     state.tokens.insert(ALICE_TENANT, hash(3), a_live_token());
     let details = TokenDetails { intent: Some("c".into()), ..a_token() };
-    state.tokens.list(ALICE_TENANT, &details, (&some_secret_holders(), true));
+    state.tokens.describe(ALICE_TENANT, &details, details.access(some_secret_holders(), true, 1));
     state.tokens.insert(
         ALICE_TENANT,
         hash(4),

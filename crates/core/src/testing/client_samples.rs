@@ -55,6 +55,7 @@ pub fn new_resource(n: u8) -> CreateResource {
 
 pub fn update_resource(n: u128) -> UpdateResource {
     UpdateResource {
+        identifier: None,
         id: res(n),
         name: None,
         scopes: None,

@@ -19,7 +19,9 @@ impl State {
     /// Lists an issued token, if its agent exists.
     pub fn list_token(&mut self, details: &TokenDetails) {
         if let Some(tenant) = self.agents.tenant_of(details.agent) {
-            self.tokens.list(tenant, details, (&SecretHolders::default(), false));
+            let access =
+                details.access(SecretHolders::default(), false, self.policies.epoch(tenant));
+            self.tokens.describe(tenant, details, access);
         }
     }
 }

@@ -51,6 +51,7 @@ pub(crate) fn a_resource() -> ProtectedResource {
         agent: Some(agent(1)),
         documentation: Some("f".into()),
         token_ttl_s: 4,
+        moves: 1,
         person_claims: PersonClaim::ALL.into(),
         tools: Some(vec![Tool {
             name: "g".into(),

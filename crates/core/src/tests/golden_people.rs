@@ -107,6 +107,7 @@ pub(crate) fn a_session() -> Session {
 
 pub(crate) fn a_grant() -> Grant {
     Grant {
+        resource_moves: 1,
         id: grt(1),
         tenant: ALICE_TENANT,
         person: usr(2),

@@ -78,6 +78,7 @@ pub(crate) fn an_approval() -> Approval {
         agent: agent(1),
         scope: vec!["a".into()],
         ttl_s: Some(2),
+        policy_epoch: 1,
         target_service: "b".into(),
         intent: None,
         rule: a_rule_ref(),

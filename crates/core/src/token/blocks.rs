@@ -175,7 +175,7 @@ mod tests {
             state.tokens.insert(agent.tenant, details.hash, live);
             let by =
                 SecretHolders::default().with(Party::ApiKey(ApiKeyId::from_ulid((n % 2).into())));
-            state.tokens.list(agent.tenant, &details, (&by, n % 5 < 2));
+            state.tokens.describe(agent.tenant, &details, details.access(by, n % 5 < 2, 0));
             if n.is_multiple_of(11) {
                 state.tokens.revoke(agent.tenant, id, n.into());
             }

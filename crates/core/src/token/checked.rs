@@ -151,7 +151,7 @@ impl TokenRequest {
             .filter(|it| it.agent_epoch == agent.token_epoch)
             .filter(|it| it.agent == agent.id && state.holds(&it.on_behalf_of()));
         let grant = grant.ok_or_else(ended)?;
-        let resource = state.resources.get(&grant.resource).ok_or_else(ended)?;
+        let resource = state.resource_of(grant).ok_or_else(ended)?;
         // A host's metadata determines whether it is a public client, unless its agent overrides
         // the metadata with its own redirect URIs.
         let is_pinned =

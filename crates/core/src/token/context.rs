@@ -3,7 +3,7 @@
 //! A token lists all its ancestors, and verification checks each against the current state. A
 //! revocation therefore invalidates all descendants immediately while changing only one record. A
 //! token never outlives its ancestors, so every relevant revocation is still in the state. The
-//! check avoids reading ancestors' records, which would rarely be in the CPU cache.
+//! check reads ancestors' records, which are rarely in the CPU cache, only for their targets.
 
 use authrai_token::{Actor, ContextClaims, PersonClaims};
 
@@ -22,7 +22,7 @@ pub enum EffectiveStatus {
     Valid,
     /// An ancestor's agent is paused.
     Paused,
-    /// An ancestor, or the authority to act for the person, was revoked.
+    /// An ancestor, the authority to act for the person, or the access to the target was revoked.
     Ended,
 }
 
@@ -106,8 +106,31 @@ impl TokenRecord {
 }
 
 impl State {
-    /// Returns a token's validity as determined by its context.
+    /// Whether a resource was created, moved or deleted at the token's target since it was issued.
+    pub fn is_target_revoked(&self, token: &TokenRecord) -> bool {
+        let Some(access) = &token.access else { return false };
+
+        self.agents.tenant_of(token.live.agent).is_some_and(|tenant| {
+            self.revoked_targets.revokes(tenant, &access.target_service, access.policy_epoch)
+        })
+    }
+
+    /// Like [`Self::is_target_revoked`], for the token or any of its ancestors.
+    fn has_revoked_target(&self, token: &TokenRecord) -> bool {
+        if self.revoked_targets.is_empty() {
+            return false;
+        }
+
+        let mut ancestors = token.ancestors().iter().filter_map(|one| self.tokens.get(&one.id));
+        self.is_target_revoked(token) || ancestors.any(|record| self.is_target_revoked(record))
+    }
+
+    /// Returns a token's validity as determined by its target and its context.
     pub fn context_status(&self, token: &TokenRecord) -> EffectiveStatus {
+        if self.has_revoked_target(token) {
+            return EffectiveStatus::Ended;
+        }
+
         let Some(context) = &token.context else { return EffectiveStatus::Valid };
         if context.on_behalf_of.is_some_and(|on_behalf_of| !self.holds(&on_behalf_of)) {
             return EffectiveStatus::Ended;

@@ -11,7 +11,7 @@ use super::{
     RequestId, TokenContext, TokenDetails, TokenRecord,
 };
 use crate::{
-    Data, Hash, Millis, Seconds, SecretHolders, State, Subject,
+    Data, Hash, Millis, Seconds, State, Subject,
     audited::{Canonical, SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
     capacity::stored::Size,
@@ -270,7 +270,9 @@ impl State {
             self.tokens.set_context(tenant, details.id, Arc::clone(context));
         }
         let used_agent_key = matches!(from.client_auth, ClientAuth::Secret | ClientAuth::Key);
-        self.tokens.list(tenant, details, (&from.requesters, used_agent_key));
+        let access =
+            details.access(from.requesters.clone(), used_agent_key, self.policies.epoch(tenant));
+        self.tokens.describe(tenant, details, access);
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }
 
@@ -289,12 +291,14 @@ impl State {
     /// Sets a listed token's context.
     pub fn restore_context(&mut self, id: TokenId, context: Arc<TokenContext>) {
         let Some(tenant) = self.tenant_of_token(&id) else { return };
-        let Some(details) = self.tokens.get(&id).and_then(|it| self.details(it)) else { return };
+        if self.tokens.get(&id).is_none_or(|token| token.access.is_none()) {
+            return;
+        }
+
         // This changes the bytes charged for the token.
         self.tokens.unlist(tenant, id);
         self.tokens.set_context(tenant, id, context);
-        // The record already has its requesters.
-        self.tokens.list(tenant, &details, (&SecretHolders::default(), false));
+        self.tokens.list(tenant, id);
     }
 
     fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {

@@ -159,6 +159,7 @@ impl Granting<'_> {
             reason: None,
             token: None,
             replaced: Vec::new(),
+            policy_epoch: self.evaluation.policy_epoch,
             agent_digest: state.approval_digest(self.agent),
             source: checked.approval_source(),
         })

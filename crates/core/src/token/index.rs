@@ -10,7 +10,7 @@ use super::{
     LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists, TokenRecord,
 };
 use crate::{
-    Hash, Millis, SecretHolders, codec,
+    Hash, Millis, codec,
     collections::{Counts, Tree},
     id::{Tenant, TokenId},
     limits,
@@ -106,20 +106,20 @@ impl Tokens {
         self.counts.add(tenant, 1);
     }
 
-    /// Lists a token. A new record also gets its details, who requested it, and whether
-    /// they used the agent's key.
-    pub(crate) fn list(
-        &mut self,
-        tenant: Tenant,
-        details: &TokenDetails,
-        by: (&SecretHolders, bool),
-    ) {
+    /// Gives a new record its details, and lists it.
+    pub(crate) fn describe(&mut self, tenant: Tenant, details: &TokenDetails, access: TokenAccess) {
         let Some(record) = self.records.get_mut(&details.id) else { return };
         if record.access.is_none() {
             record.issued_at = u32::try_from(details.issued_at).unwrap_or(u32::MAX);
-            record.access = Some(Self::intern(&mut self.accesses, details, by));
+            record.access = Some(Self::intern(&mut self.accesses, access));
             record.intent.clone_from(&details.intent);
         }
+        self.lists.insert(tenant, record.live, record.context.as_deref(), bytes_of(record));
+    }
+
+    /// Lists a token that already has its details.
+    pub(super) fn list(&mut self, tenant: Tenant, id: TokenId) {
+        let Some(record) = self.records.get(&id) else { return };
         self.lists.insert(tenant, record.live, record.context.as_deref(), bytes_of(record));
     }
 
@@ -132,20 +132,10 @@ impl Tokens {
     }
 
     /// Interns a new record's access.
-    fn intern(
-        known: &mut OrdMap<Arc<TokenAccess>, u64>,
-        details: &TokenDetails,
-        (requesters, used_agent_key): (&SecretHolders, bool),
-    ) -> Arc<TokenAccess> {
-        let access = Arc::new(TokenAccess {
-            target_service: Arc::clone(&details.target_service),
-            scope: Arc::clone(&details.scope),
-            requesters: requesters.clone(),
-            used_agent_key,
-        });
+    fn intern(known: &mut OrdMap<Arc<TokenAccess>, u64>, access: TokenAccess) -> Arc<TokenAccess> {
         let (shared, records) = match known.get_key_value(&access) {
             Some((shared, records)) => (Arc::clone(shared), *records),
-            None => (access, 0),
+            None => (Arc::new(access), 0),
         };
         known.insert(Arc::clone(&shared), records + 1);
         shared

@@ -41,7 +41,7 @@ pub(super) struct Dependency {
 }
 
 impl Dependency {
-    fn of(context: Option<&TokenContext>) -> Option<Self> {
+    pub(super) fn of(context: Option<&TokenContext>) -> Option<Self> {
         let (parent, on_behalf_of) = (context?.parent(), context?.on_behalf_of);
         (parent.is_some() || on_behalf_of.is_some()).then_some(Self { parent, on_behalf_of })
     }

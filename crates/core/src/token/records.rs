@@ -60,6 +60,8 @@ pub struct TokenAccess {
     pub requesters: SecretHolders,
     /// Whether the request was authenticated with the agent's own secret or keys.
     pub used_agent_key: bool,
+    /// The tenant's policy epoch at issuance. See [`crate::protected_resource::RevokedTargets`].
+    pub policy_epoch: u64,
 }
 
 /// An issued token's record. Has everything verification needs, so that claims are never parsed.
@@ -144,6 +146,24 @@ pub struct TokenDetails {
     pub issued_at: Seconds,
     /// The `exp` claim.
     pub expires_at: Seconds,
+}
+
+impl TokenDetails {
+    /// Returns the token's access, given the fields that the API does not show.
+    pub(crate) fn access(
+        &self,
+        requesters: SecretHolders,
+        used_agent_key: bool,
+        policy_epoch: u64,
+    ) -> TokenAccess {
+        TokenAccess {
+            target_service: Arc::clone(&self.target_service),
+            scope: Arc::clone(&self.scope),
+            requesters,
+            used_agent_key,
+            policy_epoch,
+        }
+    }
 }
 
 impl TokenRecord {

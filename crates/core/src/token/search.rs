@@ -14,6 +14,9 @@ use crate::{
     token::relations::Relation,
 };
 
+/// The bits of an id that follow its timestamp.
+const ULID_RANDOM_BITS: u32 = 80;
+
 /// A token's `sub`: the party it acts on behalf of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TokenSubject {
@@ -96,8 +99,8 @@ impl State {
         self.tokens.lists.live_of_agent(agent.id).saturating_sub(ended)
     }
 
-    /// Counts listed tokens that were invalidated through their context, and returns whether the
-    /// count is exact (at most `most` dependencies). Reads only data that snapshots contain.
+    /// Counts listed tokens that were invalidated through their context or target, and returns
+    /// whether the count is exact (at most `most` of each are examined). Reads only data that snapshots contain.
     pub(super) fn count_ended(
         &self,
         tenant: Tenant,
@@ -105,14 +108,43 @@ impl State {
         now: Seconds,
         most: usize,
     ) -> (u64, bool) {
-        let has_ended = |Dependency { parent, on_behalf_of }: &Dependency| {
-            let is_gone = |id| self.tokens.get(&id).is_none_or(|it| self.has_ended(it, now));
-            on_behalf_of.is_some_and(|on_behalf_of| !self.holds(&on_behalf_of))
-                || parent.is_some_and(is_gone)
-        };
-        let mut all = self.tokens.lists.dependencies(tenant, agent);
-        let ended = all.by_ref().take(most).filter(|(dependency, _)| has_ended(dependency));
-        (ended.map(|(_, tokens)| tokens).sum(), all.next().is_none())
+        let mut dependencies = self.tokens.lists.dependencies(tenant, agent);
+        let mut ended = 0;
+        for (dependency, tokens) in dependencies.by_ref().take(most) {
+            if self.has_dependency_ended(dependency, now) {
+                ended += tokens;
+            }
+        }
+
+        let mut earlier = self.listed_before_target_revocation(tenant, agent);
+        for token in earlier.by_ref().take(most).filter_map(|id| self.tokens.get(&id)) {
+            let is_counted = Dependency::of(token.context.as_deref())
+                .is_some_and(|dependency| self.has_dependency_ended(&dependency, now));
+            ended += u64::from(!is_counted && self.is_target_revoked(token));
+        }
+
+        (ended, dependencies.next().is_none() && earlier.next().is_none())
+    }
+
+    fn has_dependency_ended(&self, dependency: &Dependency, now: Seconds) -> bool {
+        dependency.on_behalf_of.is_some_and(|on_behalf_of| !self.holds(&on_behalf_of))
+            || dependency.parent.is_some_and(|parent| {
+                self.tokens.get(&parent).is_none_or(|parent| self.has_ended(parent, now))
+            })
+    }
+
+    /// Returns the listed tokens that may be older than the tenant's latest revocation of a target.
+    fn listed_before_target_revocation(
+        &self,
+        tenant: Tenant,
+        agent: Option<AgentId>,
+    ) -> impl Iterator<Item = TokenId> {
+        self.revoked_targets.latest(tenant).into_iter().flat_map(move |at| {
+            // An id starts with the time on the node that issued the token.
+            let ms = at.saturating_add(2 * limits::ISSUED_AT_SKEW_MAX_S * 1000);
+            let first_later = TokenId::from_ulid(u128::from(ms) << ULID_RANDOM_BITS);
+            self.tokens.lists.newest(tenant, agent, Some(first_later), 0)
+        })
     }
 
     /// Returns candidates older than `after` from the most selective filter, newest first.
@@ -194,6 +226,7 @@ impl State {
         let is_live = |token: &TokenRecord| {
             u64::from(token.live.expires_at) > now
                 && self.own_status(&token.live) != EffectiveStatus::Ended
+                && !self.is_target_revoked(token)
         };
         let (mut open, mut found, mut left) = (vec![id], 0, limits::SEARCHED_MAX_ITEMS);
         while let Some(parent) = open.pop() {

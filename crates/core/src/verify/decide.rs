@@ -166,7 +166,8 @@ fn check_issued<'a>(
     }
     let context = state.context_status(issued);
     if context == EffectiveStatus::Ended {
-        return Err(Reason::OriginRevoked);
+        let is_own = state.is_target_revoked(issued);
+        return Err(if is_own { Reason::Revoked } else { Reason::OriginRevoked });
     }
     if u64::from(live.expires_at) <= now_s {
         return Err(Reason::Expired);

@@ -6,7 +6,7 @@ use authrai_core::{
     State,
     change_set::Change,
     id::{AgentId, ResourceId, Tenant},
-    protected_resource::{self, DeleteResource, UpdateResource, folded_name},
+    protected_resource::{self, DeleteResource, Identifier, UpdateResource, folded_name},
 };
 use authrai_http::problem::{ApiResult, Problem};
 use authrai_protocol::oauth::resource_key;
@@ -125,12 +125,13 @@ fn one(
     agent_id.into_iter().for_each(|id| planner.create_early(id));
     let new = CreateResource { agent_id, ..entry }.into_command(id);
     let subject = Subject::new(ConfiguredKind::Resource, &new.name, id, path);
-    let change = match planner.before.resources.get(&id) {
+    let old = planner.before.resources.get(&id).cloned();
+    if old.as_ref().is_none_or(|old| *old.key != new.key) {
+        check_identifier(planner.state(), planner.tenant.org, &new.key)?;
+    }
+    let change = match old {
         Some(_) => Change::UpdateResource(replacing(new)),
-        None => {
-            check_identifier(planner.state(), planner.tenant.org, &new.key)?;
-            Change::CreateResource(new)
-        }
+        None => Change::CreateResource(new),
     };
     let describe = |state: &State| Some(export::resource(state, agents, state.resources.get(&id)?));
     planner.make(subject, (Phase::Switch, change), describe).map(drop)
@@ -140,6 +141,7 @@ fn one(
 fn replacing(new: protected_resource::CreateResource) -> UpdateResource {
     UpdateResource {
         id: new.id,
+        identifier: Some(Identifier { url: new.identifier, key: new.key }),
         name: Some(new.name),
         scopes: Some(new.scopes),
         default_scope: Some(new.default_scope),

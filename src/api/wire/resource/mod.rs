@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use authrai_core::{
     id::AgentId,
     limits,
-    protected_resource::{PersonClaim, ProtectedResource, TokenFormat, UpdateResource},
+    protected_resource::{Identifier, PersonClaim, ProtectedResource, TokenFormat, UpdateResource},
 };
 use authrai_http::extract::{Checked, fields::object, request_body, rules};
 use authrai_protocol::oauth::resource_key;
@@ -88,9 +88,11 @@ fn page_url(value: Value) -> Checked<String> {
 request_body! {
     /// Parameters for registering a resource.
     pub struct CreateResource {
-        /// The resource's URL, which is the `aud` of its tokens. Cannot be changed later.
+        /// The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+        /// tokens and approvals for this URL.
         required identifier: String as schema::ResourceUrl = identifier,
-        /// The resource's name.
+        /// The name by which rules refer to the resource. Must be unique in the environment, ignoring
+        /// case, and cannot be `any`, a URL or an ID.
         required name: String as schema::Name = name,
         /// The scopes that the resource defines.
         #[schema(min_items = 1, max_items = 100)]
@@ -147,7 +149,10 @@ request_body! {
     /// Changes to a resource, as a JSON merge patch (RFC 7396): omitted fields keep their values,
     /// and null removes a value.
     pub struct PatchResource {
-        /// The resource's name.
+        /// The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
+        /// approvals for the old and the new URL are revoked.
+        changeable identifier: String as schema::ResourceUrl = identifier,
+        /// The resource's name. Its rules follow it.
         changeable name: String as schema::Name = name,
         /// The scopes that the resource defines. Replaces the existing scopes.
         #[schema(min_items = 1, max_items = 100)]
@@ -178,6 +183,10 @@ impl PatchResource {
     pub fn into_update(self, id: authrai_core::id::ResourceId) -> UpdateResource {
         UpdateResource {
             id,
+            // The body was validated, so the URL has a key.
+            identifier: self
+                .identifier
+                .map(|url| Identifier { key: resource_key(&url).unwrap_or_default(), url }),
             name: self.name,
             scopes: self.scopes,
             default_scope: self.default_scope,

@@ -1,0 +1,89 @@
+//! Targets whose earlier tokens and approvals are revoked.
+//!
+//! Creating, moving or deleting a resource changes which rules protect its URL, so nothing that was
+//! decided before may be used there afterward. One record revokes all of it, however much there is:
+//! tokens and approvals carry the policy epoch in which they were decided.
+
+use std::sync::Arc;
+
+use authrai_token::target::normalized;
+use imbl::OrdSet;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Millis, Rejection,
+    collections::{Counts, Expires, Expiring},
+    id::Tenant,
+    limits,
+};
+
+/// The latest revocation at a target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TargetRevocation {
+    /// The first policy epoch whose decisions hold.
+    pub policy_epoch: u64,
+    pub at: Millis,
+}
+
+impl Expires for TargetRevocation {
+    /// Returns a time by which everything that it revoked has expired.
+    fn expires_at(&self) -> Millis {
+        let lifetime_s = limits::APPROVAL_TTL_MAX_S.max(limits::TTL_MAX_S);
+        self.at.saturating_add((lifetime_s + 2 * limits::EXPIRY_MARGIN_S) * 1000)
+    }
+}
+
+/// The revocations that may still affect something.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RevokedTargets {
+    /// By tenant and normalized URL.
+    pub(crate) all: Expiring<(Tenant, Arc<str>), TargetRevocation>,
+    by_time: OrdSet<(Tenant, Millis, Arc<str>)>,
+    counts: Counts<Tenant>,
+}
+
+impl RevokedTargets {
+    /// Whether no tenant has any.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Whether something that `tenant` decided for `target` in `policy_epoch` is revoked.
+    pub(crate) fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
+        if self.counts.get(&tenant) == 0 {
+            return false;
+        }
+
+        let revocation = self.all.get(&(tenant, normalized(target).as_ref().into()));
+        revocation.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
+    }
+
+    /// Returns the time of `tenant`'s latest revocation.
+    pub(crate) fn latest(&self, tenant: Tenant) -> Option<Millis> {
+        let of_tenant = (tenant, 0, Arc::from(""))..(tenant, Millis::MAX, Arc::from(""));
+        self.by_time.range(of_tenant).next_back().map(|(_, at, _)| *at)
+    }
+
+    /// Checks that `tenant` can create or move one more resource. Deletions are always possible.
+    pub(super) fn check_room(&self, tenant: Tenant) -> Result<(), Rejection> {
+        Rejection::check_room(
+            self.counts.get(&tenant) as usize,
+            limits::REVOKED_TARGETS_PER_TENANT_MAX,
+            "URLs at which this environment created, moved or deleted a resource in the last 30 days",
+        )
+    }
+
+    pub(crate) fn insert(&mut self, tenant: Tenant, key: Arc<str>, revocation: TargetRevocation) {
+        self.remove(tenant, &key);
+        self.by_time.insert((tenant, revocation.at, Arc::clone(&key)));
+        self.counts.add(tenant, 1);
+        self.all.insert((tenant, key), revocation);
+    }
+
+    pub(super) fn remove(&mut self, tenant: Tenant, key: &Arc<str>) {
+        if let Some(old) = self.all.remove(&(tenant, Arc::clone(key))) {
+            self.by_time.remove(&(tenant, old.at, Arc::clone(key)));
+            self.counts.subtract(tenant, 1);
+        }
+    }
+}
