@@ -29,8 +29,6 @@ pub struct ToolCall {
     pub call_id: Option<String>,
     /// A JSON object in RFC 8785 form.
     pub arguments: Arc<str>,
-    /// Whether `authorization_details` had the arguments next to `type`. Responses keep that form.
-    pub is_flat: bool,
     /// The part of the arguments that conditions see.
     pub visible: Arc<Visible>,
     /// SHA-256 of the RFC 8785 form of `[tool, call_id, arguments]`.
@@ -109,7 +107,6 @@ impl ToolCall {
         Ok(Self {
             tool,
             call_id,
-            is_flat: false,
             visible: Arc::new(Visible::of(arguments, json.len())),
             arguments: json.into(),
             digest: digest.finalize().into(),
@@ -117,8 +114,7 @@ impl ToolCall {
     }
 
     /// Reads a call from `authorization_details` (RFC 9396), which must hold exactly one object.
-    /// Its `type` is the tool. Its `arguments` member holds the arguments; without that member, all
-    /// other members do.
+    /// Its `type` is the tool. Its `arguments` member holds the arguments.
     ///
     /// # Errors
     ///
@@ -133,15 +129,9 @@ impl ToolCall {
         };
         check_tool_name(&tool).map_err(|rule| CallError::new("[0].type", rule))?;
         let Some(arguments) = members.remove("arguments") else {
-            let is_own = |name: &&String| folds_to(name, "type") || folds_to(name, "arguments");
-            if let Some(name) = members.keys().find(is_own) {
-                let rule = "differs from type or arguments only by case; move it into arguments";
-                return Err(CallError::new(&member(name), rule).under("[0]"));
-            }
-            return match Self::new(tool, members.into(), None) {
-                Ok(call) => Ok(Self { is_flat: true, ..call }),
-                Err(it) => Err(CallError { field: it.field.replacen("arguments", "[0]", 1), ..it }),
-            };
+            let rule = "is required; put the call's arguments in this object, as in \
+                        {\"type\": \"refund\", \"arguments\": {\"cents\": 5}}";
+            return Err(CallError::new("[0].arguments", rule));
         };
         let call_id = match members.remove("call_id") {
             None => None,
@@ -266,12 +256,8 @@ mod tests {
     #[test]
     fn details_hold_exactly_one_call() {
         let expected = call(r#"{"cents":5}"#).map(|it| it.digest);
-        for details in [
-            json!([{"type": "refund", "cents": 5}]),
-            json!([{"type": "refund", "arguments": {"cents": 5}}]),
-        ] {
-            assert_eq!(ToolCall::from_details(details).map(|it| it.digest), expected);
-        }
+        let details = json!([{"type": "refund", "arguments": {"cents": 5}}]);
+        assert_eq!(ToolCall::from_details(details).map(|call| call.digest), expected);
         let with_id = json!([{"type": "refund", "arguments": {"cents": 5}, "call_id": "1"}]);
         assert_ne!(ToolCall::from_details(with_id).map(|it| it.digest), expected);
         for (details, field) in [
@@ -280,9 +266,9 @@ mod tests {
             (json!([{"type": "a b"}]), "[0].type"),
             (json!([{"type": "a", "arguments": {}, "cents": 5}]), "[0].cents"),
             (json!([{"type": "a", "arguments": 5}]), "[0].arguments"),
-            (json!([{"type": "a", "n": 1e99}]), "[0].n"),
-            (json!([{"type": "a", "Type": "b"}]), "[0].Type"),
-            (json!([{"type": "a", "Arguments": {}}]), "[0].Arguments"),
+            (json!([{"type": "a", "arguments": {"n": 1e99}}]), "[0].arguments.n"),
+            (json!([{"type": "a", "cents": 5}]), "[0].arguments"),
+            (json!([{"type": "a", "Arguments": {}}]), "[0].arguments"),
         ] {
             assert_eq!(ToolCall::from_details(details).map_err(|it| it.field), Err(field.into()));
         }

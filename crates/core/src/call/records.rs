@@ -18,8 +18,6 @@ pub struct Call {
     pub tool: String,
     /// See [`ToolCall::call_id`].
     pub call_id: Option<String>,
-    /// See [`ToolCall::is_flat`].
-    pub is_flat: bool,
     /// [`ToolCall::digest`]. Never published, because arguments are often easy to guess.
     pub digest: Hash,
     /// Random bytes that hide the digest in events.
@@ -38,19 +36,9 @@ pub struct Call {
 impl Call {
     /// Wraps a call that a node received. `salt` must be fresh.
     pub fn new(call: ToolCall, salt: [u8; 16]) -> Self {
-        let ToolCall { tool, call_id, is_flat, arguments, visible, digest } = call;
+        let ToolCall { tool, call_id, arguments, visible, digest } = call;
         let (bytes, arguments, visible) = (arguments.len() as u64, Some(arguments), Some(visible));
-        Self {
-            tool,
-            call_id,
-            is_flat,
-            digest,
-            salt,
-            bytes,
-            arguments,
-            audited: Vec::new(),
-            visible,
-        }
+        Self { tool, call_id, digest, salt, bytes, arguments, audited: Vec::new(), visible }
     }
 
     /// Returns the call as it enters the log, with the arguments named in `audited`. It keeps all

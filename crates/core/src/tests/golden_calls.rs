@@ -17,7 +17,6 @@ pub(crate) fn a_call() -> Arc<Call> {
     Arc::new(Call {
         tool: "t".into(),
         call_id: Some("i".into()),
-        is_flat: true,
         digest: hash(1),
         salt: [2; 16],
         bytes: 2,

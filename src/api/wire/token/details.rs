@@ -45,15 +45,12 @@ pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
     })
 }
 
-/// Converts a call for a response, in the form in which it arrived. Returns `None` if its arguments
-/// were not kept.
+/// Converts a call for a response. Returns `None` if its arguments were not kept.
 pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
     let (tool, arguments) = (json!(call.tool), call.arguments.as_deref()?);
-    let rest = match (call.is_flat, &call.call_id) {
-        (true, _) if arguments == "{}" => "}".to_owned(),
-        (true, _) => arguments.replacen('{', ",", 1),
-        (false, None) => format!(r#","arguments":{arguments}}}"#),
-        (false, Some(id)) => format!(r#","call_id":{},"arguments":{arguments}}}"#, json!(id)),
+    let rest = match &call.call_id {
+        None => format!(r#","arguments":{arguments}}}"#),
+        Some(id) => format!(r#","call_id":{},"arguments":{arguments}}}"#, json!(id)),
     };
     RawValue::from_string(format!(r#"[{{"type":{tool}{rest}]"#))
         .ok()
@@ -90,8 +87,7 @@ mod tests {
     #[test]
     fn details_are_shown_as_they_were_sent() {
         for sent in [
-            json!([{"type": "a"}]),
-            json!([{"type": "a", "cents": 5, "to": {"iban": "\"x"}}]),
+            json!([{"type": "a", "arguments": {"cents": 5, "to": {"iban": "\"x"}}}]),
             json!([{"type": "a", "arguments": {}}]),
             json!([{"type": "a", "call_id": "\"1", "arguments": {"rate": 1.5}}]),
         ] {
@@ -102,9 +98,9 @@ mod tests {
 
     #[test]
     fn the_field_and_the_parameter_accept_the_same_details() {
-        let own = 2 + json::OBJECT_VALUES + 1;
+        let own = 2 + 2 * json::OBJECT_VALUES + 1;
         for (items, fits) in [(DETAILS_JSON.values - own, true), (DETAILS_JSON.values, false)] {
-            let details = json!([{"type": "a", "items": vec![0; items]}]);
+            let details = json!([{"type": "a", "arguments": {"items": vec![0; items]}}]);
             assert_eq!(of_parameter(&details.to_string()).is_ok(), fits, "{items}");
             assert_eq!(read(details).is_ok(), fits, "{items}");
         }
