@@ -187,6 +187,6 @@ pub const SETTLE_WAIT_MAX_MS: u64 = 1_500;
 /// How many callers' worth of calls an environment can send per second.
 pub const CALLER_RATE_SHARES: u32 = 4;
 /// Shortest `attempt_id` of a call. All of an environment's callers share one namespace.
-pub const CALL_ATTEMPT_ID_MIN_CHARS: usize = 16;
+pub const ATTEMPT_ID_MIN_CHARS: usize = 16;
 /// Longest `attempt_id`.
 pub const ATTEMPT_ID_MAX_CHARS: usize = 200;

@@ -17,7 +17,7 @@ use authrai_http::{
         fields::{Fields, FromFields},
         request_body, rules,
     },
-    limits::{ATTEMPT_ID_MAX_CHARS, CALL_ATTEMPT_ID_MIN_CHARS},
+    limits::{ATTEMPT_ID_MAX_CHARS, ATTEMPT_ID_MIN_CHARS},
     problem::denial::throttle_message,
 };
 use authrai_token::call::ToolCall;
@@ -45,8 +45,8 @@ request_body! {
         required required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
         /// A random string of at least 16 characters, new for each execution of a tool. Reuse it
         /// only to retry a request whose response was lost.
-        required attempt_id: String as schema::CallAttemptId =
-            rules::text(CALL_ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
+        required attempt_id: String as schema::AttemptId =
+            rules::text(ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
         /// Distinguishes calls with equal arguments, so that each needs its own approval.
         optional call_id: String as schema::CallId = rules::string,
         /// The approval to consume. With it, the call is admitted in no other way, and never opens

@@ -264,9 +264,6 @@ schemas! {
     Arguments(Box<RawValue>) = any_object().examples([json!({"order": 8, "cents": 4900})]);
     /// Identifies one of several calls with equal arguments.
     CallId = text(call::CALL_ID_MAX_BYTES, "toolu_01A09q90qw90lq917835lq9").min_length(Some(1));
-    /// A random string that identifies one execution of a tool.
-    CallAttemptId = not_blank(crate::limits::ATTEMPT_ID_MAX_CHARS, "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8")
-        .min_length(Some(crate::limits::CALL_ATTEMPT_ID_MIN_CHARS));
     Allowed = words(["allowed"]);
     Denied = words(["denied"]);
     Throttled = words(["throttled"]);
@@ -286,7 +283,8 @@ schemas! {
     /// A CEL expression that returns an integer.
     Cost = limited(limits::CONDITION_MAX_BYTES, "call.arguments.cents");
     /// A random string that identifies one attempt to consume a token.
-    AttemptId = not_blank(crate::limits::ATTEMPT_ID_MAX_CHARS, "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8");
+    AttemptId = not_blank(crate::limits::ATTEMPT_ID_MAX_CHARS, "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8")
+        .min_length(Some(crate::limits::ATTEMPT_ID_MIN_CHARS));
     /// A CEL expression.
     Condition =
         limited(limits::CONDITION_MAX_BYTES, "request.ttl <= 300 && agent.owner == 'engineering'");

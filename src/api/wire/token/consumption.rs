@@ -6,7 +6,7 @@ use authrai_core::{
 };
 use authrai_http::{
     extract::{request_body, rules},
-    limits::ATTEMPT_ID_MAX_CHARS,
+    limits::{ATTEMPT_ID_MAX_CHARS, ATTEMPT_ID_MIN_CHARS},
 };
 use authrai_token::{call::ToolCall, target::normalized};
 use sha2::{Digest, Sha256};
@@ -24,9 +24,10 @@ request_body! {
         required token: String as schema::TokenText = rules::string,
         /// The name of the resource that received the token.
         required target_service: String as schema::TargetService = target_service,
-        /// A random string, unique to each request that your service receives. Reuse it only to
-        /// retry an attempt whose response was lost.
-        required attempt_id: String as schema::AttemptId = rules::text(1..=ATTEMPT_ID_MAX_CHARS),
+        /// A random string of at least 16 characters, new for each request that your service
+        /// receives. Reuse it only to retry an attempt whose response was lost.
+        required attempt_id: String as schema::AttemptId =
+            rules::text(ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
         /// The call that your service was asked to run. The token must be bound to the same call, or
         /// to none if this is omitted.
         optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
