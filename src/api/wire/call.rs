@@ -53,11 +53,12 @@ request_body! {
         /// another approval.
         optional approval_id: ApprovalId as schema::ApprovalId =
             rules::parsed("an approval ID (apr_ followed by 26 characters)"),
-        /// The required environment. In production, always send `live`.
-        optional environment: Environment as schema::Environment = environment,
-        /// Only accept tokens from this organization. By default, tokens from any organization are
-        /// accepted.
-        optional organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
+        /// The environment that your service belongs to. Take it from your configuration, never from
+        /// the token.
+        required environment: Environment as schema::Environment = environment,
+        /// The organization that your service belongs to. Take it from your configuration, never from
+        /// the token, because any tenant can get a token for your URL.
+        required organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
     }
 }
 
@@ -70,8 +71,8 @@ pub struct CallBody {
     /// SHA-256 of the `attempt_id`.
     pub attempt: Hash,
     pub approval: Option<ApprovalId>,
-    environment: Option<Environment>,
-    organization: Option<OrgId>,
+    environment: Environment,
+    organization: OrgId,
 }
 
 impl FromFields for CallBody {
@@ -95,8 +96,8 @@ impl CallBody {
     pub fn conditions<'a>(&'a self, token: &'a str) -> VerifyRequest<'a> {
         VerifyRequest {
             target_service: Some(&self.target_service),
-            environment: self.environment,
-            organization: self.organization,
+            environment: Some(self.environment),
+            organization: Some(self.organization),
             ..VerifyRequest::of(token)
         }
     }

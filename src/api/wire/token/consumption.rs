@@ -33,11 +33,12 @@ request_body! {
         optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
         /// Scopes that the token must cover. All are required.
         optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
-        /// The required environment. In production, always send `live`.
-        optional environment: Environment as schema::Environment = environment,
-        /// Only accept tokens from this organization. By default, tokens from any organization are
-        /// accepted.
-        optional organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
+        /// The environment that your service belongs to. Take it from your configuration, never from
+        /// the token.
+        required environment: Environment as schema::Environment = environment,
+        /// The organization that your service belongs to. Take it from your configuration, never from
+        /// the token, because any tenant can get a token for your URL.
+        required organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
         /// Has no effect, because a node without a lease cannot consume tokens.
         optional max_staleness: u64 as schema::StalenessSeconds = staleness,
     }
@@ -64,8 +65,8 @@ impl ConsumeToken {
             token,
             required_scope,
             target_service,
-            environment,
-            organization_id,
+            environment: Some(environment),
+            organization_id: Some(organization_id),
             authorization_details,
             max_staleness,
         };
