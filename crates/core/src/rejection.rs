@@ -182,6 +182,8 @@ stored_enum! {
         51 => AgentSuspended(()),
         /// The environment already has such a resource.
         60 => Exists(ResourceKind),
+        /// A call's target is not a registered resource, so no rule could name it.
+        64 => UnknownResource(()),
         /// The trusted issuer's token was already used or has expired, or the trust configuration
         /// changed.
         61 => ProofRejected(()),

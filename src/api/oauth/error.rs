@@ -61,6 +61,7 @@ const TABLE: &[(u16, &str, &[Code])] = &[
     (404, "invalid_request", &[Code::NO_SUCH_ROUTE]),
     (405, "invalid_request", &[Code::METHOD_NOT_ALLOWED]),
     (400, "invalid_authorization_details", &[Code::INVALID_AUTHORIZATION_DETAILS]),
+    (400, "invalid_target", &[Code::UNKNOWN_RESOURCE]),
     (400, "invalid_scope", &[Code::INSUFFICIENT_SCOPE]),
     (
         503,

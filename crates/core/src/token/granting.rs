@@ -77,6 +77,8 @@ impl Granting<'_> {
             RequestRef::Call(request) => request.check(state, at, agent, Some(evaluation)),
             RequestRef::Token(request) => request.check(state, at, agent, caller, evaluation),
         }?;
+        request.check_call_is_registered(state, agent.tenant)?;
+
         let delegators = || state.delegators_digest(&checked.provenance.delegation_chain);
         let person = checked.person().and_then(|id| state.people.get(&id));
         let (tenant, person) = (self.agent.tenant, person.map(|person| state.facts_of(person)));

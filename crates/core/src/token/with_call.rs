@@ -34,6 +34,18 @@ impl RequestRef<'_> {
         }
     }
 
+    /// Checks that a call's target is a resource of `tenant`.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::UnknownResource`].
+    pub fn check_call_is_registered(self, state: &State, tenant: Tenant) -> Result<(), Rejection> {
+        if self.call().is_some() && state.resources.at(tenant, self.target_service()).is_none() {
+            return Err(Rejection::UnknownResource(()));
+        }
+        Ok(())
+    }
+
     /// Returns the part of the call that its resource's list of tools rules out.
     pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
         let call = self.call()?;

@@ -181,6 +181,8 @@ codes! {
         "Add a claim that identifies the owner, as described in `detail`.";
     422 INVALID_AUTHORIZATION_DETAILS = "invalid_authorization_details", "The resource does not accept this call",
         "Call one of the resource's `tools` with that tool's scope, or add the tool to them.";
+    422 UNKNOWN_RESOURCE = "unknown_resource", "The call's target is not a registered resource",
+        "Use the `identifier` of a registered resource, not its name, or register the resource.";
     422 SUBJECT_TOKEN_REFUSED = "subject_token_refused", "The agent cannot exchange this token",
         "Use a valid token that lists this agent in `may_act` or was issued for this agent's \
          resource.";

@@ -212,6 +212,10 @@ impl From<Rejection> for Problem {
                 "Other requests checked the domain concurrently, so this result was not recorded. \
                  Retry the request.",
             ),
+            Rejection::UnknownResource(()) => Code::UNKNOWN_RESOURCE.problem(
+                "A call needs a registered resource, and this target is not one. Register it, or \
+                 use the identifier of a registered resource.",
+            ),
             Rejection::Exists(kind) => Code::ALREADY_EXISTS.problem(format!(
                 "This environment already has a {} with the same identifier. No changes were \
                  made. Update that one, or delete it first.",

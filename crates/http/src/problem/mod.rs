@@ -8,6 +8,7 @@ mod code;
 mod conversions;
 pub mod denial;
 pub mod error;
+pub mod unknown_resource;
 
 use std::borrow::Cow;
 

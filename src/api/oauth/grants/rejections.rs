@@ -79,6 +79,9 @@ fn rejected_part(problem: &Problem) -> Option<Rejected> {
     if problem.code == Code::INVALID_AUTHORIZATION_DETAILS {
         return Some(Rejected::Tool);
     }
+    if problem.code == Code::UNKNOWN_RESOURCE {
+        return Some(Rejected::Target);
+    }
     match problem.errors.first()?.field.as_str() {
         "scope" => Some(Rejected::Scope),
         "resource" | "target_service" => Some(Rejected::Target),

@@ -19,6 +19,7 @@ use authrai_http::{
         ApiResult, Code, Problem,
         denial::{call_message, not_allowed},
         error::reviewer_message,
+        unknown_resource,
     },
     request::client::Client,
     schema,
@@ -70,7 +71,8 @@ impl FromRequestParts<App> for Admitted {
 ///
 /// Fails with 401 `invalid_token` if the token is not valid for the resource, is single-use, or is
 /// for `any`; with 403 `insufficient_scope` if it lacks a scope; and with 409 `attempt_id_reused`
-/// if the `attempt_id` belongs to another call.
+/// if the `attempt_id` belongs to another call. The resource must be registered, or the request fails
+/// with 422 `unknown_resource`.
 #[utoipa::path(
     post, path = "/v1/calls", tag = "Calls", operation_id = "decideCall",
     request_body = DecideCall,
@@ -115,6 +117,8 @@ fn request_for(state: &State, token: &Valid<'_>, body: CallBody) -> ApiResult<Ca
     if target == ANY_TARGET {
         return Err(invalid_token("it is for any resource, but a call needs a token for this one"));
     }
+    unknown_resource::check(state, token.agent.tenant, target)?;
+
     let resource = state.resources.at(token.agent.tenant, target);
     let listed = resource.filter(|it| it.tools.is_some()).map(|it| it.tool(&body.call.tool));
     let scope = match listed {

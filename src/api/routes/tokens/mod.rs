@@ -133,7 +133,9 @@ async fn issue(
     let checked = details::check(&view.state, &request);
     drop(view);
     if let Err(problem) = checked {
-        record_rejection(&caller, &request, Rejected::Tool).await;
+        let is_unknown = problem.code == Code::UNKNOWN_RESOURCE;
+        let part = if is_unknown { Rejected::Target } else { Rejected::Tool };
+        record_rejection(&caller, &request, part).await;
         return Err(problem);
     }
     let allowed = agent.client.allowed_scope.as_ref();

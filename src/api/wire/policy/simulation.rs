@@ -21,7 +21,7 @@ use authrai_http::{
         pagination::written_bytes,
         request_body, rules,
     },
-    problem::{ApiResult, Problem, denial},
+    problem::{ApiResult, Problem, denial, unknown_resource},
 };
 use authrai_node::{actors::Explained, limits};
 use authrai_policy::{Matched, RequestSource};
@@ -229,6 +229,10 @@ impl Simulate {
         // A simulated request is never stored, so its call needs no secret salt.
         let mut request = body.into_request(issuer, signed, || [0; 16]);
         RequestRef::Token(&request).check_call_is_specific()?;
+        if request.call.is_some() {
+            unknown_resource::check(state, agent.tenant, &request.target_service)?;
+        }
+
         let (usual, mut parties) = match self.person.map(|it| it.into_facts(state, &agent)) {
             Some(person) => (RequestSource::Consent, Parties::of_consent(agent, person)),
             None => (RequestSource::ApiKey, Parties::of_agent(agent)),

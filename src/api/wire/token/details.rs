@@ -7,7 +7,7 @@ use authrai_core::{
 };
 use authrai_http::{
     extract::{Checked, fields::FieldErrors},
-    problem::{ApiResult, Code, Problem},
+    problem::{ApiResult, Code, Problem, unknown_resource},
 };
 use authrai_protocol::limits::DETAILS_JSON;
 use authrai_token::{
@@ -61,12 +61,15 @@ pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
 ///
 /// # Errors
 ///
+/// [`Code::UNKNOWN_RESOURCE`] if the target is not registered, or
 /// [`Code::INVALID_AUTHORIZATION_DETAILS`] if the resource's list of tools rules the call out.
 pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
     RequestRef::Token(request).check_call_is_specific()?;
     let tenant =
         request.call.as_ref().and_then(|_| state.agents.get(&request.agent)).map(|it| it.tenant);
     let (Some(call), Some(tenant)) = (&request.call, tenant) else { return Ok(()) };
+    unknown_resource::check(state, tenant, &request.target_service)?;
+
     let Some(part) = RequestRef::Token(request).rejected_by_resource(state, tenant) else {
         return Ok(());
     };

@@ -1,0 +1,58 @@
+//! Rejects a call whose target is not a registered resource, and suggests the nearest one.
+
+use authrai_core::{State, id::Tenant, protected_resource::folded_name};
+use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_token::target::normalized;
+
+use super::{ApiResult, Code};
+
+/// Maximum resources compared for a suggestion. Any caller can cause this work.
+const COMPARED_MAX: usize = 100;
+
+/// Checks that `target` is the identifier of one of `tenant`'s resources.
+///
+/// # Errors
+///
+/// [`Code::UNKNOWN_RESOURCE`].
+pub fn check(state: &State, tenant: Tenant, target: &str) -> ApiResult<()> {
+    if state.resources.at(tenant, target).is_some() {
+        return Ok(());
+    }
+
+    Err(Code::UNKNOWN_RESOURCE.problem(format!(
+        "{} is not the identifier of a registered resource in the {} environment, so no rule can \
+         protect its calls. {}",
+        quoted(target),
+        tenant.environment.as_str(),
+        fix(state, tenant, target)
+    )))
+}
+
+fn fix(state: &State, tenant: Tenant, target: &str) -> String {
+    if let Some(resource) = state.resources.by_name(tenant, target) {
+        return format!("It is a resource's name; use its identifier, {}.", resource.identifier);
+    }
+
+    let resources: Vec<_> = state.resources.list(&tenant).take(COMPARED_MAX).collect();
+    let spellings: Vec<String> = resources
+        .iter()
+        .flat_map(|resource| [without_scheme(&resource.key), folded_name(&resource.name)])
+        .collect();
+    let wanted = folded_name(&without_scheme(&normalized(target)));
+    let similar = nearest(&wanted, spellings.iter().map(String::as_str))
+        .and_then(|similar| spellings.iter().position(|spelling| spelling == similar));
+
+    match similar.map(|place| resources[place / 2]) {
+        Some(resource) => format!(
+            "Did you mean {} ({})? Otherwise, register it with `authrai apply`.",
+            resource.identifier,
+            quoted(&resource.name)
+        ),
+        None => "Register it with `authrai apply` or `authrai resource create`.".to_owned(),
+    }
+}
+
+/// A common scheme would make any two URLs look alike.
+fn without_scheme(url: &str) -> String {
+    url.split_once("://").map_or(url, |(_, rest)| rest).to_owned()
+}
