@@ -17,9 +17,10 @@ const SCHEMAS: [&str; Effect::NAMES.len()] =
 const RESTRICTING: &[&str] = &["deny", "throttle", "require_approval"];
 
 /// Fields that only some effects allow, and whether each is required.
-const OWN_FIELDS: [(&str, &[&str], bool); 11] = [
+const OWN_FIELDS: [(&str, &[&str], bool); 12] = [
     ("tools", RESTRICTING, false),
     ("except_tools", RESTRICTING, false),
+    ("except_scopes", RESTRICTING, false),
     ("max_ttl", &["allow"], false),
     ("name", &["throttle"], false),
     ("cost", &["throttle"], false),
@@ -33,10 +34,11 @@ const OWN_FIELDS: [(&str, &[&str], bool); 11] = [
 
 /// Template parts: the requests or calls that a rule matches, a throttle's window, the agents and
 /// conditions that any rule can name, and who has to approve.
-const REQUESTS: &str = "[{scopes:patterns}|Every request][ at {target_services:either}]";
+const REQUESTS: &str =
+    "[{scopes:patterns}|Every request][ at {resources:either}][ at {target_services:either}]";
 const CALLS: &str = "\
     Calls to [{tools:is *}any tool|{tools:patterns}][ other than {except_tools:patterns}]\
-    [ with {scopes:patterns}][ at {target_services:either}]";
+    [ outside {except_scopes:patterns}][ at {resources:either}]";
 const WINDOW: &str =
     "[ in {window_seconds:seconds}][{per:is organization} in total| per {per:words}| per agent]";
 const SELECTORS: &str = "\
@@ -56,7 +58,7 @@ const APPROVERS: &str = "\
 fn sentences() -> [Value; Effect::NAMES.len()] {
     let approvers = APPROVERS.replace('{', "{approvers.");
     let tokens = "[At most {limit:count token}|A limited number of tokens]";
-    let matched = "[ with {scopes:patterns}][ at {target_services:either}]";
+    let matched = "[ with {scopes:patterns}][ at {resources:either}][ at {target_services:either}]";
     let budget = "[ to a total {cost:cel} of {limit:number}| to {limit:number}]";
     [
         sentence(
