@@ -148,3 +148,6 @@ pub const STATS_MAX_MS: u64 = 20_000;
 pub const APPROVAL_INTERVAL_S: u64 = 5;
 /// Maximum counters in a policy's usage.
 pub const USAGE_COUNTERS_MAX: usize = 1_000;
+
+/// How often a write is checked while other writes keep changing the policies or resources.
+pub const CHECK_ATTEMPTS_MAX: usize = 20;

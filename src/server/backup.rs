@@ -124,6 +124,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
         action: restore.into(),
         idempotency: None,
         credential: None,
+        checked_in: None,
         client_address: None,
     }
 }

@@ -70,6 +70,9 @@ pub struct Command {
     pub idempotency: Option<IdempotencyClaim>,
     /// The API key's or agent's credential, unless the action already contains it.
     pub credential: Option<Credential>,
+    /// The policy epoch in which a node checked the command's result against the tenant's rules. In
+    /// any other epoch, the command is rejected as stale if it would change something.
+    pub checked_in: Option<u64>,
     /// The client's address, if one of the organization's environments records it.
     pub client_address: Option<IpAddr>,
 }
@@ -152,6 +155,9 @@ impl Resource {
 pub(super) enum Limited {
     /// Unlimited: the command revokes access at most once per resource, or API keys cannot run it.
     Never,
+    /// At four times the quota. Other commands stop long before, even with the revocations that can
+    /// follow them, so only commands of this kind can use up this reserve.
+    AtReserve,
     /// Limited at twice the quota: the command can be repeated indefinitely, but may be needed in
     /// an emergency.
     AtDouble,
@@ -234,7 +240,7 @@ use Allowed::{
     Agent, AnyKey, Key, KeyWithAll, KeyWithBoth, LiveKey, Node, Operator, Person, Provider, Setup,
     SigningIn,
 };
-use Limited::{AtDouble, AtQuota, Never};
+use Limited::{AtDouble, AtQuota, AtReserve, Never};
 use Permission::{
     AgentsWrite, ApiKeysWrite, ApprovalsWrite, AuditRead, BillingWrite, DomainsWrite, GrantsWrite,
     PeopleWrite, PoliciesWrite, ResourcesWrite, TokensIssue, TokensRevoke, TrustedIssuersWrite,
@@ -286,7 +292,8 @@ commands! { command;
     52  ReplaceOperatorKey: &[Setup], Everywhere, Harmless, Never;
     60  Tick: &[Node], Committed, Harmless, Never;
     70  CreatePolicy: &[Key(PoliciesWrite)], Committed, Harmless,
-            if command.rules.is_short_denial() { AtDouble } else { AtQuota };
+            if command.rules.is_emergency_denial() { AtReserve }
+            else if command.rules.is_short_denial() { AtDouble } else { AtQuota };
     71  UpdatePolicy: &[Key(PoliciesWrite)], Committed, Harmless,
             if command.only_deactivates() { Never }
             else if command.only_switches_or_denies() { AtDouble } else { AtQuota };

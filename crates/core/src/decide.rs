@@ -38,6 +38,12 @@ impl State {
                 credential.check_can_get_secret(caller, rotation)?;
             }
             let mut decision = action.decide(self, at, caller)?;
+            if let Some(epoch) = command.checked_in
+                && !decision.events.is_empty()
+                && epoch != self.policies.epoch(caller.tenant()?)
+            {
+                return Err(Rejection::Stale(()));
+            }
             // Every command that revokes access is `Visible::Everywhere`.
             if action.visible() == Visible::Everywhere {
                 let canceled =
@@ -103,6 +109,7 @@ fn check_quotas(
 fn allowance(environment: Environment, action: &Action) -> Option<Allowance> {
     let factor = match action.rules().limited {
         Limited::Never => return None,
+        Limited::AtReserve => 4,
         Limited::AtDouble => 2,
         Limited::AtQuota => 1,
     };

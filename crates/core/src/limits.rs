@@ -102,6 +102,11 @@ pub const ITEM_MAX_BYTES: usize = 256 * 1024;
 
 /// Maximum policies per environment.
 pub const POLICIES_PER_TENANT_MAX: usize = 1_000;
+/// Policies beyond [`POLICIES_PER_TENANT_MAX`] that an environment can create in an emergency: those
+/// that only deny, without conditions.
+pub const EMERGENCY_POLICIES_MAX: usize = 100;
+/// Steps beyond [`POLICY_STEPS_PER_TENANT_MAX`] that such policies can take.
+pub const EMERGENCY_POLICY_STEPS_MAX: u64 = 50_000;
 /// Maximum encoded size of a policy.
 pub const POLICY_MAX_BYTES: usize = 64 * 1024;
 /// Maximum policy changes per request.

@@ -126,8 +126,6 @@ replies! {
     12 => Approval(Arc<Approval>),
     /// The settings of an environment after the command.
     17 => Settings(Settings),
-    /// A batch of policy changes was applied.
-    18 => PoliciesApplied(PoliciesApplied),
     /// The webhook endpoint after the command.
     30 => Webhook(Arc<Webhook>),
     /// The delivery after the command.
@@ -194,11 +192,6 @@ pub struct Consumption {
     /// Whether the token is valid for this attempt. If not, verifying it gives the reason.
     pub is_won: bool,
 }
-
-/// The reply to [`super::policy::ApplyPolicies`]: each changed policy and its new revision, or
-/// `None` if it was deleted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PoliciesApplied(pub Vec<(PolicyId, Option<u64>)>);
 
 /// A throttle that denied a token or a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -64,12 +64,6 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "rules": [{"effect": "deny", "owners": ["sales"], "scopes": ["db.write"]}],
         }),
         "updatePolicy" => json!({"description": "Sales only reads the database"}),
-        "applyPolicies" => json!({
-            "changes": [{"action": "create", "policy": {
-                "name": "no exports", "rules": [{"effect": "deny", "scopes": ["db.export"]}],
-            }}],
-            "dry_run": true,
-        }),
         "replayPolicies" => json!({
             "changes": [{"action": "create", "policy": {
                 "name": "short tokens", "rules": [{"effect": "deny", "condition": "request.ttl > 600"}],

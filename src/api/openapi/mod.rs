@@ -360,7 +360,7 @@ fn is_creating(path: &str, method: &str, operation: &Value) -> bool {
     let rotates = ["rotate-key", "rotate", "rotate-secret"]
         .iter()
         .any(|end| path.ends_with(&format!("{{id}}/{end}")));
-    method == "post" && (creates || rotates || path == "/v1/policies/apply")
+    method == "post" && (creates || rotates)
 }
 
 /// Routes that count against a plan limit.

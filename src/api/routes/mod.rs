@@ -2,6 +2,7 @@
 
 pub mod agents;
 pub mod audit;
+mod checked;
 pub mod cluster;
 pub mod configuration;
 pub mod containment;

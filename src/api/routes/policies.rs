@@ -7,7 +7,8 @@ use authrai_core::{
     Permission, State,
     collections::Span,
     id::{AgentId, PolicyId, Tenant},
-    limits, policy,
+    limits,
+    policy::{self, CheckedRules},
 };
 use authrai_http::{
     admission::budget::ChangesNothing,
@@ -29,11 +30,12 @@ use axum::{
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use super::checked::CheckedWrite;
 use crate::api::wire::{
     Deleted,
     policy::{
         CreatePolicy, PatchPolicy, Policy, PolicyFilter,
-        change::{self, AppliedChanges, ApplyPolicies, PolicyChange},
+        change::PolicyChange,
         of_agent::AgentRules,
         replay::{Replay, ReplayPolicies},
         simulation::{Simulate, Simulation},
@@ -45,7 +47,6 @@ use crate::api::wire::{
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(create, list))
-        .routes(routes!(apply))
         .routes(routes!(simulate))
         .routes(routes!(replay))
         .routes(routes!(get, update, delete))
@@ -96,8 +97,8 @@ async fn written<P>(
 /// this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
 ///
 /// Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
-/// Refer to a resource by its identifier, not its name. `warnings` lists selectors that match
-/// nothing.
+/// That includes a resource, tool or argument that does not exist, and a comparison of the wrong
+/// type. `warnings` lists what is valid, but probably not intended.
 #[utoipa::path(
     post, path = "/v1/policies", tag = "Policies", operation_id = "createPolicy",
     responses((status = 201, description = "The new policy.", body = Policy)),
@@ -110,8 +111,16 @@ async fn create(
     caller.check_unread_responses()?;
     let effort = validation_cost(&body.rules);
     let create =
-        check(&caller, effort, |state, tenant| body.check(state, tenant, new_id())).await?;
-    Ok(Reply::created(written(&caller, caller.propose_once(create).await?).await))
+        check(&caller, effort, move |state, tenant| body.check(state, tenant, new_id())).await?;
+
+    let completed = if create.rules.rules.iter().any(policy::Rule::depends_on_resources) {
+        let is_emergency = create.rules.is_emergency_denial();
+        let write = CheckedWrite { is_emergency, ..CheckedWrite::once(&caller) };
+        write.propose(create).await?
+    } else {
+        caller.propose_once(create).await?
+    };
+    Ok(Reply::created(written(&caller, completed).await))
 }
 
 /// List policies
@@ -128,7 +137,8 @@ async fn list(
     caller: Caller<perm::PoliciesRead>,
     Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
 ) -> ApiResult<Response> {
-    let (tenant, most) = (caller.tenant(), limits::POLICIES_PER_TENANT_MAX);
+    let (tenant, most) =
+        (caller.tenant(), limits::POLICIES_PER_TENANT_MAX + limits::EMERGENCY_POLICIES_MAX);
     let is_wanted =
         move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
     let make = move |state: &State| {
@@ -197,7 +207,10 @@ async fn usage(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiR
 /// Update a policy
 ///
 /// Updates the fields that the request contains and returns the policy. To turn the policy on or
-/// off, set `is_active`. A new list of `rules` replaces all existing rules.
+/// off, set `is_active`. A new list of `rules` replaces all existing rules. New rules and an
+/// activation are checked like a new policy.
+///
+/// Fails with 409 `policy_changed` if the policy is no longer at the given `revision`.
 #[utoipa::path(
     patch, path = "/v1/policies/{id}", tag = "Policies", operation_id = "updatePolicy",
     params(("id" = schema::PolicyId, Path, description = "The policy's ID.")),
@@ -211,8 +224,21 @@ async fn update(
 ) -> WriteResult<Policy> {
     caller.check_unread_responses()?;
     let effort = validation_cost(body.rules.iter().flatten());
+    let expected = body.revision.map(|revision| (id, revision));
     let update = check(&caller, effort, move |state, tenant| body.check(state, tenant, id)).await?;
-    Ok(Reply::ok(written(&caller, caller.propose(update).await?).await))
+
+    let needs_check = match &update.rules {
+        Some(new) => new.rules.iter().any(policy::Rule::depends_on_resources),
+        None => update.is_active == Some(true),
+    };
+    let completed = if needs_check || expected.is_some() {
+        let is_emergency = update.rules.as_ref().is_some_and(CheckedRules::is_emergency_denial);
+        let write = CheckedWrite { is_emergency, expected, ..CheckedWrite::new(&caller) };
+        write.propose(update).await?
+    } else {
+        caller.propose(update).await?
+    };
+    Ok(Reply::ok(written(&caller, completed).await))
 }
 
 /// Delete a policy
@@ -227,40 +253,6 @@ async fn update(
 )]
 async fn delete(caller: Caller<perm::PoliciesWrite>, Id(id): Id<PolicyId>) -> WriteResult<Deleted> {
     Ok(Deleted::reply(caller.propose(policy::DeletePolicy(id)).await?, id))
-}
-
-/// Change several policies
-///
-/// Creates, updates and deletes policies atomically: either all changes take effect or none do, and
-/// no token request sees only some of them. With `dry_run`, nothing changes, but the request fails
-/// whenever the real one would.
-///
-/// Fails with 409 `policy_changed` if a policy is no longer at the `revision` given in its change,
-/// with 404 `not_found` if a change without a revision refers to an unknown policy, or with 422
-/// `validation_failed` if a change is invalid.
-#[utoipa::path(
-    post, path = "/v1/policies/apply", tag = "Policies", operation_id = "applyPolicies",
-    responses((status = 200, description = "The changes were applied, or would be in a dry run.", body = AppliedChanges)),
-    security(("api_key" = ["policies:write"])),
-)]
-async fn apply(
-    caller: Caller<perm::PoliciesWrite>,
-    Json(body): Json<ApplyPolicies>,
-) -> WriteResult<AppliedChanges> {
-    caller.check_unread_responses()?;
-    let (app, dry_run) = (&caller.app, body.dry_run.unwrap_or(false));
-    let changes = check_changes(&caller, body.changes).await?;
-    let completed = if dry_run {
-        // The real request would be decided after every earlier write.
-        catch_up(app, Client::Organization(caller.org())).await?;
-        app.policies.rehearse(caller.context(), changes.clone()).await?
-    } else {
-        caller.propose_once(changes.clone()).await?
-    };
-    let (view, tenant, applied) = (caller.view(), caller.tenant(), completed.value.clone());
-    let lint = move || change::lint(&view.state, tenant, &changes, &applied);
-    let warnings = app.pages.run(tenant.org, lint).await.ok();
-    Ok(Reply::ok(completed.map(|applied| AppliedChanges::new(applied, dry_run, warnings))))
 }
 
 /// Validates the rules in `changes` and builds the command. An error reports only the first invalid
@@ -369,7 +361,7 @@ async fn simulate(
 /// A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
 /// what was left out.
 ///
-/// Fails like `POST /v1/policies/apply` if the changes cannot be applied, or with 429
+/// Fails like the routes that make the changes if they cannot be made, or with 429
 /// `limit_reached` if the organization already has two replays running on the node.
 #[utoipa::path(
     post, path = "/v1/policies/replay", tag = "Policies", operation_id = "replayPolicies",

@@ -23,6 +23,7 @@ use axum::{
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use super::checked::CheckedWrite;
 use crate::api::{
     oauth::{allow_browsers, is_of_another},
     wire::{
@@ -63,7 +64,7 @@ async fn create(
     caller.check_unread_responses()?;
     let create = body.into_command(ResourceId::from_ulid(mint::ulid()));
     check_identifier(&caller.view().state, caller.org(), &create.key)?;
-    let completed = caller.propose_once(create).await?;
+    let completed = CheckedWrite::once(&caller).propose(create).await?;
     Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))
 }
 
@@ -136,7 +137,7 @@ async fn update(
         check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
     }
 
-    let completed = caller.propose(update).await?;
+    let completed = CheckedWrite::new(&caller).propose(update).await?;
     Ok(Reply::ok(completed.map(|resource| resource.as_ref().into())))
 }
 
@@ -154,7 +155,9 @@ async fn delete(
     caller: Caller<(perm::ResourcesWrite, perm::PoliciesWrite)>,
     Id(id): Id<ResourceId>,
 ) -> WriteResult<Deleted> {
-    Ok(Deleted::reply(caller.propose(protected_resource::DeleteResource(id)).await?, id))
+    let delete = protected_resource::DeleteResource(id);
+    let completed = CheckedWrite::new(&caller).propose(delete).await?;
+    Ok(Deleted::reply(completed, id))
 }
 
 /// Get a resource's public metadata

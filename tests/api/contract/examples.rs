@@ -40,7 +40,6 @@ const ORDER: &[(&str, &str)] = &[
     ("simulatePolicies", ""),
     ("replayPolicies", ""),
     ("searchSecret", ""),
-    ("applyPolicies", ""),
     ("updateSettings", ""),
     ("planConfiguration", ""),
     ("applyConfiguration", ""),

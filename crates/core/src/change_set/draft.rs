@@ -36,15 +36,14 @@ impl Draft {
     /// # Errors
     ///
     /// If the change is rejected, in which case the draft is unchanged.
-    pub fn rehearse(&mut self, tenant: Tenant, change: &Change) -> Result<usize, Rejection> {
-        let events = self.run(&action_of(change), Caller::ApiKey(&administrator(tenant)))?;
+    pub fn rehearse(&mut self, tenant: Tenant, action: &Action) -> Result<usize, Rejection> {
+        let events = self.run(action, Caller::ApiKey(&administrator(tenant)))?;
         Ok(audit_bytes(&events))
     }
 
-    /// Returns the permissions that `change` needs and `held` lacks. Some changes need more than
+    /// Returns the permissions that `action` needs and `held` lacks. Some changes need more than
     /// their row in the command table says, so this tries them out.
-    pub fn missing(&self, tenant: Tenant, change: &Change, held: Permissions) -> Vec<Permission> {
-        let action = action_of(change);
+    pub fn missing(&self, tenant: Tenant, action: &Action, held: Permissions) -> Vec<Permission> {
         let is_forbidden = |permissions| {
             let key = ApiKey { permissions, ..administrator(tenant) };
             let decided = permit(Caller::ApiKey(&key), action.rules().callers, "this caller")
@@ -137,7 +136,7 @@ impl Decide for ApplyChanges {
         }
         let (mut draft, mut all, mut bytes) = (Draft::new(state, at), Vec::new(), 0);
         for change in &self.changes {
-            let events = draft.run(&action_of(change), caller)?;
+            let events = draft.run(&change.to_action(), caller)?;
             // Someone else made the change first. Rejecting it also means that every change counts
             // toward the byte limit, which bounds the work.
             if events.is_empty() {
@@ -172,24 +171,27 @@ impl Decide for Contain {
     }
 }
 
-fn action_of(change: &Change) -> Action {
-    match change.clone() {
-        Change::UpdateSettings(it) => it.into(),
-        Change::ApplyPolicies(it) => it.into(),
-        Change::CreateAgent(it) => it.into(),
-        Change::UpdateAgent(it) => it.into(),
-        Change::RevokeAgent(it) => it.into(),
-        Change::CreateResource(it) => it.into(),
-        Change::UpdateResource(it) => it.into(),
-        Change::DeleteResource(it) => it.into(),
-        Change::CreateWebhook(it) => it.into(),
-        Change::UpdateWebhook(it) => it.into(),
-        Change::DeleteWebhook(it) => it.into(),
-        Change::CreateTrustedIssuer(it) => it.into(),
-        Change::UpdateTrustedIssuer(it) => it.into(),
-        Change::DeleteTrustedIssuer(it) => it.into(),
-        Change::AddIdentity(it) => it.into(),
-        Change::RemoveIdentity(it) => it.into(),
+impl Change {
+    /// Returns the command that makes this change on its own.
+    pub fn to_action(&self) -> Action {
+        match self.clone() {
+            Self::UpdateSettings(it) => it.into(),
+            Self::ApplyPolicies(it) => it.into(),
+            Self::CreateAgent(it) => it.into(),
+            Self::UpdateAgent(it) => it.into(),
+            Self::RevokeAgent(it) => it.into(),
+            Self::CreateResource(it) => it.into(),
+            Self::UpdateResource(it) => it.into(),
+            Self::DeleteResource(it) => it.into(),
+            Self::CreateWebhook(it) => it.into(),
+            Self::UpdateWebhook(it) => it.into(),
+            Self::DeleteWebhook(it) => it.into(),
+            Self::CreateTrustedIssuer(it) => it.into(),
+            Self::UpdateTrustedIssuer(it) => it.into(),
+            Self::DeleteTrustedIssuer(it) => it.into(),
+            Self::AddIdentity(it) => it.into(),
+            Self::RemoveIdentity(it) => it.into(),
+        }
     }
 }
 

@@ -14,7 +14,6 @@ use crate::{
     codec::stored_enum,
     id::{PolicyId, Tenant},
     limits,
-    reply::PoliciesApplied,
     text::invalid,
 };
 
@@ -67,14 +66,11 @@ impl PolicyChange {
 pub struct ApplyPolicies(pub Vec<PolicyChange>);
 
 impl Decide for ApplyPolicies {
-    type Reply = PoliciesApplied;
+    type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let tenant = caller.tenant()?;
-        let (after, events) = self.preview(state, at, tenant)?;
-        let revision = |id| after.policies.find(tenant, id).map(|policy| policy.revision);
-        let policies = self.0.iter().map(|change| (change.id(), revision(change.id())));
-        Ok(Decision::of(events, PoliciesApplied(policies.collect())))
+        let (_, events) = self.preview(state, at, caller.tenant()?)?;
+        Ok(Decision::of(events, ()))
     }
 }
 

@@ -42,8 +42,14 @@ impl Decide for CreatePolicy {
         let tenant = caller.tenant()?;
         let decision = self.decide_alone(state, at, tenant)?;
         if let (Ok(policy), false) = (&decision.reply, decision.events.is_empty()) {
-            check_count(state.policies.count(&tenant) + 1)?;
-            check_steps(state, policy)?;
+            let mut count = state.policies.count(&tenant) + 1;
+            let mut steps = steps_with(state, policy);
+            if self.rules.is_emergency_denial() {
+                count = count.saturating_sub(limits::EMERGENCY_POLICIES_MAX);
+                steps = steps.saturating_sub(limits::EMERGENCY_POLICY_STEPS_MAX);
+            }
+            check_count(count)?;
+            check_all_steps(steps)?;
         }
         Ok(decision)
     }
@@ -166,14 +172,14 @@ fn check_size(policy: &Policy) -> Result<(), Rejection> {
     Err(invalid("rules", message))
 }
 
-/// Checks the cost of evaluating all the tenant's active policies.
-fn check_steps(state: &State, new: &Policy) -> Result<(), Rejection> {
+/// Returns the cost of evaluating all the tenant's active policies, or 0 if `new` is not among them.
+fn steps_with(state: &State, new: &Policy) -> u64 {
     if !new.is_active {
-        return Ok(());
+        return 0;
     }
     let known = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
     let others = state.policies.steps.get(&new.tenant).saturating_sub(known);
-    check_all_steps(others.saturating_add(new.active_steps()))
+    others.saturating_add(new.active_steps())
 }
 
 /// Checks the resulting total cost of the tenant's active policies.
@@ -267,7 +273,7 @@ impl Decide for UpdatePolicy {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let decision = self.decide_alone(state, at, caller.tenant()?)?;
         if let Ok(policy) = &decision.reply {
-            check_steps(state, policy)?;
+            check_all_steps(steps_with(state, policy))?;
         }
         Ok(decision)
     }

@@ -273,6 +273,12 @@ impl CheckedRules {
         codec::encoded_len(self)
     }
 
+    /// Returns whether the rules are a short denial without conditions. Quotas keep a reserve for
+    /// those, so that one can be saved when nothing else can.
+    pub fn is_emergency_denial(&self) -> bool {
+        self.is_short_denial() && self.rules.iter().all(|rule| rule.condition.is_none())
+    }
+
     /// Returns whether all rules deny, and are short enough for an urgent request.
     pub(crate) fn is_short_denial(&self) -> bool {
         self.rules.0.bytes <= limits::URGENT_BODY_MAX_BYTES
@@ -284,6 +290,14 @@ impl Rule {
     /// Returns whether the rule can depend on a person's groups.
     pub fn reads_groups(&self) -> bool {
         self.groups.is_some() || self.condition.as_ref().is_some_and(|it| it.contains("groups"))
+    }
+
+    /// Returns whether the rule can be right or wrong depending on the registered resources.
+    pub fn depends_on_resources(&self) -> bool {
+        self.tools.is_some()
+            || self.resources.is_some()
+            || self.target_services.is_some()
+            || self.condition.as_ref().is_some_and(|text| text.contains("target_service"))
     }
 
     /// Returns the rule's parameters if it is a throttle.

@@ -243,6 +243,7 @@ pub fn command(actor: Actor, action: Action) -> Command {
         action,
         idempotency: None,
         credential: None,
+        checked_in: None,
         client_address: None,
     }
 }

@@ -219,10 +219,6 @@ fn policy_outcome_encodings_are_stable() {
         ),
         (Outcome::TokenDenied(Some(a_rule_ref())), "010d010000000000000000000000000000000102"),
         (Outcome::Settings(some_settings()), "011102010001010161000001"),
-        (
-            Outcome::PoliciesApplied(PoliciesApplied(vec![(pol(1), Some(2))])),
-            "011201000000000000000000000000000000010102",
-        ),
         (Outcome::TokenDenied(None), "010d00"),
         (Outcome::TokenThrottled(a_throttled()), "010e000000000000000000000000000000010203040506"),
         (

@@ -113,6 +113,7 @@ fn is_urgent_patch(patch: &Value) -> bool {
         "enabled" => value == false,
         "is_active" => value.is_boolean(),
         "rules" => is_denial(patch),
+        "revision" => true,
         "default_effect" => value == "deny",
         "clients" => value["dynamic_registration"] != true,
         "require_signature" | "verify_requires_target" | "registered_resources_only" => {

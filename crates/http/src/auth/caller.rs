@@ -129,6 +129,11 @@ impl<P, K> Caller<P, K> {
         Ok(self.app.requests.propose(self.idempotent_context(), command).await?)
     }
 
+    /// Returns the client whose share of the node's queues the request uses.
+    pub fn client(&self) -> Client {
+        waiter(&self.context)
+    }
+
     /// Runs `search` on this node's state, catching up and retrying if it finds nothing.
     pub async fn find<T>(
         &self,

@@ -26,6 +26,8 @@ pub struct RequestContext {
     pub idempotency: Option<IdempotentRequest>,
     /// The API key or agent credential, which the core rechecks.
     pub credential: Option<Credential>,
+    /// See [`authrai_core::Command::checked_in`].
+    pub checked_in: Option<u64>,
     /// The client's address, which reaches the log only if the organization records addresses.
     pub client_address: Option<IpAddr>,
 }
@@ -51,6 +53,7 @@ impl RequestContext {
             request_id,
             idempotency: None,
             credential: None,
+            checked_in: None,
             client_address: None,
         }
     }

@@ -10,6 +10,7 @@
 mod drafts;
 pub mod replay;
 mod scopes;
+mod turns;
 
 use std::{
     borrow::Cow,
@@ -167,6 +168,8 @@ pub struct Policies {
     /// The thread pool that evaluates and validates policies. Conditions can take milliseconds, so
     /// expensive ones never run on request threads.
     threads: Threads<OrgId>,
+    /// Orders the writes that the checker must see.
+    pub write_turns: turns::WriteTurns,
     /// The cache entries published by the actor.
     published: Arc<ArcSwap<OrdMap<Tenant, CacheEntry>>>,
 }
@@ -182,6 +185,7 @@ impl Policies {
             limiter: Limiter::new(limits::EVALUATIONS),
             replays: Limiter::new(limits::REPLAYS),
             threads: Threads::new("policies", threads)?,
+            write_turns: turns::WriteTurns::default(),
             published: Arc::default(),
         })
     }

@@ -243,7 +243,14 @@ impl Proposal {
         secret: Option<ReplySecret>,
     ) -> Self {
         let RequestContext {
-            actor, org, request_id, idempotency, credential, client_address, ..
+            actor,
+            org,
+            request_id,
+            idempotency,
+            credential,
+            checked_in,
+            client_address,
+            ..
         } = context;
         let client_address = client_address.filter(|_| state.organizations.records_addresses(org));
         let sealed = idempotency.as_ref().zip(secret.as_ref());
@@ -251,8 +258,15 @@ impl Proposal {
         let claim = idempotency.as_ref().map(|IdempotentRequest { key, request }| {
             IdempotencyClaim { record: key.record(), request: *request, sealed: sealed.clone() }
         });
-        let command =
-            Command { actor, request_id, action, idempotency: claim, credential, client_address };
+        let command = Command {
+            actor,
+            request_id,
+            action,
+            idempotency: claim,
+            credential,
+            checked_in,
+            client_address,
+        };
         Self { command, reader: ReplyReader { secret, idempotency, sealed } }
     }
 }

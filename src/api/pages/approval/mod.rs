@@ -118,6 +118,7 @@ impl<'a> ApprovalViewer<'a> {
             action: action.into(),
             idempotency: None,
             credential,
+            checked_in: None,
             client_address: None,
         };
         let decided = state.decide(now_ms(self.app, state), &command);

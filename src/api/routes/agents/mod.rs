@@ -15,6 +15,7 @@ use authrai_http::{
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
+use super::checked::CheckedWrite;
 use crate::api::wire::{
     agent::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
@@ -120,8 +121,9 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> ApiResult
 ///
 /// Updates the fields that the request contains and returns the agent. To pause the agent, set
 /// `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-/// until you set `status` to `active`. If a change to the name, owner or another field means that a
-/// rule no longer matches the agent, the response includes `warnings`.
+/// until you set `status` to `active`. If a change to the owner or another field means that a
+/// rule no longer matches the agent, the response includes `warnings`. A new name that would escape
+/// a restricting rule fails with 422 `validation_failed`.
 ///
 /// Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
 /// changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
@@ -139,8 +141,12 @@ async fn update(
     caller.check_unread_responses()?;
     let before = caller.view().state.clone();
     let old = before.agents.get(&id).cloned();
-    let completed =
-        caller.app.requests.agents().change(caller.context(), body.into_update(id)).await?;
+    let update = body.into_update(id);
+    let completed = if update.name.is_some() {
+        CheckedWrite::new(&caller).propose(update).await?
+    } else {
+        caller.app.requests.agents().change(caller.context(), update).await?
+    };
     let warnings = match old.filter(|old| old.policy_digest() != completed.value.policy_digest()) {
         Some(old) => rules_left(&caller, before, old).await,
         None => Vec::new(),

@@ -10,22 +10,15 @@ use authrai_core::{
 };
 use authrai_http::problem::ApiResult;
 use authrai_node::actors::NewAgent;
-use authrai_sys::untrusted::quoted;
 
 use super::{
     entries::Phase,
     export,
     planner::{Planner, Subject, check_unchanged, invalid},
 };
-use crate::{
-    api::wire::{
-        agent::CreateAgent,
-        configuration::{
-            ConfiguredAgent,
-            plan::{ConfiguredKind, PlannedAction},
-        },
-    },
-    limits::PLAN_WARNINGS_MAX,
+use crate::api::wire::{
+    agent::CreateAgent,
+    configuration::{ConfiguredAgent, plan::ConfiguredKind},
 };
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredAgent)>) {
@@ -128,24 +121,4 @@ fn update(
 
 fn describe(state: &State, id: AgentId) -> Option<export::Entry> {
     Some(export::agent(state, state.agents.get(&id)?))
-}
-
-/// Warns about the rules that no longer match an updated agent. Call this after planning the policies.
-pub(super) fn warn_about_rules(planner: &mut Planner) {
-    let updated = planner.changes.iter().filter(|it| it.action == PlannedAction::Update);
-    let updated =
-        updated.filter_map(|it| Some((it.id.as_ref()?.parse::<AgentId>().ok()?, it.path.clone()?)));
-    let (before, after) = (planner.before.clone(), planner.state().clone());
-    for (id, path) in Vec::from_iter(updated.take(PLAN_WARNINGS_MAX)) {
-        for finding in authrai_policy::check_change(&before, &after, planner.tenant, &[id]) {
-            let (authrai_policy::Subject::Agent(_), Some(at)) = (finding.subject, finding.rule)
-            else {
-                continue;
-            };
-            let name = after.policies.get(&at.policy).filter(|_| planner.can_read_policies());
-            let name = name.map_or_else(|| at.policy.to_string(), |policy| quoted(&policy.name));
-            let message = format!("Policy {name}, rules[{}]: {}", at.rule, finding.message);
-            planner.warn(path.clone(), message);
-        }
-    }
 }

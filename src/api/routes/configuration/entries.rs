@@ -50,7 +50,7 @@ pub(super) fn pack(
     let mut entries: Vec<ApplyChanges> = Vec::new();
     for changes in split(steps)? {
         for change in entries.last().iter().flat_map(|it| &it.changes) {
-            draft.rehearse(tenant, change)?;
+            draft.rehearse(tenant, &change.to_action())?;
         }
         entries.push(ApplyChanges {
             precondition: Precondition::of(&draft.state, tenant, &changes),

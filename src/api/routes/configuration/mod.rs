@@ -7,11 +7,13 @@
 mod agents;
 mod entries;
 mod export;
+mod findings;
 mod issuers;
 mod matching;
 mod planner;
 mod policies;
 mod resources;
+mod revocations;
 mod webhooks;
 
 use authrai_core::{Rejection, change_set::ApplyChanges, organization::UpdateSettings};
@@ -153,7 +155,7 @@ async fn prepare(
         configuration.trusted_issuers.into_iter().for_each(|it| issuers::plan(&mut planner, it));
         configuration.webhooks.into_iter().for_each(|it| webhooks::plan(&mut planner, it));
         policies.into_iter().for_each(|it| policies::plan(&mut planner, it));
-        agents::warn_about_rules(&mut planner);
+        findings::check(&mut planner);
         planner.finish()
     };
     Ok((caller.app.cpu_pool.run_unmetered(client.into(), work).await??, view.index))

@@ -1,6 +1,6 @@
 //! Tries changes on a private copy of the state, and records what they do.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_core::{
     Millis, Permission, Permissions, State,
@@ -24,10 +24,12 @@ use super::{
     entries::{self, Phase, Step},
     export::{self, Entry},
     matching::Index,
+    revocations,
 };
 use crate::{
     api::wire::configuration::plan::{
-        ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlannedAction, PlannedChange,
+        ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel,
+        PlannedAction, PlannedChange,
     },
     limits::{PLAN_MAX_BYTES, PLAN_WARNINGS_MAX},
 };
@@ -51,6 +53,9 @@ pub(super) struct Planner {
     bytes: usize,
     pub(super) changes: Vec<PlannedChange>,
     pub(super) policy_changes: Vec<Value>,
+    /// The path of each entry for an agent, a resource or a policy, by the object's ID.
+    paths: BTreeMap<String, String>,
+    pub(super) has_resources_section: bool,
     warnings: Vec<PlanWarning>,
     errors: Vec<FieldError>,
     unlisted: usize,
@@ -101,6 +106,8 @@ impl Planner {
             bytes: 0,
             changes: Vec::new(),
             policy_changes: Vec::new(),
+            paths: BTreeMap::new(),
+            has_resources_section: false,
             warnings: Vec::new(),
             errors: Vec::new(),
             unlisted: 0,
@@ -136,9 +143,10 @@ impl Planner {
             return Ok(false);
         }
         let before = Draft::new(self.state(), self.at);
-        let bytes = self.draft.rehearse(self.tenant, &change)?;
+        let action = change.to_action();
+        let bytes = self.draft.rehearse(self.tenant, &action)?;
         if bytes > 0 {
-            self.missing.extend(before.missing(self.tenant, &change, self.permissions));
+            self.missing.extend(before.missing(self.tenant, &action, self.permissions));
             self.permissions =
                 self.permissions.iter().chain(self.missing.iter().copied()).collect();
             self.steps.push(Step { phase, change, bytes });
@@ -154,6 +162,10 @@ impl Planner {
         (phase, change): (Phase, Change),
         describe: impl Fn(&State) -> Option<Entry>,
     ) -> ApiResult<bool> {
+        if let Some(id) = &subject.id {
+            self.locate(id, subject.path);
+        }
+
         let is_change = self.rehearse(phase, change)?;
         if is_change {
             self.record(subject, describe(&self.before), describe(self.state()));
@@ -184,7 +196,7 @@ impl Planner {
         let Subject { kind, name, id, path } = subject;
         let path = (action != PlannedAction::Delete).then(|| path.to_owned());
         let fields = fields.filter(|it| it.old != it.new).collect();
-        self.changes.push(PlannedChange { action, kind, name, id, path, fields });
+        self.changes.push(PlannedChange { action, kind, name, id, path, fields, revokes: None });
     }
 
     /// Moves an agent's creation into the switch, which refers to it.
@@ -222,10 +234,46 @@ impl Planner {
         self.errors.extend(errors_at(path, problem));
     }
 
+    /// Records an error whose field is a path in the request.
+    pub(super) fn reject(&mut self, error: FieldError) {
+        self.errors.push(error);
+    }
+
+    pub(super) const fn has_errors(&self) -> bool {
+        !self.errors.is_empty()
+    }
+
     pub(super) fn warn(&mut self, path: String, message: String) {
-        if self.warnings.len() < PLAN_WARNINGS_MAX {
-            self.warnings.push(PlanWarning { path, message });
+        self.remark(PlanWarningLevel::Warning, path, message);
+    }
+
+    /// Each level has its own limit, so that notes cannot hide a warning.
+    pub(super) fn remark(&mut self, level: PlanWarningLevel, path: String, message: String) {
+        let count = self.warnings.iter().filter(|warning| warning.level == level).count();
+        if count < PLAN_WARNINGS_MAX {
+            self.warnings.push(PlanWarning { level, path, message });
         }
+    }
+
+    /// Remembers that the entry at `path` describes the object `id`.
+    pub(super) fn locate(&mut self, id: &impl ToString, path: &str) {
+        self.paths.insert(id.to_string(), path.to_owned());
+    }
+
+    /// Returns the path of the entry that describes a finding's subject.
+    pub(super) fn path_of(&self, subject: authrai_policy::Subject) -> Option<&str> {
+        let id = match subject {
+            authrai_policy::Subject::Policy(id) => id.to_string(),
+            authrai_policy::Subject::Resource(id) => id.to_string(),
+            authrai_policy::Subject::Agent(id) => id.to_string(),
+        };
+        self.paths.get(&id).map(String::as_str)
+    }
+
+    /// Returns the existing agents that the plan changes.
+    pub(super) fn updated_agents(&self) -> Vec<AgentId> {
+        let updates = self.changes.iter().filter(|change| change.action == PlannedAction::Update);
+        updates.filter_map(|change| change.id.as_ref()?.parse().ok()).collect()
     }
 
     pub(super) fn settings(&mut self, update: UpdateSettings) {
@@ -256,6 +304,12 @@ impl Planner {
             self.errors.truncate(limits::FIELD_ERRORS_MAX);
             return Err(Problem::invalid(self.errors));
         }
+
+        let states = [&self.before, &self.draft.state];
+        revocations::count(&mut self.changes, states, self.tenant, self.at);
+        self.warnings.sort_by_key(|warning| warning.level);
+        self.warnings.truncate(PLAN_WARNINGS_MAX);
+
         let names = BTreeSet::from_iter(self.missing.iter().map(|it| it.as_str()));
         let plan = ConfigurationPlan {
             digest: schema::PlanDigest(digest(&self.changes)),

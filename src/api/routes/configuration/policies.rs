@@ -3,7 +3,7 @@
 use authrai_core::{
     State,
     change_set::Change,
-    id::{AgentId, PolicyId, Tenant},
+    id::{AgentId, PolicyId},
     limits,
     policy::{
         self, ApplyPolicies, CheckedRules, DeletePolicy, Policy, PolicyChange, PolicyCommand,
@@ -15,7 +15,7 @@ use authrai_http::{
     problem::{ApiResult, FieldError, Problem},
 };
 use authrai_node::actors::CheckError;
-use authrai_policy::{Checker, ValidationCost};
+use authrai_policy::ValidationCost;
 use authrai_sys::mint;
 use serde_json::json;
 
@@ -44,7 +44,7 @@ pub(super) async fn check<P>(
     for (place, (it, extra)) in entries.into_iter().enumerate() {
         match check_rules(caller, resources, &it.rules).await {
             Ok(rules) => {
-                checked.push((extra.id, it.into_command(PolicyId::from_ulid(mint::ulid()), rules)));
+                checked.push((extra.id, it.to_command(PolicyId::from_ulid(mint::ulid()), rules)));
             }
             Err(problem) if problem.errors.is_empty() => return Err(problem),
             Err(problem) => errors.extend(errors_at(&format!("policies[{place}]"), problem)),
@@ -77,7 +77,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
     let deleted = deleted.map(|old| {
         ("policies".to_owned(), old.id, based_on(old, PolicyCommand::Delete(DeletePolicy(old.id))))
     });
-    let (mut changes, mut listed) = (Vec::from_iter(deleted), Vec::new());
+    let mut changes: Vec<_> = deleted.collect();
     planner.each(
         "policies",
         entries.into_iter().zip(matches),
@@ -85,8 +85,8 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
             let old = found.map_err(invalid)?.and_then(|id| before.policies.get(&id));
             let id = old.map_or(new.id, |it| it.id);
             if old.is_none_or(|old| old.rules != new.rules.rules) {
-                check_names(planner.state(), tenant, &agents, &new.rules)?;
-            } else if let Err(problem) = check_names(planner.state(), tenant, &agents, &new.rules) {
+                check_agent_names(&agents, &new.rules)?;
+            } else if let Err(problem) = check_agent_names(&agents, &new.rules) {
                 // The rules are stored already, and an export must stay valid.
                 for FieldError { field, message } in problem.errors {
                     planner.warn(format!("{path}.{field}"), message + ".");
@@ -97,35 +97,22 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
                 None => Some(PolicyChange { command: PolicyCommand::Create(new), revision: None }),
             };
             changes.extend(change.map(|change| (path.to_owned(), id, change)));
-            listed.push((path.to_owned(), id));
+            planner.locate(&id, path);
             Ok(())
         },
     );
     apply(planner, changes);
-    let after = planner.state().clone();
-    let mut checker = Checker::new(&after, tenant);
-    for (path, id) in listed {
-        for warning in after.policies.get(&id).iter().flat_map(|policy| checker.policy(policy)) {
-            planner.warn(format!("{path}.{}", warning.field), warning.message);
-        }
-    }
 }
 
-/// Rejects rules that name an ambiguous agent, or that name a resource where only its URL works.
-fn check_names(
-    state: &State,
-    tenant: Tenant,
-    agents: &Index<AgentId>,
-    checked: &CheckedRules,
-) -> ApiResult<()> {
+/// Rejects rules that name an ambiguous agent.
+fn check_agent_names(agents: &Index<AgentId>, checked: &CheckedRules) -> ApiResult<()> {
     for (index, rule) in checked.rules.iter().enumerate() {
         for (place, name) in rule.agents.iter().flatten().enumerate() {
             let field = || format!("rules[{index}].agents[{place}]");
             agents.check_unambiguous(name).map_err(|why| Problem::invalid_field(field(), why))?;
         }
     }
-    Ok(authrai_policy::check_identifiers(state, tenant, &checked.rules)
-        .map_err(CheckError::FieldErrors)?)
+    Ok(())
 }
 
 fn based_on(old: &Policy, command: PolicyCommand) -> PolicyChange {

@@ -41,6 +41,24 @@ pub struct PlannedChange {
     pub path: Option<String>,
     /// The fields that change or, for a new object, that differ from their defaults.
     pub fields: Vec<FieldChange>,
+    /// What the change revokes, if it creates, moves or deletes a resource.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub revokes: Option<Revocations>,
+}
+
+/// The tokens, grants and approvals for a resource's old and new identifier.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Revocations {
+    /// The number of live tokens. Tokens that were exchanged for them are revoked too.
+    pub tokens: u64,
+    /// The number of grants.
+    pub grants: u64,
+    /// The number of approvals that are pending or unused.
+    pub approvals: u64,
+    /// False if the environment has more than 100,000 tokens or grants, and only so many were
+    /// examined.
+    pub is_complete: bool,
 }
 
 /// What happens to an object. Deleting an agent revokes it.
@@ -79,9 +97,19 @@ pub struct FieldChange {
 /// A part of a configuration that is probably not intended.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct PlanWarning {
+    /// How serious it is.
+    pub level: PlanWarningLevel,
     /// The place in the configuration.
     #[schema(examples("policies[0].rules[1].agents[0]"))]
     pub path: String,
     /// What is wrong, as a complete sentence.
     pub message: String,
+}
+
+/// A `warning` is probably a mistake, and fails `--strict`. A `note` only states a consequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanWarningLevel {
+    Warning,
+    Note,
 }

@@ -2,6 +2,7 @@
 
 pub mod approvers;
 pub mod change;
+pub mod finding;
 pub mod of_agent;
 pub mod references;
 pub mod replay;
@@ -268,9 +269,7 @@ fn check_rules(
     rules: &[Rule],
 ) -> Result<policy::CheckedRules, Vec<RuleError>> {
     let drafts = drafts(rules, &ResourceNames::registered(state, tenant))?;
-    let checked = authrai_policy::check(&drafts)?;
-    authrai_policy::check_identifiers(state, tenant, &checked.rules)?;
-    Ok(checked)
+    authrai_policy::check(&drafts)
 }
 
 fn priority(value: Value) -> Checked<u16> {
@@ -299,21 +298,21 @@ request_body! {
 impl CreatePolicy {
     /// Returns the command with validated rules, or all validation errors.
     pub fn check(
-        self,
+        &self,
         state: &State,
         tenant: Tenant,
         id: PolicyId,
     ) -> Result<policy::CreatePolicy, Vec<RuleError>> {
         let rules = check_rules(state, tenant, &self.rules)?;
-        Ok(self.into_command(id, rules))
+        Ok(self.to_command(id, rules))
     }
 
     /// Returns the command with these validated rules.
-    pub fn into_command(self, id: PolicyId, rules: policy::CheckedRules) -> policy::CreatePolicy {
+    pub fn to_command(&self, id: PolicyId, rules: policy::CheckedRules) -> policy::CreatePolicy {
         policy::CreatePolicy {
             id,
-            name: self.name,
-            description: self.description,
+            name: self.name.clone(),
+            description: self.description.clone(),
             priority: self.priority.unwrap_or(limits::PRIORITY_DEFAULT),
             rules,
             is_active: self.is_active.unwrap_or(true),
@@ -336,20 +335,28 @@ request_body! {
         changeable rules: Vec<Rule> as Vec<Rule> = rule_list,
         /// Whether the policy applies to token requests.
         changeable is_active: bool,
+        /// The policy's `revision` when you read it. The request fails if it has changed since.
+        changeable revision: u64 as schema::Revision = rules::integer(1..=limits::JSON_INTEGER_MAX, ""),
     }
 }
 
 impl PatchPolicy {
     /// Returns the update command for `id`, or all errors in the new rules.
     pub fn check(
-        self,
+        &self,
         state: &State,
         tenant: Tenant,
         id: PolicyId,
     ) -> Result<policy::UpdatePolicy, Vec<RuleError>> {
-        let Self { name, description, priority, rules, is_active } = self;
-        let rules = rules.as_deref().map(|rules| check_rules(state, tenant, rules)).transpose()?;
-        Ok(policy::UpdatePolicy { id, name, description, priority, rules, is_active })
+        let rules = self.rules.as_deref().map(|rules| check_rules(state, tenant, rules));
+        Ok(policy::UpdatePolicy {
+            id,
+            name: self.name.clone(),
+            description: self.description.clone(),
+            priority: self.priority,
+            rules: rules.transpose()?,
+            is_active: self.is_active,
+        })
     }
 }
 

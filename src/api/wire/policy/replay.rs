@@ -33,7 +33,7 @@ use crate::{
 request_body! {
     /// Proposed policy changes, and the period whose token requests and calls to replay.
     pub struct ReplayPolicies {
-        /// The changes, as for `POST /v1/policies/apply`. They are not applied.
+        /// The changes, at most one per policy. They are not applied.
         #[schema(max_items = 1000)]
         required changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
         /// The start of the period. Defaults to 7 days before its end.

@@ -74,7 +74,7 @@ request_body! {
         #[schema(max_items = 7)]
         optional delegated_by: Vec<AgentId> as Vec<schema::AgentId> =
             rules::array(0..=CHAIN_TOKENS_MAX - 1, rules::parsed(AN_AGENT_ID)),
-        /// Policy changes, as for `POST /v1/policies/apply`. The simulation runs as if they had
+        /// Policy changes, at most one per policy. The simulation runs as if they had
         /// been applied. The ID shown for a new policy is never used.
         #[schema(max_items = 1000)]
         optional changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,

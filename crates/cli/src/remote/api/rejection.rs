@@ -17,9 +17,8 @@ use super::{
 pub const FIELD: &str = "\n  ";
 
 /// API sentences and their CLI equivalents.
-const TRANSLATED: [(&str, &str); 9] = [
+const TRANSLATED: [(&str, &str); 8] = [
     ("POST /v1/calls", "`authrai call`"),
-    ("POST /v1/policies/apply", "`authrai apply -f FILE`"),
     ("GET /v1/cluster lists", "`authrai cluster status` lists"),
     ("`GET /v1/cluster`", "`authrai cluster status`"),
     ("PATCH it with {\"enabled\": true}", "`authrai webhook enable WEBHOOK`"),

@@ -4,11 +4,9 @@
 use std::sync::{Arc, PoisonError};
 
 use authrai_core::{
-    Command, codec,
     id::{OrgId, Tenant},
     limits,
     policy::ApplyPolicies,
-    reply::{PoliciesApplied, Reply},
     verify::View,
 };
 use authrai_policy::{PolicySet, RuleError, ValidationCost, on_parser_stack};
@@ -17,7 +15,7 @@ use authrai_sys::clock;
 use super::{
     CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate,
 };
-use crate::actors::{CommandError, Completed, ProposalResult, RequestContext};
+use crate::actors::CommandError;
 
 /// How many policy changes count as one cost unit in the policy thread queue.
 const CHANGES_PER_COST_UNIT: u64 = 4;
@@ -51,30 +49,6 @@ impl Policies {
         let checked = self.run(org, cost, move || on_parser_stack(work)).await?;
         let failed = || CommandError::Failed("the rule validation thread failed".into());
         checked.ok_or_else(failed)?.map_err(CheckError::FieldErrors)
-    }
-
-    /// Dry-runs `changes`, returning the reply they would get if proposed now.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the proposal would fail, or if too many requests are queued.
-    pub async fn rehearse(
-        &self,
-        context: RequestContext,
-        changes: ApplyPolicies,
-    ) -> ProposalResult<PoliciesApplied> {
-        let RequestContext { actor, org, request_id, credential, .. } = context;
-        let _permit = self.limiter.enter(org)?;
-        let (view, cost) = (self.views.load_full(), cost_of_deciding(&changes));
-        let command = Command {
-            actor,
-            request_id,
-            action: changes.into(),
-            idempotency: None,
-            credential,
-            client_address: None,
-        };
-        self.run(org, cost, move || decide(&view, &command)).await?
     }
 
     /// Evaluates the policies as if `changes` were applied.
@@ -133,16 +107,4 @@ impl Policies {
         };
         self.run(tenant.org, cost, compile).await
     }
-}
-
-/// Runs the same checks as the log and the core.
-fn decide(view: &View, command: &Command) -> ProposalResult<PoliciesApplied> {
-    let too_large = |_| CommandError::DecodedTooLarge { limit: limits::PROPOSED_MAX_BYTES };
-    codec::decode_proposed::<Vec<Command>>(&codec::encode(&vec![command])).map_err(too_large)?;
-    let decided = view.state.decide(clock::now_ms().max(view.state.clock), command);
-    let outcome = decided.and_then(|decision| decision.reply).map_err(CommandError::Refused)?;
-    let value = PoliciesApplied::read(outcome).ok_or_else(|| {
-        CommandError::Failed("the core returned a reply of the wrong type".into())
-    })?;
-    Ok(Completed { index: view.index, value, replayed: false })
 }

@@ -1,0 +1,144 @@
+//! Proposes a write only if the checker accepts its result.
+//!
+//! The check runs on this node's state, outside the log. The command carries the policy epoch of
+//! that state, and the core rejects it if a policy or a resource has changed since. The node then
+//! catches up and checks again.
+
+use authrai_core::{
+    Action, Decide, Permission, Permissions, Rejection, State,
+    change_set::Draft,
+    id::{PolicyId, Tenant},
+};
+use authrai_http::{
+    auth::Caller,
+    freshness::catch_up::catch_up,
+    problem::{ApiResult, Code, Problem},
+};
+use authrai_node::actors::{CommandError, Completed, RequestContext};
+use authrai_policy::Level;
+
+use crate::{api::wire::policy::finding, limits::CHECK_ATTEMPTS_MAX};
+
+/// An epoch that no tenant reaches. A command that carries it can be rejected, or replayed for its
+/// `Idempotency-Key`, but never changes anything.
+const NO_EPOCH: u64 = u64::MAX;
+
+/// One write to a policy, a resource or an agent's name.
+pub(super) struct CheckedWrite<'a, P> {
+    pub(super) caller: &'a Caller<P>,
+    pub(super) context: RequestContext,
+    /// Whether the write may not wait behind the tenant's other writes.
+    pub(super) is_emergency: bool,
+    /// A policy, and the revision that it must still have.
+    pub(super) expected: Option<(PolicyId, u64)>,
+}
+
+/// What the check of a command found.
+enum Outcome {
+    Accepted,
+    /// The core will reject the command, and explain why.
+    Inapplicable,
+    Rejected(Problem),
+}
+
+impl<'a, P> CheckedWrite<'a, P> {
+    /// Starts a write that ignores an `Idempotency-Key`.
+    pub(super) fn new(caller: &'a Caller<P>) -> Self {
+        Self { caller, context: caller.context(), is_emergency: false, expected: None }
+    }
+
+    /// Starts a write that runs once per `Idempotency-Key`.
+    pub(super) fn once(caller: &'a Caller<P>) -> Self {
+        Self { caller, context: caller.idempotent_context(), is_emergency: false, expected: None }
+    }
+
+    /// Checks and proposes `command`.
+    ///
+    /// # Errors
+    ///
+    /// 422 `validation_failed` with the errors that the command would introduce, 409
+    /// `configuration_changed` if other writes keep interfering, or the core's rejection.
+    pub(super) async fn propose<C>(self, command: C) -> ApiResult<Completed<C::Reply>>
+    where
+        C: Decide + Clone + Into<Action>,
+    {
+        let Self { caller, context, is_emergency, expected } = self;
+        let app = &caller.app;
+        let _turn = if is_emergency {
+            None
+        } else {
+            Some(app.policies.write_turns.take(caller.tenant()).await)
+        };
+
+        for attempt in 0..CHECK_ATTEMPTS_MAX {
+            if attempt > 0 {
+                catch_up(app, caller.client()).await?;
+            }
+
+            let (epoch, outcome) = check(caller, command.clone().into(), expected).await?;
+            let checked_in = match outcome {
+                Outcome::Accepted => Some(epoch),
+                Outcome::Inapplicable => Some(NO_EPOCH),
+                // This node may not have seen the write that makes the command valid.
+                Outcome::Rejected(_) if attempt == 0 => continue,
+                Outcome::Rejected(problem) => return Err(problem),
+            };
+
+            let context = RequestContext { checked_in, ..context.clone() };
+            match app.requests.propose(context, command.clone()).await {
+                Err(CommandError::Refused(Rejection::Stale(()))) => {}
+                result => return Ok(result?),
+            }
+        }
+
+        Err(Code::CONFIGURATION_CHANGED.problem(
+            "Other requests kept changing policies or resources while this one was being checked. \
+             No changes were made. Retry the request.",
+        ))
+    }
+}
+
+/// Checks `action` against this node's state. Also returns that state's policy epoch.
+async fn check<P>(
+    caller: &Caller<P>,
+    action: Action,
+    expected: Option<(PolicyId, u64)>,
+) -> ApiResult<(u64, Outcome)> {
+    let view = caller.view();
+    let tenant = caller.tenant();
+    let permissions = caller.permissions();
+    let epoch = view.state.policies.epoch(tenant);
+
+    if let Some((id, revision)) = expected
+        && view.state.policies.find(tenant, id).is_some_and(|policy| policy.revision != revision)
+    {
+        return Ok((epoch, Outcome::Rejected(Rejection::PolicyChanged(id).into())));
+    }
+
+    let work = move || judge(&view.state, tenant, permissions, &action);
+    let outcome = caller.app.cpu_pool.run_unmetered(caller.client().into(), work).await?;
+    Ok((epoch, outcome))
+}
+
+fn judge(before: &State, tenant: Tenant, permissions: Permissions, action: &Action) -> Outcome {
+    let mut draft = Draft::new(before, before.clock);
+    let is_permitted = draft.missing(tenant, action, permissions).is_empty();
+    if !is_permitted || draft.rehearse(tenant, action).is_err() {
+        return Outcome::Inapplicable;
+    }
+
+    let agents = if let Action::UpdateAgent(update) = action { vec![update.id] } else { vec![] };
+    let findings = authrai_policy::check_change(before, &draft.state, tenant, &agents);
+    let reader = finding::Reader {
+        state: &draft.state,
+        can_read_policies: permissions.contains(Permission::PoliciesRead)
+            || permissions.contains(Permission::PoliciesWrite),
+    };
+    let errors: Vec<_> = findings
+        .iter()
+        .filter(|finding| finding.level == Level::Error)
+        .map(|finding| reader.error_of_write(finding, action))
+        .collect();
+
+    if errors.is_empty() { Outcome::Accepted } else { Outcome::Rejected(Problem::invalid(errors)) }
+}

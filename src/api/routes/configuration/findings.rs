@@ -1,0 +1,96 @@
+//! Runs the checker on a plan's result, and places its findings in the configuration.
+
+use std::collections::BTreeSet;
+
+use authrai_core::{
+    State,
+    id::{ResourceId, Tenant},
+};
+use authrai_policy::{Checker, Finding, Level, Subject};
+use authrai_sys::untrusted::quoted;
+
+use super::planner::Planner;
+use crate::api::wire::{
+    configuration::plan::PlanWarningLevel,
+    policy::finding::{Reader, field_error},
+};
+
+/// Rejects the errors that the plan introduces, and adds all other findings about the objects that
+/// the configuration lists or affects. Call this after planning every section.
+pub(super) fn check(planner: &mut Planner) {
+    // The result lacks whatever failed, so findings about it would mislead.
+    if planner.has_errors() {
+        return;
+    }
+
+    let before = planner.before.clone();
+    let after = planner.state().clone();
+    let tenant = planner.tenant;
+    let reader = Reader { state: &after, can_read_policies: planner.can_read_policies() };
+
+    for finding in authrai_policy::check_change(&before, &after, tenant, &planner.updated_agents())
+    {
+        let is_listed_policy = matches!(finding.subject, Subject::Policy(_))
+            && planner.path_of(finding.subject).is_some();
+        // The loop below has all warnings about listed policies, whether or not they change.
+        if finding.level == Level::Error || !is_listed_policy {
+            add(planner, &reader, &finding, finding.level);
+        }
+    }
+
+    let mut checker = Checker::new(&after, tenant);
+    for policy in after.policies.list(&tenant) {
+        if planner.path_of(Subject::Policy(policy.id)).is_some() {
+            for finding in checker.policy(policy) {
+                add(planner, &reader, &finding, finding.level.max(Level::Warning));
+            }
+        }
+    }
+
+    warn_about_abandoned_resources(planner, &before, &after);
+}
+
+fn add(planner: &mut Planner, reader: &Reader<'_>, finding: &Finding, level: Level) {
+    let (path, message) = match (planner.path_of(finding.subject), finding.subject) {
+        (Some(entry), _) if finding.field.is_empty() => {
+            (entry.to_owned(), reader.at_field(finding))
+        }
+        (Some(entry), _) => (format!("{entry}.{}", finding.field), reader.at_field(finding)),
+        (None, Subject::Agent(_)) => ("agents".to_owned(), reader.at_field(finding)),
+        (None, Subject::Policy(_) | Subject::Resource(_)) => {
+            ("resources".to_owned(), reader.elsewhere(finding))
+        }
+    };
+
+    match level {
+        Level::Error => planner.reject(field_error(format!("configuration.{path}"), &message)),
+        Level::Warning => planner.remark(PlanWarningLevel::Warning, path, message),
+        Level::Note => planner.remark(PlanWarningLevel::Note, path, message),
+    }
+}
+
+/// An entry whose name and identifier both change is a new resource. Its rules would move to it,
+/// and leave the old one registered and unprotected.
+fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: &State) {
+    let tenant = planner.tenant;
+    let still_named = named_by_rules(after, tenant);
+    for id in named_by_rules(before, tenant).difference(&still_named) {
+        let is_abandoned =
+            planner.has_resources_section && planner.path_of(Subject::Resource(*id)).is_none();
+        if let Some(resource) = after.resources.get(id).filter(|_| is_abandoned) {
+            let message = format!(
+                "{} at {} stays registered, but no rule will name it any more. If you renamed and \
+                 moved it, add `id: {id}` to its entry. Otherwise, delete it with --prune.",
+                quoted(&resource.name),
+                resource.identifier
+            );
+            planner.warn("resources".to_owned(), message);
+        }
+    }
+}
+
+fn named_by_rules(state: &State, tenant: Tenant) -> BTreeSet<ResourceId> {
+    let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
+    let rules = active.flat_map(|policy| policy.rules.iter());
+    rules.flat_map(|rule| rule.resources.iter().flatten().copied()).collect()
+}

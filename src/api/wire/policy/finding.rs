@@ -1,0 +1,73 @@
+//! Words the checker's findings for responses.
+
+use authrai_core::{Action, State, id::PolicyId};
+use authrai_http::problem::FieldError;
+use authrai_policy::{Finding, Subject};
+use authrai_sys::untrusted::quoted;
+
+/// Whoever receives findings about `state`.
+pub struct Reader<'a> {
+    pub state: &'a State,
+    pub can_read_policies: bool,
+}
+
+impl Reader<'_> {
+    /// Describes a finding for a reader who is looking at its subject's field.
+    pub fn at_field(&self, finding: &Finding) -> String {
+        match (finding.subject, finding.rule) {
+            (Subject::Agent(_), Some(at)) => {
+                format!(
+                    "Policy {}, rules[{}]: {}",
+                    self.policy(at.policy),
+                    at.rule,
+                    finding.message
+                )
+            }
+            (Subject::Policy(_) | Subject::Resource(_) | Subject::Agent(_), _) => {
+                with_position(finding)
+            }
+        }
+    }
+
+    /// Describes a finding about a policy for a reader who is not looking at that policy.
+    pub fn elsewhere(&self, finding: &Finding) -> String {
+        let Subject::Policy(id) = finding.subject else { return self.at_field(finding) };
+
+        if self.can_read_policies {
+            format!("Policy {}, {}: {}", self.policy(id), finding.field, with_position(finding))
+        } else {
+            format!("Policy {id} is affected in {}. Ask someone with policies:read.", finding.field)
+        }
+    }
+
+    /// Converts an error that the single `action` would introduce.
+    pub fn error_of_write(&self, finding: &Finding, action: &Action) -> FieldError {
+        let is_about_another_object = matches!(finding.subject, Subject::Policy(_))
+            && !matches!(action, Action::CreatePolicy(_) | Action::UpdatePolicy(_));
+        if is_about_another_object {
+            field_error("tools".to_owned(), &self.elsewhere(finding))
+        } else {
+            field_error(finding.field.clone(), &self.at_field(finding))
+        }
+    }
+
+    fn policy(&self, id: PolicyId) -> String {
+        match self.state.policies.get(&id).filter(|_| self.can_read_policies) {
+            Some(policy) => quoted(&policy.name),
+            None => id.to_string(),
+        }
+    }
+}
+
+/// Returns the finding's message, with its position in a condition if it has one.
+pub fn with_position(finding: &Finding) -> String {
+    match finding.position {
+        Some((line, column)) => format!("At line {line}, column {column}: {}", finding.message),
+        None => finding.message.clone(),
+    }
+}
+
+/// Turns complete sentences into the continuation of one that starts with `field`.
+pub fn field_error(field: String, sentences: &str) -> FieldError {
+    FieldError { field, message: format!("is not valid. {}", sentences.trim_end_matches('.')) }
+}
