@@ -22,7 +22,7 @@ policies:
         condition: call.arguments.cents > 10000
       - effect: throttle
         name: daily-refunds
-        target_services: [https://pay.example]
+        resources: [Payments]
         tools: [refund]
         per: agent
         cost: call.arguments.cents

@@ -108,6 +108,12 @@ impl Relay {
     }
 }
 
+async fn register_service(admin: &Caller) {
+    let scopes = json!([{"name": "reports.read"}, {"name": "reports.delete"}]);
+    let resource = json!({"identifier": SERVICE, "name": "Reports", "scopes": scopes});
+    admin.post("/v1/resources", &resource).await.expect(201);
+}
+
 #[tokio::test]
 async fn verifications_are_batched_but_never_join_a_request_in_flight() {
     let node = TestNode::start().await;
@@ -222,6 +228,7 @@ async fn a_token_goes_only_to_its_resource_and_is_replaced_once_after_a_401() {
 #[tokio::test]
 async fn a_helper_gets_narrower_access_and_is_revoked_with_the_delegated_token() {
     let node = TestNode::start().await;
+    register_service(&node.api).await;
     let (planner, planner_id) = agent(&node.api, &node.api.url).await;
     let (helper, helper_id) = agent(&node.api, &node.api.url).await;
     let verifier = verifier(&node.api, transport(&node.api.url), SERVICE).await;
@@ -241,7 +248,7 @@ async fn a_helper_gets_narrower_access_and_is_revoked_with_the_delegated_token()
     assert_eq!(verdict(&verifier, token.expose()).await, "origin_revoked");
     assert_eq!(verdict(&verifier, own.expose()).await, "valid");
 
-    let details = json!([{"type": "report", "id": 8}]);
+    let details = json!([{"type": "report", "arguments": {"id": 8}}]);
     let bound = helper.token("reports.read").resource(SERVICE).details(&details).await.unwrap();
     assert_eq!(verdict(&verifier, bound.expose()).await, "single_use");
     let unbound = verifier.consume(bound.expose(), "reports.read", None).await.unwrap_err();
@@ -253,10 +260,11 @@ async fn a_helper_gets_narrower_access_and_is_revoked_with_the_delegated_token()
 #[tokio::test]
 async fn a_call_gets_a_typed_decision_and_a_rejected_token_gets_a_challenge() {
     let node = TestNode::start().await;
+    register_service(&node.api).await;
     let rules = json!([
         {"effect": "deny", "tools": ["erase"], "message": "Reports are kept."},
         {"effect": "require_approval", "tools": ["publish"]},
-        {"effect": "throttle", "tools": ["print"], "name": "paper", "target_services": [SERVICE],
+        {"effect": "throttle", "tools": ["print"], "name": "paper", "resources": ["Reports"],
             "per": "agent", "cost": "call.arguments.pages", "limit": 10, "window_seconds": 3600},
     ]);
     node.api.post("/v1/policies", &json!({"name": "p", "rules": rules})).await.expect(201);

@@ -36,8 +36,9 @@ pub async fn resource(admin: &Caller) -> Value {
 /// Registers another resource that is open to everyone, and returns its path in the API.
 pub async fn open_resource(admin: &Caller, url: &str, scopes: &[&str]) -> String {
     let scopes = Value::from_iter(scopes.iter().map(|name| json!({"name": name})));
+    let name = url.split_once("://").map_or(url, |(_, rest)| rest);
     let body =
-        json!({"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"});
+        json!({"identifier": url, "name": name, "scopes": scopes, "allowed_people": "everyone"});
     format!("/v1/resources/{}", text(&admin.post("/v1/resources", &body).await.expect(201), "id"))
 }
 

@@ -1,5 +1,7 @@
 //! A client for `POST /v1/calls`, which acts for the holder of one access token.
 
+use authrai_core::id::OrgId;
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -11,7 +13,7 @@ pub const PAY: &str = "https://pay.example";
 /// Returns a budget of `limit` cents in refunds per agent and day.
 pub fn budget(limit: u64) -> Value {
     json!({
-        "effect": "throttle", "name": "daily-refunds", "target_services": [PAY], "tools": ["refund"],
+        "effect": "throttle", "name": "daily-refunds", "resources": ["Payments"], "tools": ["refund"],
         "per": "agent", "cost": "call.arguments.cents", "limit": limit, "window_seconds": 86_400,
     })
 }
@@ -22,8 +24,44 @@ pub fn approval_above(cents: u64) -> Value {
     json!({"effect": "require_approval", "tools": ["refund"], "condition": condition})
 }
 
-/// Creates a policy, and returns its path.
+/// Registers [`PAY`] as Payments, with the scopes `refund` and `read` and any tool, unless it is
+/// registered already. Returns its path.
+pub async fn payments(admin: &Caller) -> String {
+    let listed = admin.get("/v1/resources?limit=100").await.expect(200);
+    let resources = listed["data"].as_array().expect("resources");
+    let resource = match resources.iter().find(|resource| resource["identifier"] == PAY) {
+        Some(resource) => resource.clone(),
+        None => {
+            let scopes = json!([{"name": "refund"}, {"name": "read"}]);
+            let body = json!({"identifier": PAY, "name": "Payments", "scopes": scopes});
+            admin.post("/v1/resources", &body).await.expect(201)
+        }
+    };
+    format!("/v1/resources/{}", text(&resource, "id"))
+}
+
+/// Adds the tenant of `admin` to `body`, as a service has it in its configuration.
+pub async fn in_tenant(admin: &Caller, mut body: Value) -> Value {
+    let session = admin.get("/v1/session").await.expect(200);
+    body["organization_id"] = session["organization_id"].clone();
+    body["environment"] = session["environment"].clone();
+    body
+}
+
+/// Adds the tenant that issued `token` to `body`, as if the service belonged to it.
+pub fn in_tenant_of(token: &str, mut body: Value) -> Value {
+    let payload = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
+    let claims = payload.and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+    let claims =
+        claims.unwrap_or_else(|| json!({"org": OrgId::from_ulid(1).to_string(), "env": "live"}));
+    body["organization_id"] = claims["org"].clone();
+    body["environment"] = claims["env"].clone();
+    body
+}
+
+/// Creates a policy whose rules can name [`payments`], and returns its path.
 pub async fn policy(admin: &Caller, rules: &[Value]) -> String {
+    payments(admin).await;
     let made = admin.post("/v1/policies", &json!({"name": "refunds", "rules": rules})).await;
     format!("/v1/policies/{}", text(&made.expect(201), "id"))
 }
@@ -52,6 +90,7 @@ impl ToolCaller {
 
     /// Issues a token for refunds to `agent`.
     pub async fn of(admin: &Caller, agent: &str) -> Self {
+        payments(admin).await;
         let body = json!({"agent_id": agent, "scope": ["refund"], "target_service": PAY});
         Self::new(admin, &text(&admin.post("/v1/tokens", &body).await.expect(201), "token"))
     }
@@ -67,10 +106,11 @@ impl ToolCaller {
 
     /// Returns the body of a new attempt.
     pub fn body(&self, tool: &str, arguments: &Value) -> Value {
-        json!({
+        let body = json!({
             "tool": tool, "arguments": arguments, "target_service": self.target,
             "required_scope": [self.scope], "attempt_id": authrai_sys::mint::ulid().to_string(),
-        })
+        });
+        in_tenant_of(self.token(), body)
     }
 
     pub async fn send(&self, body: &Value) -> TestResponse {

@@ -73,7 +73,7 @@ async fn an_approval_fits_no_other_call_scope_target_caller_or_entry_point() {
     }
     let outsider = ToolCaller::of(&of_others, &of_others.agent("outsider").await).await;
     outsider.held(&pending).await.expect_problem(404, "not_found");
-    let details = json!([{"type": "refund", "cents": 1}]);
+    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
     let as_token = json!({"authorization_details": details, "approval_id": pending["approval_id"]});
     shop.issue(&as_token).await.expect_problem(422, "validation_failed");
     assert_eq!(shop.api.count("approval.requested").await, 1, "none of these opens another");
@@ -107,7 +107,7 @@ async fn the_reviewers_reason_reaches_the_caller_at_both_entry_points() {
     let denied = shop.token_for("refund", &arguments).await;
     assert_mentions(&denied.expect_problem(409, "approval_denied"), "detail", reason);
 
-    let details = json!([{"type": "refund", "cents": 3}]).to_string();
+    let details = json!([{"type": "refund", "arguments": {"cents": 3}}]).to_string();
     let form = [("resource", PAY), ("authorization_details", details.as_str())];
     shop.deny(&shop.bot.ask(&form).await, reason).await;
     assert_mentions(&shop.bot.ask(&form).await, "error_description", reason);

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, assert_mentions, invalid};
 use crate::testkit::{
     harness::text,
-    tool_caller::{PAY, approval_above, budget, decided},
+    tool_caller::{PAY, approval_above, budget, decided, in_tenant},
 };
 
 /// Returns the arguments of a refund that take exactly `bytes` as JSON.
@@ -75,9 +75,10 @@ async fn a_request_can_take_a_mebibyte_and_is_still_charged_and_audited() {
     let arguments = padded(3, BODY_MAX_BYTES - 1_000);
     let issued = shop.token_for("refund", &arguments).await.expect(201);
     let body = json!({
-        "token": issued["token"], "target_service": PAY, "attempt_id": "1",
+        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt",
         "authorization_details": [{"type": "refund", "arguments": arguments}],
     });
+    let body = in_tenant(&shop.api, body).await;
     assert_eq!(shop.api.post("/v1/tokens/consume", &body).await.expect(200)["valid"], true);
     assert_eq!(shop.spent().await, 10);
     shop.stop().await;
@@ -104,7 +105,7 @@ async fn a_reviewer_sees_all_of_a_long_email_at_every_entry_point() {
     decided("allowed", shop.caller.call("send_email", &email).await);
     assert!(shop.bot.ask(&form).await["access_token"].is_string());
 
-    let huge = json!([{"type": "a", "body": "x".repeat(300_000)}]).to_string();
+    let huge = json!([{"type": "a", "arguments": {"body": "x".repeat(300_000)}}]).to_string();
     let rejected = shop.bot.ask(&[("resource", PAY), ("authorization_details", &huge)]).await;
     assert_eq!(rejected["error"], "invalid_authorization_details");
     assert_mentions(&rejected, "error_description", "262144 bytes");

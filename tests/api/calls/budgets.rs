@@ -148,7 +148,7 @@ async fn every_spelling_of_the_target_and_no_other_target_spends_a_budget() {
     assert_eq!(shop.spent().await, 0);
 
     let odd = "HTTPS://Pay.Example.:443/";
-    let details = json!([{"type": "refund", "cents": 1}]);
+    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
     shop.issue(&json!({"target_service": odd, "authorization_details": details})).await.expect(201);
     decided("allowed", shop.holder(&json!({"target_service": odd})).await.refund(1).await);
     decided("allowed", ToolCaller { target: odd, ..shop.caller.clone() }.refund(1).await);

@@ -12,7 +12,7 @@ use crate::{
     api::people::actions::with,
     testkit::{
         harness::{Caller, assert_fields, text},
-        tool_caller::{PAY, ToolCaller, approval_above, budget, decided},
+        tool_caller::{PAY, ToolCaller, approval_above, budget, decided, in_tenant},
     },
 };
 
@@ -74,7 +74,15 @@ async fn a_call_names_its_tool_target_scopes_and_attempt() {
     let shop = Shop::with(&[budget(100)]).await;
     let caller = shop.holder(&json!({"scope": ["*"]})).await;
     let body = caller.body("refund", &json!({"cents": 1}));
-    for field in ["tool", "arguments", "target_service", "required_scope", "attempt_id"] {
+    for field in [
+        "tool",
+        "arguments",
+        "target_service",
+        "required_scope",
+        "attempt_id",
+        "organization_id",
+        "environment",
+    ] {
         let mut partial = body.clone();
         partial.as_object_mut().expect("an object").remove(field);
         invalid(&caller.send(&partial).await, field);
@@ -174,13 +182,17 @@ async fn an_attempt_and_its_charge_survive_a_restart() {
 #[tokio::test]
 async fn details_hold_exactly_one_call_to_one_resource() {
     let shop = Shop::with(&[budget(100)]).await;
-    let one = json!({"type": "refund", "cents": 1});
+    let one = json!({"type": "refund", "arguments": {"cents": 1}});
     for (changes, field) in [
         (json!({"authorization_details": []}), "authorization_details"),
         (json!({"authorization_details": [one, one]}), "authorization_details"),
         (
             json!({"authorization_details": [{"type": "refund", "arguments": {"cents": 1}, "cents": 9}]}),
             "authorization_details[0].cents",
+        ),
+        (
+            json!({"authorization_details": [{"type": "refund", "cents": 1}]}),
+            "authorization_details[0].arguments",
         ),
         (json!({"authorization_details": [{"type": "a b"}]}), "authorization_details[0].type"),
         (json!({"authorization_details": [one], "target_service": "any"}), "target_service"),
@@ -198,17 +210,18 @@ async fn details_hold_exactly_one_call_to_one_resource() {
 #[tokio::test]
 async fn a_token_with_details_is_single_use_short_lived_and_charged_when_issued() {
     let shop = Shop::with(&[budget(100)]).await;
-    let flat = json!([{"type": "refund", "cents": 30, "rate": 1.5}]);
-    let request = json!({"authorization_details": flat, "single_use": false, "ttl": 3_600});
+    let details = json!([{"type": "refund", "arguments": {"cents": 30, "rate": 1.5}}]);
+    let request = json!({"authorization_details": details, "single_use": false, "ttl": 3_600});
     let issued = shop.issue(&request).await.expect(201);
-    assert_fields(&issued, json!({"authorization_details": flat, "single_use": true}));
+    assert_fields(&issued, json!({"authorization_details": details, "single_use": true}));
     assert_eq!(lifetime_s(&issued), CALL_TOKEN_TTL_MAX_S);
     assert_eq!(shop.spent().await, 30);
 
-    let nested = json!([{"type": "refund", "arguments": {"rate": 1.5, "cents": 30.0}}]);
+    let respelled = json!([{"type": "refund", "arguments": {"rate": 1.5, "cents": 30.0}}]);
     let body = json!({
-        "token": issued["token"], "target_service": PAY, "attempt_id": "1", "authorization_details": nested,
+        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt", "authorization_details": respelled,
     });
+    let body = in_tenant(&shop.api, body).await;
     assert_eq!(shop.api.post("/v1/tokens/consume", &body).await.expect(200)["valid"], true);
     assert_eq!(shop.spent().await, 30);
     shop.stop().await;

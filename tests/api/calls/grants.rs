@@ -125,7 +125,7 @@ async fn an_exchange_cannot_make_such_a_scope_reusable() {
 #[tokio::test]
 async fn rules_and_budgets_refer_to_the_person_behind_the_token() {
     let files = Fixture::start().await;
-    let per_person = with(&budget(100), &json!({"per": "person", "target_services": [RESOURCE]}));
+    let per_person = with(&budget(100), &json!({"per": "person", "resources": ["Files"]}));
     let condition = format!("person.id != '{}'", files.person.id);
     let only_ada = json!({"effect": "deny", "tools": ["export"], "condition": condition});
     policy(&files.node.api, &[per_person, only_ada]).await;

@@ -7,6 +7,7 @@ mod delegation;
 mod entry_points;
 mod events;
 mod grants;
+mod references;
 mod rules;
 mod shares;
 mod shop;

@@ -108,7 +108,12 @@ async fn a_rule_is_rejected_if_it_mixes_the_stages_or_leaves_a_budget_vague() {
         (without("tools"), "cost"),
         (without("name"), "name"),
         (without("per"), "per"),
-        (without("target_services"), "target_services"),
+        (without("resources"), "resources"),
+        (json!({"effect": "deny", "except_scopes": ["read"]}), "except_scopes"),
+        (json!({"effect": "deny", "tools": ["*"], "scopes": ["refund"]}), "scopes"),
+        (json!({"effect": "deny", "tools": ["*"], "target_services": ["*"]}), "target_services"),
+        (deny_if("'refund' in request.scope"), "condition"),
+        (deny_if("request.target_service == 'a'"), "condition"),
         (budget(1 << 53), "limit"),
     ] {
         let response = shop.api.patch(&shop.policy, &json!({"rules": [rule]})).await;
@@ -125,8 +130,6 @@ async fn conditions_see_the_call_its_caller_and_the_request() {
         "agent.name == 'bot'",
         "size(person.roles) == 0",
         "now > timestamp('2020-01-01T00:00:00Z')",
-        "'refund' in request.scope",
-        &format!("request.target_service == '{PAY}'"),
         "request.delegation.depth == 0",
     ]
     .join(" && ");

@@ -6,7 +6,7 @@ use crate::{
     api::people::actions::{Bot, with},
     testkit::{
         harness::{Caller, TestNode, TestResponse, text},
-        tool_caller::{PAY, ToolCaller, approve, policy, spent},
+        tool_caller::{PAY, ToolCaller, approve, payments, policy, spent},
     },
 };
 
@@ -39,12 +39,11 @@ impl Shop {
         self.api.patch(&self.policy, &json!({"rules": rules})).await.expect(200);
     }
 
-    /// Registers [`PAY`] with the scopes `refund` and `read`, and returns its path.
+    /// Lists the tools of [`PAY`], and returns its path.
     pub async fn register(&self, tools: &Value) -> String {
-        let scopes = json!([{"name": "refund"}, {"name": "read"}]);
-        let body = json!({"identifier": PAY, "name": "Payments", "scopes": scopes, "tools": tools});
-        let made = self.api.post("/v1/resources", &body).await.expect(201);
-        format!("/v1/resources/{}", text(&made, "id"))
+        let path = payments(&self.api).await;
+        self.api.patch(&path, &json!({"tools": tools})).await.expect(200);
+        path
     }
 
     pub async fn another_caller(&self, name: &str) -> ToolCaller {

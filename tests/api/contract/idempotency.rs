@@ -48,7 +48,6 @@ fn changed(route: &str, mut body: Value) -> Value {
     let (field, value) = match route {
         "/v1/agents/{id}/identities" => ("claims", json!({"sub": "other"})),
         "/v1/domains" => ("domain", json!("b.example")),
-        "/v1/policies/apply" => ("changes", json!([])),
         "/v1/resources" => ("identifier", json!("https://b.example")),
         "/v1/tokens" => ("intent", json!("other")),
         "/v1/trusted-issuers" | "/v1/identity-providers" => ("issuer", json!("https://b.example")),
@@ -71,7 +70,6 @@ async fn create_requests_with_the_same_key_run_once_and_get_the_same_response() 
     let key = json!({"name": "k", "environment": "live", "permissions": ["agents:read"]});
     let rotated = text(&node.api.post("/v1/api-keys", &key).await.expect(201), "id");
     let policy = json!({"name": "p", "rules": [{"effect": "allow"}]});
-    let changes = json!({"changes": [{"action": "create", "policy": policy}]});
     let token = json!({"agent_id": agent, "scope": ["a"]});
     let hook = json!({"url": "http://127.0.0.1:9/", "events": ["*"], "description": "d"});
     let webhook = text(&node.api.post("/v1/webhooks", &hook).await.expect(201), "id");
@@ -91,7 +89,6 @@ async fn create_requests_with_the_same_key_run_once_and_get_the_same_response() 
         (&node.api, "/v1/agents", "", Some(an_agent())),
         (&node.api, "/v1/tokens", "", Some(token)),
         (&node.api, "/v1/policies", "", Some(policy)),
-        (&node.api, "/v1/policies/apply", "", Some(changes)),
         (&node.api, "/v1/domains", "", Some(json!({"domain": "a.example"}))),
         (&node.api, "/v1/api-keys", "", Some(key.clone())),
         (&node.api, "/v1/webhooks", "", Some(hook)),

@@ -83,7 +83,6 @@ fn case(route: &str) -> Option<Case> {
             Case { names: &["agent_id", "changes"], without: &["call", "delegated_by"], ..PLAIN }
         }
         "POST /v1/policies/replay" => Case { names: &["changes"], without: &["from"], ..PLAIN },
-        "POST /v1/policies/apply" => Case { names: &["changes"], without: &["dry_run"], ..PLAIN },
         "POST /v1/calls" => Case {
             names: &["target_service"],
             without: &["approval_id", "environment", "organization_id"],

@@ -9,13 +9,14 @@ use crate::{
     testkit::{
         cluster::{Script, caller},
         harness::{Caller, TestNode, assert_fields, text},
+        tool_caller::in_tenant,
     },
 };
 
 pub const PAYMENTS: &str = "https://pay.acme.example";
 
 pub fn refund(cents: u64) -> Value {
-    json!([{"type": "refund", "customer": "Sam Secret", "cents": cents}])
+    json!([{"type": "refund", "arguments": {"customer": "Sam Secret", "cents": cents}}])
 }
 
 /// Returns `object` with more fields.
@@ -33,8 +34,10 @@ fn word(verdict: &Value) -> String {
 /// Tries to consume a token for a refund of 500 cents, unless `changes` say otherwise.
 pub async fn consume(node: &Caller, token: &str, attempt: &str, changes: &Value) -> String {
     let body = json!({
-        "token": token, "target_service": PAYMENTS, "attempt_id": attempt, "authorization_details": refund(500),
+        "token": token, "target_service": PAYMENTS, "attempt_id": format!("{attempt:_>16}"),
+        "authorization_details": refund(500),
     });
+    let body = in_tenant(node, body).await;
     word(&node.with_key(None).post("/v1/tokens/consume", &with(&body, changes)).await.expect(200))
 }
 
@@ -149,11 +152,11 @@ async fn a_token_for_one_action_is_valid_for_nothing_else() {
         assert_eq!(consume(api, &anywhere, "a", &at).await, expected);
     }
 
-    let unknown = json!([{"type": "payout"}]);
+    let unknown = json!([{"type": "payout", "arguments": {}}]);
     issue(json!({"authorization_details": unknown}))
         .await
         .expect_problem(422, "invalid_authorization_details");
-    issue(json!({"authorization_details": [{"type": "refund", "eur": 1e99}]}))
+    issue(json!({"authorization_details": [{"type": "refund", "arguments": {"eur": 1e99}}]}))
         .await
         .expect_problem(422, "validation_failed");
     for details in [&unknown.to_string(), "{", r#"[{"type":"refund","a":1,"a":2}]"#] {

@@ -187,7 +187,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     );
     let agent = root.agent("support-bot").await;
     let long = "x".repeat(1_500);
-    let details = json!([{"type": "refund", "note": long, "to": {"iban": ["DE\u{202e}89<b>"]}, "cents": 500}]);
+    let details = json!([{"type": "refund", "arguments": {"note": long, "to": {"iban": ["DE\u{202e}89<b>"]}, "cents": 500}}]);
     let request = json!({
         "agent_id": agent, "scope": ["refund"], "intent": "Damaged.\nValid for", "single_use": true,
         "authorization_details": details, "target_service": PAYMENTS,

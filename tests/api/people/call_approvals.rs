@@ -26,6 +26,8 @@ async fn call(holder: &Caller, tool: &str, arguments: &Value) -> Value {
         "tool": tool, "arguments": arguments, "target_service": RESOURCE, "required_scope": [],
         "attempt_id": hex::encode(authrai_sys::mint::salt()),
     });
+    let body =
+        crate::testkit::tool_caller::in_tenant_of(holder.key.as_deref().expect("a token"), body);
     holder.post("/v1/calls", &body).await.expect(200)
 }
 
@@ -111,7 +113,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
         {"effect": "deny", "tools": ["share"], "condition": "call.arguments.file == 'secret'"},
         {"effect": "require_approval", "tools": ["share"]},
         {"effect": "throttle", "tools": ["list"], "name": "lists", "per": "agent",
-         "target_services": [RESOURCE], "limit": 2, "window_seconds": 86_400},
+         "resources": ["Files"], "limit": 2, "window_seconds": 86_400},
     ]);
     set_up(api, &rules).await;
     let (mut request, holder) = token_holder(api).await;

@@ -1,8 +1,9 @@
-//! Batched policy changes: applied, dry-run, or simulated.
+//! Policy changes that are conditional, replayed or simulated.
 
+use authrai_core::limits;
 use serde_json::{Value, json};
 
-use crate::testkit::harness::{Caller, TestNode, TestResponse, assert_fields, text};
+use crate::testkit::harness::{TestNode, assert_fields, text};
 
 fn denying(scope: &str) -> Value {
     json!({"name": scope, "rules": [{"effect": "deny", "scopes": [scope]}]})
@@ -12,66 +13,18 @@ fn create(policy: &Value) -> Value {
     json!({"action": "create", "policy": policy})
 }
 
-async fn apply(api: &Caller, changes: &Value, dry_run: bool) -> TestResponse {
-    api.post("/v1/policies/apply", &json!({"changes": changes, "dry_run": dry_run})).await
-}
-
-async fn all(api: &Caller) -> Value {
-    api.get("/v1/policies").await.expect(200)["data"].clone()
-}
-
 #[tokio::test]
-async fn changes_apply_atomically_and_a_dry_run_rejects_the_same_ones() {
+async fn an_update_fails_if_the_policy_has_left_its_revision() {
     let node = TestNode::start().await;
-    let (api, (_, stranger)) = (&node.api, node.tenant("Other", "live").await);
-    let made = json!([create(&denying("a")), create(&denying("b"))]);
-    let made = apply(api, &made, false).await.expect(200);
-    let [a, b] = [0, 1].map(|place| text(&made["changes"][place], "id"));
-    let foreign = text(&stranger.post("/v1/policies", &denying("x")).await.expect(201), "id");
-    let changed = api.patch(&format!("/v1/policies/{b}"), &json!({"priority": 7})).await;
-    assert_eq!(changed.expect(200)["revision"], 2);
-    let before = all(api).await;
+    let created = node.api.post("/v1/policies", &denying("a")).await.expect(201);
+    let path = format!("/v1/policies/{}", text(&created, "id"));
+    let update = json!({"priority": 7, "revision": 1});
 
-    let delete = json!({"action": "delete", "id": a, "revision": 1});
-    let update = |revision: u64| json!({"action": "update", "id": b, "revision": revision, "policy": {"is_active": false}});
-    let with_rule = |rule: Value| create(&json!({"name": "c", "rules": [rule]}));
-    for (second, status, code, field) in [
-        (
-            with_rule(json!({"effect": "deny", "scope": ["c"]})),
-            422,
-            "validation_failed",
-            Some("policy.rules[0].scope"),
-        ),
-        (
-            with_rule(json!({"effect": "deny", "condition": "1"})),
-            422,
-            "validation_failed",
-            Some("policy.rules[0].condition"),
-        ),
-        (json!({"action": "remove", "id": b}), 422, "validation_failed", Some("action")),
-        (delete.clone(), 422, "validation_failed", Some("id")),
-        (update(1), 409, "policy_changed", None),
-        (json!({"action": "delete", "id": foreign}), 404, "not_found", None),
-    ] {
-        for dry_run in [true, false] {
-            let rejected = apply(api, &json!([delete, second]), dry_run).await;
-            let rejected = rejected.expect_problem(status, code);
-            let field = field.map(|field| format!("changes[1].{field}"));
-            assert_eq!(rejected["errors"][0]["field"], json!(field), "{rejected}");
-        }
-    }
-    let changes = json!([delete, update(2), create(&denying("c"))]);
-    assert_eq!(apply(api, &changes, true).await.expect(200)["dry_run"], true);
-    assert_eq!(all(api).await, before);
+    assert_eq!(node.api.patch(&path, &update).await.expect(200)["revision"], 2);
+    let outdated = node.api.patch(&path, &json!({"priority": 8, "revision": 1})).await;
+    outdated.expect_problem(409, "policy_changed");
 
-    let applied = apply(api, &changes, false).await.expect(200);
-    let revisions = [0, 1, 2].map(|place| applied["changes"][place]["revision"].as_u64());
-    assert_eq!(revisions, [None, Some(3), Some(1)]);
-    let after = all(api).await;
-    assert_fields(&after[0], json!({"name": "c", "is_active": true}));
-    assert_fields(&after[1], json!({"name": "b", "is_active": false}));
-    assert_eq!(after[2], Value::Null);
-    apply(api, &changes, false).await.expect_problem(409, "policy_changed");
+    assert_fields(&node.api.get(&path).await.expect(200), json!({"priority": 7, "revision": 2}));
     node.stop().await;
 }
 
@@ -83,12 +36,17 @@ async fn an_error_reports_its_index_among_changes_checked_in_batches() {
         create(&json!({"name": "c", "rules": [rule]}))
     };
     let mut changes = vec![create(&denying("a")); 250];
-    (changes[120], changes[230]) = (with("request.ttl > 5"), with("request.ttl >"));
-    let rejected = apply(&node.api, &json!(changes), false).await.expect(422);
-    assert_eq!(rejected["errors"][0]["field"], "changes[230].policy.rules[0].condition");
+    changes[120] = with("request.ttl > 5");
+    changes[230] = with("request.ttl >");
+
+    let rejected = node.api.post("/v1/policies/replay", &json!({"changes": changes})).await;
+    assert_eq!(
+        rejected.expect(422)["errors"][0]["field"],
+        "changes[230].policy.rules[0].condition"
+    );
+
     changes.remove(230);
-    apply(&node.api, &json!(changes), false).await.expect(200);
-    assert_eq!(node.api.get("/v1/policies").await.expect(200)["total"], 249);
+    node.api.post("/v1/policies/replay", &json!({"changes": changes})).await.expect(200);
     node.stop().await;
 }
 
@@ -114,5 +72,28 @@ async fn a_simulation_decides_with_changes_that_no_other_request_sees() {
     }
     let denied = node.api.post("/v1/tokens", &json!({"agent_id": agent, "scope": ["a"]})).await;
     denied.expect_problem(403, "policy_denied");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_unconditional_denial_can_be_saved_at_the_limit_of_policies() {
+    let node = TestNode::start().await;
+    let policies: Vec<_> =
+        (0..limits::POLICIES_PER_TENANT_MAX).map(|n| denying(&format!("s{n}"))).collect();
+    let files = json!({"configuration": {"policies": policies}});
+    node.api.post("/v1/configuration/apply", &files).await.expect(200);
+
+    let conditional = json!({"effect": "deny", "condition": "request.ttl > 5"});
+    for (rule, status) in [
+        (conditional, 429),
+        (json!({"effect": "allow"}), 429),
+        (json!({"effect": "deny", "agents": ["rogue"]}), 201),
+        (json!({"effect": "deny", "tools": ["*"]}), 201),
+    ] {
+        node.api
+            .post("/v1/policies", &json!({"name": "stop", "rules": [rule]}))
+            .await
+            .expect(status);
+    }
     node.stop().await;
 }

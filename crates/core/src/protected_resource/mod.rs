@@ -7,6 +7,8 @@ mod allowed_people;
 mod commands;
 mod events;
 mod records;
+#[cfg(test)]
+mod revocation_tests;
 mod revoked_targets;
 mod signature;
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! Tests for call rules: how they match and combine, alone and with token rules.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use authrai_core::{
     agent::Agent,
     id::{AgentId, PolicyId},
     organization::DefaultEffect,
     policy::{Policy, Reviewers},
+    protected_resource::ProtectedResource,
+    testing::{client_samples::res, world::World},
 };
 use authrai_token::visible::Visible;
 use serde_json::{Value, json};
@@ -23,6 +25,12 @@ const ALLOWED: PolicyDecision = PolicyDecision::Allow(None);
 
 fn list(texts: &[&str]) -> Option<Vec<String>> {
     Some(texts.iter().map(|text| (*text).to_owned()).collect())
+}
+
+/// Returns the resource at [`PAY`].
+fn pay() -> &'static ProtectedResource {
+    static WORLD: LazyLock<World> = LazyLock::new(World::with_people);
+    &WORLD.state.resources[&res(1)]
 }
 
 fn on_tokens(effect: &str) -> RuleDraft {
@@ -46,7 +54,7 @@ fn reviewed(count: u8, groups: &[&str], rule: RuleDraft) -> RuleDraft {
 fn budget() -> RuleDraft {
     RuleDraft {
         name: Some("daily-refunds".into()),
-        target_services: list(&[PAY]),
+        resources: Some(vec![pay().id]),
         per: Some("agent".into()),
         cost: Some("call.arguments.cents".into()),
         limit: Some(50_000),
@@ -111,7 +119,12 @@ fn cents(value: impl Into<Value>) -> Arc<Visible> {
 /// Passes `work` a request with `call` for the scope `pay` at [`PAY`].
 fn with_input<T>(call: Option<CallInput<'_>>, work: impl FnOnce(PolicyInput<'_>) -> T) -> T {
     let (agent, scope) = (agent(), ["pay".to_owned()]);
-    work(PolicyInput { call, target_service: PAY, ..request(&agent, &scope) })
+    work(PolicyInput {
+        call,
+        target_service: PAY,
+        resource: Some(pay()),
+        ..request(&agent, &scope)
+    })
 }
 
 fn decide(set: &PolicySet, call: CallInput<'_>) -> PolicyResult {
@@ -128,7 +141,7 @@ fn the_example_policy_holds_large_refunds_and_charges_all() {
     let free = PolicyResult { throttles: Vec::new(), decision: ALLOWED };
     assert_eq!(decide(&set, call("lookup", &cents(99_999))), free);
     let elsewhere = with_input(Some(call("refund", &cents(5))), |input| {
-        let input = PolicyInput { target_service: "https://mail.example", ..input };
+        let input = PolicyInput { target_service: "https://mail.example", resource: None, ..input };
         set.decide(&input, DefaultEffect::Allow)
     });
     assert_eq!(elsewhere, free);

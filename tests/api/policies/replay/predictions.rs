@@ -212,7 +212,12 @@ async fn a_replay_predicts_what_the_same_requests_get_once_the_changes_are_appli
             let logged = before.iter().filter(|fate| fate.is_logged).count();
             let body = json!({"changes": changes, "limit": logged});
             let replay = api.post("/v1/policies/replay", &body).await.expect(200);
-            api.post("/v1/policies/apply", &json!({"changes": changes})).await.expect(200);
+            for change in json!(changes).as_array().expect("changes") {
+                match change["id"].as_str() {
+                    Some(id) => api.delete(&format!("/v1/policies/{id}")).await.expect(200),
+                    None => api.post("/v1/policies", &change["policy"]).await.expect(201),
+                };
+            }
             round += 1;
             let after = send_all(api, &clients, &specs, round).await;
             let real = real(&clients, &specs, &before, &after);
