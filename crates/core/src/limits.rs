@@ -234,6 +234,10 @@ pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 pub const SECRET_HOLDERS_MAX: usize = 100;
 /// Maximum reviewers a rule can require.
 pub const REVIEWERS_MAX: u8 = 3;
+/// Maximum rules that can require approval of one request. A request that matches more is denied.
+pub const APPROVAL_RULES_MAX: usize = 10;
+/// Maximum reviews that an approval stores: enough for every rule to have its own reviewers.
+pub const REVIEWS_MAX: usize = APPROVAL_RULES_MAX * REVIEWERS_MAX as usize;
 /// Maximum size of the arguments that an approval stores, in RFC 8785 form.
 pub const REVIEWED_ARGUMENTS_MAX_BYTES: u64 = 64 * 1024;
 /// Maximum arguments that a call's events record.

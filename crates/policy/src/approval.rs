@@ -3,10 +3,9 @@
 //! An agent controls its request, and therefore which rules match. It could add a scope covered by
 //! a lenient rule, or make such a rule's condition fail. So the first matching rule is only a
 //! candidate. We keep collecting candidates until one definitely covers the whole request, then add
-//! those from other policies at the same priority. The strictest candidate wins. If none is at
-//! least as strict as all the others, the request is denied.
+//! those from other policies at the same priority. The requirements of all candidates add up.
 
-use authrai_core::policy::{Approvers, Effect, PolicyDecision, RequireApproval};
+use authrai_core::policy::{ApprovalRules, Approvers, Effect, PolicyDecision, RequireApproval};
 
 use crate::{
     PolicyInput,
@@ -17,7 +16,7 @@ use crate::{
 pub struct Candidates<'a> {
     input: &'a PolicyInput<'a>,
     wide: Parts,
-    rules: Vec<(&'a CompiledRule, &'a RequireApproval)>,
+    rules: Vec<&'a CompiledRule>,
     /// The most recent candidate that definitely covers the whole request.
     certain: Option<&'a CompiledRule>,
     /// Whether a later denial can win: the first candidate's condition failed, or its only approver
@@ -33,7 +32,7 @@ impl<'a> Candidates<'a> {
 
     /// Adds the next matching rule and its `terms`. Within a policy, a definite match shadows later
     /// rules.
-    pub fn add(&mut self, rule: &'a CompiledRule, terms: &'a RequireApproval, has_failed: bool) {
+    pub fn add(&mut self, rule: &'a CompiledRule, terms: &RequireApproval, has_failed: bool) {
         if self.certain.is_some_and(|certain| certain.at.policy == rule.at.policy) {
             return;
         }
@@ -43,7 +42,7 @@ impl<'a> Candidates<'a> {
         if !has_failed && rule.names_all(self.input, self.wide) {
             self.certain = Some(rule);
         }
-        self.rules.push((rule, terms));
+        self.rules.push(rule);
     }
 
     /// Whether `next` and all later rules are irrelevant.
@@ -64,20 +63,17 @@ impl<'a> Candidates<'a> {
         if matches!(otherwise, PolicyDecision::Deny(_)) && !self.overrules_denials() {
             return otherwise;
         }
-        let strictest = self.rules.iter().reduce(|best, next| {
-            if next.1.satisfies(best.1) && !best.1.satisfies(next.1) { next } else { best }
-        });
-        let Some((rule, terms)) = strictest else { return otherwise };
-        if let Some((unmet, _)) = self.rules.iter().find(|(_, other)| !terms.satisfies(other)) {
-            return PolicyDecision::Deny(Some(unmet.at));
-        }
+        let Some(rules) = ApprovalRules::of(self.rules.iter().map(|rule| rule.at)) else {
+            return otherwise;
+        };
+
         // Every scope that the person allows only with approval must be covered by an approval
         // rule. Otherwise, approving one scope would unlock another.
-        let is_named =
-            |scope: &String| self.rules.iter().any(|(it, _)| it.names_scope(scope, self.wide));
-        match self.input.origin.on_approval.iter().all(is_named) {
-            true => PolicyDecision::RequireApproval(rule.at),
-            false => PolicyDecision::Deny(Some(rule.at)),
+        let mut scopes = self.input.origin.on_approval.iter();
+        if scopes.all(|scope| self.rules.iter().any(|rule| rule.names_scope(scope, self.wide))) {
+            PolicyDecision::RequireApproval(rules)
+        } else {
+            PolicyDecision::Deny(None)
         }
     }
 }

@@ -4,7 +4,7 @@
 //! allow), then policy age and position. The first matching rule decides, except that a throttle
 //! only counts the request and evaluation continues. A result therefore consists of the matching
 //! throttles plus the first other matching rule, or the default. A request that matches too many
-//! throttles is denied. If several rules require approval, the strictest wins (see `approval.rs`).
+//! throttles is denied. If several rules require approval, their requirements add up (see `approval.rs`).
 //!
 //! Rules fail closed. A rule other than `allow` matches if a requested scope or target overlaps one
 //! of its own, if its condition errors, or if it lists groups and the person's are unknown. An
@@ -20,7 +20,7 @@ use authrai_core::{
     id::AgentId,
     limits,
     organization::DefaultEffect,
-    policy::{Approvers, Charge, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+    policy::{Charge, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
 };
 
 use crate::{
@@ -128,14 +128,7 @@ impl PolicySet {
         if input.call.is_none() || matches!(tokens.decision, PolicyDecision::Deny(_)) {
             return tokens;
         }
-        let approvers = self.approvers_of(tokens.decision);
-        calls::restrict(tokens, approvers, matches)
-    }
-
-    fn approvers_of(&self, decision: PolicyDecision) -> Option<&Approvers> {
-        let PolicyDecision::RequireApproval(at) = decision else { return None };
-        let effect = &self.tokens.rules.iter().find(|rule| rule.at == at)?.effect;
-        if let Effect::RequireApproval(terms) = effect { Some(&terms.approvers) } else { None }
+        calls::restrict(tokens, matches)
     }
 
     fn decide_token(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {

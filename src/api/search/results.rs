@@ -104,10 +104,10 @@ impl<'a> CallerView<'a> {
         })
     }
 
-    /// Returns the result for an approval, which the person the agent is acting for can also read.
+    /// Returns the result for an approval, which the people it names can also read.
     pub fn approval(self, approval: &Approval) -> Option<SearchResult> {
         let is_own = approval.tenant == self.reader.tenant
-            && self.reader.party.is_some_and(|it| approval.is_on_behalf_of(it));
+            && self.reader.party.is_some_and(|party| self.state.is_named_in(approval, party));
         (is_own || self.reader.has(Permission::ApprovalsRead, approval.tenant)).then(|| {
             SearchResult {
                 detail: Some(self.access(&approval.scope, &approval.target_service)),

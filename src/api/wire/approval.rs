@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_core::{
     Millis, Party, SearchTerms, State,
     agent::Agent,
-    approval::ApprovalStatus,
+    approval::{ApprovalStatus, Progress, waiting_for},
     grant::Grant,
     id::{AgentId, Tenant},
     limits,
@@ -141,9 +141,10 @@ pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> N
     let ids = agents.map(|id| id.to_string()).chain(parties.map(|party| party.to_string()));
     // The agent chooses the target, so passing an ID as the target must reveal nothing.
     let target = Some(approval.target_service.clone()).filter(|target| target.contains(':'));
-    let others =
-        [source.map(|it| it.subject.clone()), Some(approval.rule.policy.to_string()), target];
-    Names::revealed(state, approval.tenant, ids.chain(others.into_iter().flatten()))
+    let others = [source.map(|source| source.subject.clone()), target].into_iter().flatten();
+    let rules = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
+    let policies = rules.map(|rule| rule.policy.to_string());
+    Names::revealed(state, approval.tenant, ids.chain(others).chain(policies))
 }
 
 /// One reviewer's approval.
@@ -156,6 +157,47 @@ pub struct Review {
     pub name: Option<String>,
     /// When the reviewer approved.
     pub at: schema::Timestamp,
+}
+
+/// A rule that requires an approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRule {
+    /// The ID of the rule's policy.
+    pub policy_id: schema::PolicyId,
+    /// The zero-based index that the rule had in that policy when the request was made.
+    #[schema(maximum = 99)]
+    pub rule: u16,
+}
+
+/// One requirement of an approval. Rules with equal `approvers` share one.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRequirement {
+    /// Who must approve.
+    pub approvers: Approvers,
+    /// The rules that ask for it.
+    pub rules: Vec<ApprovalRule>,
+    /// The IDs of the API keys and people whose approval counts for it, oldest first.
+    pub approved_by: Vec<schema::PartyId>,
+    /// How many more approvals it needs. 0 means that it is met.
+    #[schema(maximum = 3)]
+    pub missing: u64,
+}
+
+impl From<&Progress<'_>> for ApprovalRequirement {
+    fn from(progress: &Progress<'_>) -> Self {
+        let rules = progress.requirement.rules.iter().map(|rule| ApprovalRule {
+            policy_id: schema::PolicyId(rule.policy.to_string()),
+            rule: rule.rule,
+        });
+        let approved_by = progress.approved_by.iter();
+
+        Self {
+            approvers: Approvers::from(&progress.requirement.approvers),
+            rules: rules.collect(),
+            approved_by: approved_by.map(|party| schema::PartyId(party.to_string())).collect(),
+            missing: progress.missing() as u64,
+        }
+    }
 }
 
 /// The current details of the agent that asks.
@@ -255,18 +297,22 @@ pub struct Approval {
     #[schema(required)]
     pub agent: Option<ApprovalAgent>,
     /// Whether the agent has changed since the token was requested, in these or any other fields
-    /// that policies can use. A stale approval is void: request the token again.
+    /// that policies can use, or an approved request has lost a review that it needs. A stale
+    /// approval is void: make the request again.
     pub stale: bool,
-    /// The ID of the policy that requires the approval.
+    /// The ID of the first policy that requires the approval. `requirements` lists all.
     pub policy_id: schema::PolicyId,
     /// The zero-based index of the rule in that policy.
     #[schema(maximum = 99)]
     pub rule: u16,
     /// The URL of the page where a reviewer approves or denies the request.
     pub approval_url: String,
-    /// Who must approve, as specified by the rule.
-    pub approvers: Approvers,
-    /// The approvals given so far, oldest first.
+    /// Who must approve, according to the matching rules. All requirements must be met.
+    pub requirements: Vec<ApprovalRequirement>,
+    /// The open requirements in words, or null if all are met.
+    #[schema(required, examples("1 reviewer in dba"))]
+    pub waiting_for: Option<String>,
+    /// The reviews that count, oldest first.
     pub reviews: Vec<Review>,
     /// The IDs of the API keys and people behind the request. None of them can be a reviewer.
     pub asked_by: Vec<schema::PartyId>,
@@ -293,28 +339,35 @@ impl Approval {
     pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
         let agent = state.agents.get(&approval.agent);
         let id = |party: Party| schema::PartyId(party.to_string());
-        let approvers = Approvers::from(&approval.approvers);
-        let asked_by: BTreeSet<_> =
-            approval.requesters.parties(approvers.allow_local == Some(true)).collect();
-        let reviews = approval.reviews.iter().map(|review| Review {
+        let asked_by: BTreeSet<_> = approval.requesters.parties(approval.allows_local()).collect();
+
+        let status = approval.status_at(at);
+        let progress = state.approval_progress(approval, at);
+        let waiting_for = waiting_for(&progress);
+        let has_lost_review = status == ApprovalStatus::Approved && waiting_for.is_some();
+        let reviews = approval.reviews.iter().filter(|review| {
+            progress.iter().any(|progress| progress.approved_by.contains(&review.by))
+        });
+        let reviews = reviews.map(|review| Review {
             by: id(review.by),
             name: name_of(state, review.by),
             at: time(review.at),
         });
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
-            status: schema::ApprovalStatus(approval.status_at(at).as_str()),
+            status: schema::ApprovalStatus(status.as_str()),
             tool: approval.call.as_ref().map(|call| call.tool.clone()),
             summary: call_summary::summary(state, approval)
                 .map(|all| all.into_iter().map(Into::into).collect()),
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),
-            stale: !state.is_approval_agent_same(approval),
+            stale: has_lost_review || !state.is_approval_agent_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
             approval_url: approval.url.clone(),
-            approvers,
+            requirements: progress.iter().map(Into::into).collect(),
+            waiting_for,
             reviews: reviews.collect(),
             asked_by: asked_by.into_iter().map(id).collect(),
             answered_by: approval.answered_by.map(id),
@@ -361,16 +414,21 @@ pub struct ApprovalFilter {
 }
 
 impl ApprovalFilter {
-    /// Returns a predicate for all filters except `status`, or `None` if there are none.
+    /// Returns a predicate for all filters except `status`, or `None` if there are none. With
+    /// `limited_to`, it also requires that an approval names that person.
     pub fn matcher(
         &self,
         state: &State,
         tenant: Tenant,
+        limited_to: Option<Party>,
     ) -> Option<impl Fn(&authrai_core::approval::Approval) -> bool> {
         let target = self.resource.as_deref().map(|it| target_of(state, tenant, it));
         let terms = self.q.as_deref().map(SearchTerms::new);
-        let is_set =
-            self.agent_id.is_some() || target.is_some() || self.tool.is_some() || terms.is_some();
+        let is_set = self.agent_id.is_some()
+            || target.is_some()
+            || self.tool.is_some()
+            || terms.is_some()
+            || limited_to.is_some();
         is_set.then_some(move |it: &authrai_core::approval::Approval| {
             let tool = it.call.as_ref().map(|call| &call.tool);
             let has_terms = |terms: &SearchTerms| {
@@ -381,7 +439,8 @@ impl ApprovalFilter {
                     agent.chain(tool).chain(&it.scope).chain(resource).chain([&it.target_service]),
                 )
             };
-            self.agent_id.is_none_or(|id| id == it.agent)
+            limited_to.is_none_or(|person| state.is_named_in(it, person))
+                && self.agent_id.is_none_or(|id| id == it.agent)
                 && target.iter().all(|target| *target == normalized(&it.target_service))
                 && self.tool.iter().all(|wanted| tool == Some(wanted))
                 && terms.iter().all(has_terms)

@@ -63,7 +63,7 @@ async fn call_rules_decide_only_calls_and_token_rules_only_token_requests() {
 }
 
 #[tokio::test]
-async fn any_denial_wins_and_the_strictest_approval_applies_whatever_the_priority() {
+async fn any_denial_wins_and_approval_requirements_add_up_whatever_the_priority() {
     let two = with(&approval_above(100), &json!({"approvers": {"count": 2}}));
     let shop = Shop::with(&[deny_if("call.arguments.cents > 1000"), two]).await;
     let rules = json!([{"effect": "allow"}, approval_above(10)]);

@@ -241,7 +241,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
 
     assert_shows(
         &press(&ann.browser, &path, &[]).await,
-        &["1 of 2", "Approved by Ann.", "You have approved"],
+        &["1 of 2", "Given by Ann.", "still waiting for 1 more reviewer"],
     );
     assert_eq!(
         approve(&ann.browser.caller("live"), &pending).await.expect(200)["status"],

@@ -16,6 +16,7 @@ mod leaving;
 mod offboarding;
 mod provider_settings;
 mod renewal;
+mod requirements;
 mod roles;
 pub mod scim;
 mod scim_people;

@@ -48,6 +48,8 @@ async fn every_route_admits_exactly_the_roles_with_its_permissions() {
                 // `status` exports only agents, and plans or applies no section.
                 let has_sections = route.method == "POST" || held.contains(&"agents:read");
                 let is_admitted = route.access.any_person
+                    // Everybody can list the approvals that name them.
+                    || route.path == "/v1/approvals"
                     || route.path.starts_with("/v1/configuration") && has_sections
                     || !needed.is_empty()
                         && needed.iter().all(|it| held.contains(&it.as_str()))

@@ -4,17 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Approval, ApprovalEvent, ApprovalStatus, Review};
+use super::{Approval, ApprovalEvent, ApprovalStatus, reviews::with_review_by};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Party, Permission, Rejection, ResourceKind, State,
-    authority::caller::Caller,
-    id::ApprovalId,
-    policy::{Approvers, Reviewers},
-    text,
-    token::TokenEvent,
+    authority::caller::Caller, id::ApprovalId, text, token::TokenEvent,
 };
 
-/// Approves a token request or a call, or adds one of its required reviews.
+/// Adds a review to a token request or a call, which is approved once every requirement is met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approve(pub ApprovalId);
 
@@ -23,22 +19,12 @@ impl Decide for Approve {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let (old, by) = find(state, caller, self.0)?;
-        let is_repeated = old.reviews.iter().any(|review| review.by == by);
-        match &old.approvers {
-            _ if is_repeated => {}
-            Approvers::Reviewers(rule) => check_reviewer(state, caller, old, rule)?,
-            Approvers::Subject(()) if old.is_on_behalf_of(by) => {}
-            Approvers::Subject(()) => {
-                return Err(Rejection::forbidden(
-                    "only the person the agent is acting for can confirm this request",
-                ));
-            }
-        }
         match old.status_at(at) {
-            ApprovalStatus::Pending if !is_repeated => {}
-            ApprovalStatus::Pending | ApprovalStatus::Approved => {
+            ApprovalStatus::Pending => {}
+            ApprovalStatus::Approved if state.are_requirements_met(old, at) => {
                 return Ok(Decision::unchanged(Arc::clone(old)));
             }
+            ApprovalStatus::Approved => return Err(Rejection::ApprovalStale(())),
             other @ (ApprovalStatus::Denied
             | ApprovalStatus::Expired
             | ApprovalStatus::Canceled
@@ -46,63 +32,24 @@ impl Decide for Approve {
                 return Err(Rejection::ApprovalWrongStatus(other));
             }
         }
+
+        let Some(reviews) = with_review_by(state, at, old, caller, by)? else {
+            return Ok(Decision::unchanged(Arc::clone(old)));
+        };
         if !state.is_approval_agent_same(old) || !state.source_holds(old, at) {
             return Err(Rejection::ApprovalStale(()));
         }
-        let mut new = Approval::clone(old);
-        new.reviews.retain(|review| state.is_review_valid(old, review, at));
-        let epoch = caller.session().map_or(0, |session| session.epoch);
-        let sponsors = caller.session().map(|it| it.sponsors.clone()).unwrap_or_default();
-        new.reviews.push(Review {
-            by,
-            secret_holders: caller.secret_holders(),
-            epoch,
-            sponsors,
-            at,
-        });
-        if new.reviews.len() < new.approvers.count() {
+
+        let mut new = Approval { reviews, ..Approval::clone(old) };
+        if !new.is_met_by(&new.reviews) {
             return Ok(Decision::storing(new.tenant, new, ApprovalEvent::Reviewed));
         }
-        let (status, answered_by, answered_at) = (ApprovalStatus::Approved, Some(by), Some(at));
-        let new = Approval { status, answered_by, answered_at, ..new };
+
+        new.status = ApprovalStatus::Approved;
+        new.answered_by = Some(by);
+        new.answered_at = Some(at);
         Ok(Decision::storing(new.tenant, new, ApprovalEvent::Approved))
     }
-}
-
-/// Checks that the caller is an eligible reviewer, independent of both the requester and the other
-/// reviewers.
-fn check_reviewer(
-    state: &State,
-    caller: Caller<'_>,
-    approval: &Approval,
-    rule: &Reviewers,
-) -> Result<(), Rejection> {
-    caller.check_has(Permission::ApprovalsWrite)?;
-    let own = caller.secret_holders();
-    if let Some(party) = own.shared_with(&approval.requesters, rule.allow_local) {
-        return Err(Rejection::forbidden(format!(
-            "you cannot approve your own request: {party} is linked to both you and this request \
-             (as a caller, as its subject, or by having seen a secret or issued a sign-in link). \
-             Ask an independent reviewer to approve it"
-        )));
-    }
-    if let Some(party) = approval.reviewer_among(&own) {
-        return Err(Rejection::forbidden(format!(
-            "reviewers must be independent, but {party} is linked to both you and an earlier \
-             reviewer. Ask someone else to approve it"
-        )));
-    }
-    let Some(wanted) = &rule.groups else { return Ok(()) };
-    let person = caller.session().and_then(|session| state.people.get(&session.person));
-    let cause = match person.map(|person| state.groups_of(person)) {
-        Some(Ok(groups)) if !groups.is_disjoint(wanted) => return Ok(()),
-        Some(Err(why)) => format!(". Your groups are unknown because {}", why.as_str()),
-        Some(Ok(_)) | None => String::new(),
-    };
-    let wanted = wanted.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-    Err(Rejection::forbidden(format!(
-        "only a person in one of these groups can approve it: {wanted}{cause}"
-    )))
 }
 
 /// Denies a request, or withdraws an approval that has not been used or whose single-use token has
@@ -146,14 +93,14 @@ impl Decide for DenyApproval {
     }
 }
 
-/// Returns the approval and the caller, who must be its subject or have permission to review it.
+/// Returns the approval and the caller, who must be named in it or have permission to review it.
 fn find<'a>(
     state: &'a State,
     caller: Caller<'_>,
     id: ApprovalId,
 ) -> Result<(&'a Arc<Approval>, Party), Rejection> {
     let found = state.approvals.find(caller.tenant()?, id).zip(caller.party());
-    if !found.is_some_and(|(approval, by)| approval.is_on_behalf_of(by)) {
+    if !found.is_some_and(|(approval, by)| state.is_named_in(approval, by)) {
         caller.check_has(Permission::ApprovalsWrite)?;
     }
     found.ok_or(Rejection::NotFound(ResourceKind::Approval(())))

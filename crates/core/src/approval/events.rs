@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     Data, State, Subject,
-    approval::Approval,
+    approval::{Approval, Progress, waiting_for},
     audited::{events, object, time, without_secrets},
     capacity::stored::Size,
     id::ApprovalId,
@@ -19,7 +19,7 @@ events! {
         /// A token request or a call needs an approval.
         Requested(approval: Arc<Approval>, from: Arc<Provenance>) =
             "approval.requested" about resource(approval), request(approval, from);
-        /// A reviewer approved, but more reviews are required.
+        /// A review was added, but a requirement is still open.
         Reviewed(approval: Arc<Approval>) =
             "approval.reviewed" about resource(approval), data(approval);
         /// The request was approved.
@@ -54,6 +54,7 @@ fn resource(approval: &Approval) -> Subject {
 }
 
 fn data(approval: &Approval) -> Data {
+    let progress = approval.progress_with(&approval.reviews);
     let mut data = object(json!({
         "approval_id": approval.id.to_string(),
         "status": approval.status.as_str(),
@@ -63,6 +64,8 @@ fn data(approval: &Approval) -> Data {
         "intent": approval.intent,
         "single_use": approval.single_use,
         "rule": approval.rule.rule,
+        "requirements": progress.iter().map(requirement).collect::<Vec<_>>(),
+        "waiting_for": waiting_for(&progress),
         "expires_at": time(approval.expires_at),
     }));
     if let Some(call) = &approval.call {
@@ -70,6 +73,19 @@ fn data(approval: &Approval) -> Data {
         data.insert("call_hash".into(), call.hash().into());
     }
     data
+}
+
+fn requirement(progress: &Progress<'_>) -> Value {
+    let rules = progress.requirement.rules.iter();
+    let rules =
+        rules.map(|rule| json!({ "policy_id": rule.policy.to_string(), "rule": rule.rule }));
+
+    json!({
+        "approvers": progress.requirement.approvers.to_json(),
+        "rules": rules.collect::<Vec<_>>(),
+        "approved_by": progress.approved_by.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "missing": progress.missing(),
+    })
 }
 
 fn denial(approval: &Approval) -> Data {
@@ -83,7 +99,6 @@ fn request(approval: &Approval, from: &Provenance) -> Data {
     data.extend(from.data(approval.ttl_s));
     data.extend(from.call.iter().flat_map(|call| call.shared_data()));
     data.insert("approval_url".into(), json!(approval.url));
-    data.insert("approvers".into(), approval.approvers.to_json());
     data.insert("may_act".into(), json!(from.may_act.map(|id| id.to_string())));
     data
 }

@@ -1,15 +1,17 @@
 //! Approvals: token requests and calls that someone else must approve.
 //!
-//! An approval is bound to exactly one request, the rule that required it, and the agent as the
-//! approver saw it. It stays pending until it is approved (by enough independent reviewers or by
-//! its subject), denied, canceled by a revocation, or expired. An approved request's token is
-//! collected once.
+//! An approval is bound to exactly one request, the rules that required it, and the agent as the
+//! approver saw it. The rules' requirements add up. It stays pending until all of them are met, or
+//! it is denied, canceled by a revocation, or expired. An approved request's token is collected
+//! once.
 
 mod cancellation;
 mod commands;
 mod events;
 mod records;
 mod requests;
+mod requirements;
+mod reviews;
 mod room;
 mod status;
 #[cfg(test)]
@@ -18,6 +20,9 @@ mod tests;
 pub(crate) use cancellation::{cancel, canceled_by};
 pub use commands::{Approve, DenyApproval};
 pub use events::ApprovalEvent;
-pub use records::{Approval, ApprovalSource, Approvals, Review};
+pub use records::{Approval, ApprovalSource, Approvals};
 pub(crate) use requests::{Collected, answered, collect, request};
+pub(crate) use requirements::Terms;
+pub use requirements::{Progress, Requirement, waiting_for};
+pub use reviews::Review;
 pub use status::ApprovalStatus;

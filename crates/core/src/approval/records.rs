@@ -6,9 +6,9 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::ApprovalStatus;
+use super::{ApprovalStatus, Requirement, Review};
 use crate::{
-    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor,
+    Hash, Millis, Party, Rejection, Seconds, SecretHolders,
     call::Call,
     capacity::requester::Requester,
     codec,
@@ -16,7 +16,7 @@ use crate::{
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     person::OnBehalfOf,
-    policy::{Approvers, RuleRef},
+    policy::RuleRef,
     token::TokenFingerprint,
 };
 
@@ -32,20 +32,6 @@ pub struct ApprovalSource {
     pub subject: String,
     /// An agent allowed to exchange the token.
     pub may_act: Option<AgentId>,
-}
-
-/// One reviewer's approval.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Review {
-    pub by: Party,
-    /// The reviewer and their secret holders.
-    pub secret_holders: SecretHolders,
-    /// The person's epoch at review time, or 0 for a key.
-    pub epoch: u64,
-    /// The sponsors of the reviewer's session. The review no longer counts if any of them loses
-    /// access.
-    pub sponsors: Vec<Sponsor>,
-    pub at: Millis,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,19 +51,19 @@ pub struct Approval {
     pub policy_epoch: u64,
     /// The stated purpose.
     pub intent: Option<String>,
-    /// The rule that requires the approval.
+    /// The first rule that requires the approval. Events are filed under its policy.
     pub rule: RuleRef,
-    /// [`crate::policy::Rule::digest`] of that rule.
-    pub rule_digest: Hash,
+    /// A digest of all rules that require the approval. It must be unchanged when the approval is used.
+    pub rules_digest: Hash,
     /// The call to approve, with all its arguments.
     pub call: Option<Arc<Call>>,
     /// Whether the token is single-use.
     pub single_use: bool,
-    /// Who must approve, according to the rule.
-    pub approvers: Approvers,
+    /// Who must approve, according to the rules. Never empty, and all must be met.
+    pub requirements: Vec<Requirement>,
     /// The requesters' secret holders, none of whom may review the request.
     pub requesters: SecretHolders,
-    /// The reviews so far.
+    /// The reviews so far, at most [`limits::REVIEWS_MAX`].
     pub reviews: Vec<Review>,
     /// The URL of the review page.
     pub url: String,
@@ -147,15 +133,6 @@ impl Approval {
         self.replaced.iter().map(|token| token.id).chain(self.token)
     }
 
-    /// Returns a secret holder that `secret_holders` shares with any reviewer. A person confirming
-    /// a request made on their behalf does not count as a reviewer.
-    pub(super) fn reviewer_among(&self, secret_holders: &SecretHolders) -> Option<Party> {
-        let Approvers::Reviewers(rule) = &self.approvers else { return None };
-        self.reviews
-            .iter()
-            .find_map(|review| secret_holders.shared_with(&review.secret_holders, rule.allow_local))
-    }
-
     fn request(&self) -> impl Serialize + PartialEq {
         let action = (self.call.as_ref().map(|call| call.digest), self.single_use);
         (
@@ -169,9 +146,9 @@ impl Approval {
         )
     }
 
-    /// Hashes the request, rule and agent. Identical requests have the same digest.
+    /// Hashes the request, rules and agent. Identical requests have the same digest.
     fn digest(&self) -> Hash {
-        let all = (self.request(), self.rule, self.rule_digest, self.agent_digest);
+        let all = (self.request(), self.rules_digest, self.agent_digest);
         Sha256::digest(codec::encode(&all)).into()
     }
 

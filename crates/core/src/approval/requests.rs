@@ -4,15 +4,13 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::{Approval, ApprovalEvent, ApprovalStatus, Review, room::make_room};
+use super::{Approval, ApprovalEvent, ApprovalStatus, room::make_room};
 use crate::{
-    Decided, Decision, Event, Fact, Hash, Millis, Party, Permission, Rejection, ResourceKind,
-    State,
+    Decided, Decision, Event, Fact, Hash, Millis, Rejection, ResourceKind, State,
     agent::Agent,
     codec,
     id::{ApprovalId, TokenId},
     limits,
-    policy::Approvers,
     reply::TokenReply,
     token::{EffectiveStatus, Provenance, TokenEvent, TokenFingerprint},
 };
@@ -74,7 +72,7 @@ fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFi
     let is_replaceable = at < approval.expires_at
         && approval.replaced.len() < limits::APPROVAL_REPLACEMENTS_MAX
         && state.effective_status(token) == EffectiveStatus::Valid
-        && state.are_reviews_valid(approval, at);
+        && state.are_requirements_met(approval, at);
     is_replaceable.then_some(TokenFingerprint { id: token.live.id, hash: token.hash })
 }
 
@@ -85,7 +83,7 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
     let open = || state.approvals.open_like(new);
     let with = |status| open().find(|known| known.status_at(at) == status);
     let mut approved = open().filter(|known| known.status_at(at) == ApprovalStatus::Approved);
-    if let Some(approved) = approved.find(|known| state.are_reviews_valid(known, at)) {
+    if let Some(approved) = approved.find(|known| state.are_requirements_met(known, at)) {
         return Some(approved.id);
     }
     if with(ApprovalStatus::Pending).is_some() {
@@ -110,7 +108,7 @@ pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<Appr
 }
 
 /// Marks approval `id` as consumed, by `token` if the request gets one, and returns it with the
-/// resulting events. It must match the request and rule of `requested`.
+/// resulting events. It must match the request and rules of `requested`.
 pub(crate) fn collect(
     state: &State,
     at: Millis,
@@ -127,23 +125,26 @@ pub(crate) fn collect(
         return Err(approval.rejection(at));
     }
     // Otherwise a reviewer could have someone else request a token, approve it and keep it.
-    if let Some(party) = approval.reviewer_among(&requested.requesters) {
+    if let Some(party) = approval.reviewer_among(&approval.reviews, &requested.requesters, true) {
         return Err(Rejection::forbidden(format!(
             "a reviewer cannot use their own approval, and {party} is linked to both you and a \
              reviewer; use it with another caller"
         )));
     }
-    let is_rule_same = approval.rule.policy == requested.rule.policy
-        && approval.rule_digest == requested.rule_digest;
+
+    let reviews = state.valid_reviews(approval, at);
+    let are_rules_same = approval.rules_digest == requested.rules_digest;
     let is_agent_same = approval.agent_digest == requested.agent_digest;
-    if !is_rule_same
+    if !are_rules_same
         || !is_agent_same
         || !state.target_holds(approval)
-        || !state.are_reviews_valid(approval, at)
+        || !approval.is_met_by(&reviews)
     {
         return Err(Rejection::ApprovalStale(()));
     }
-    let mut new = Approval { status: ApprovalStatus::Consumed, token, ..Approval::clone(approval) };
+
+    let status = ApprovalStatus::Consumed;
+    let mut new = Approval { status, token, reviews, ..Approval::clone(approval) };
     new.replaced.extend(replaced);
     let new = Arc::new(new);
     let revoked = replaced.map(|old| TokenEvent::Revoked(old.id, approval.agent, at).into());
@@ -152,35 +153,6 @@ pub(crate) fn collect(
 }
 
 impl State {
-    /// Whether a review still counts. If the reviewer is an API key, it must still work. If the
-    /// reviewer is a person, they must still be eligible, and must not have been suspended or had
-    /// all their tokens revoked since the review.
-    pub(super) fn is_review_valid(&self, approval: &Approval, review: &Review, at: Millis) -> bool {
-        if !self.sponsors_hold(&review.sponsors) {
-            return false;
-        }
-        match review.by {
-            Party::Person(id) => self.person_at(id, review.epoch).is_some_and(|person| {
-                let held = self.permissions_of(person, approval.tenant.environment);
-                match &approval.approvers {
-                    Approvers::Subject(()) => true,
-                    Approvers::Reviewers(rule) => {
-                        let is_member = |groups| {
-                            self.groups_of(person).is_ok_and(|own| !own.is_disjoint(groups))
-                        };
-                        held.contains(Permission::ApprovalsWrite)
-                            && rule.groups.as_ref().is_none_or(is_member)
-                    }
-                }
-            }),
-            Party::ApiKey(id) => self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at)),
-        }
-    }
-
-    fn are_reviews_valid(&self, approval: &Approval, at: Millis) -> bool {
-        approval.reviews.iter().all(|review| self.is_review_valid(approval, review, at))
-    }
-
     /// Hashes everything an approver sees of an agent, plus all its credentials, so that the holder
     /// of a new credential cannot collect a token approved for someone else.
     pub(crate) fn approval_digest(&self, agent: &Agent) -> Hash {

@@ -2,6 +2,7 @@
 
 mod actions;
 mod floods;
+mod requirements;
 
 use crate::{
     agent::*,
@@ -35,7 +36,7 @@ fn reviewers(count: u8, allow_local: bool) -> Approvers {
 /// Returns the command that collects `token` on approval 1.
 fn collect(world: &World, mut token: IssueToken) -> IssueToken {
     token.evaluation.result.decision =
-        PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 });
+        PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 }.into());
     token.evaluation.person = person_digest(&world.state, &token.request);
     token.with(|it| it.approval = Some(apr(1)))
 }
@@ -181,14 +182,14 @@ fn whoever_set_an_agents_credential_cannot_review_its_requests() {
 }
 
 #[test]
-fn a_reviewer_has_the_permission_is_in_a_group_of_the_rule_and_is_not_the_subject() {
+fn a_reviewer_is_in_a_group_of_the_rule_and_is_not_the_subject() {
     let groups = Some(texts(&["finance"]));
     let mut world =
         world(Approvers::Reviewers(Reviewers { groups, count: 1, allow_local: false }), false);
     world.join(5, &["auditor", "finance"]);
     world.join(6, &["approver", "finance"]);
     world.events(Actor::Agent(agent(1)), ask(&world, 1, world.asserted_token(2, 4)).into());
-    assert_eq!([2, 4, 5, 6].map(|n| is_allowed(&world, &approve(n))), [false, false, false, true]);
+    assert_eq!([2, 4, 5, 6].map(|n| is_allowed(&world, &approve(n))), [false, false, true, true]);
     assert!(!is_allowed(&world, &by_key(1, Approve(apr(1)))));
 }
 

@@ -62,8 +62,8 @@ impl Decide for DecideCall {
             PolicyDecision::Deny(_) => {
                 return granting.decline(state, at, &checked, &self.public_url);
             }
-            PolicyDecision::RequireApproval(rule) => {
-                let new = granting.approval(state, at, *id, rule, &checked)?;
+            PolicyDecision::RequireApproval(rules) => {
+                let new = granting.approval(state, at, *id, rules, &checked)?;
                 match request.approval.or_else(|| approval::answered(state, at, &new)) {
                     None => return granting.decline(state, at, &checked, &self.public_url),
                     known => known,

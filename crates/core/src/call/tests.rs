@@ -125,7 +125,12 @@ impl Node {
                     let agents = [&parties.agent].into_iter().chain(&parties.delegators);
                     throttles.extend(agents.map(|it| Charge { rule, agent: it.id, cost }));
                 }
-                Effect::RequireApproval(_) => *decision = PolicyDecision::RequireApproval(rule),
+                Effect::RequireApproval(_) => match decision {
+                    PolicyDecision::RequireApproval(rules) => rules.insert(rule),
+                    PolicyDecision::Allow(_) | PolicyDecision::Deny(_) => {
+                        *decision = PolicyDecision::RequireApproval(rule.into());
+                    }
+                },
                 Effect::Deny(()) => *decision = PolicyDecision::Deny(Some(rule)),
                 Effect::Allow(_) => {}
             }

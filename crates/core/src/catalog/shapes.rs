@@ -172,14 +172,19 @@ shapes! {
     /// A single-use token that a resource consumed.
     TokenConsumed about A_TOKEN {}
 
-    /// A token request or call that requires approval. `rule` is the rule's index in its policy. `ttl` is 0 for a call that gets no token.
+    /// A rule that requires approval. `rule` is its index in the policy.
+    RequiringRule { policy_id: Text, rule: Integer }
+    /// One requirement of an approval: who counts for it, and how many approvals are `missing`.
+    RequirementProgress { approvers: Schema("Approvers"), rules: List(&Record(&RequiringRule)), approved_by: TEXTS, missing: Integer }
+    /// A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token.
     Approval about AN_APPROVAL extends CallFields {
         approval_id: Text, status: Text, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
-        single_use: Boolean, rule: Integer, expires_at: Time,
+        single_use: Boolean, rule: Integer, requirements: List(&Record(&RequirementProgress)), waiting_for: TEXT_OR_NULL,
+        expires_at: Time,
     }
     /// A new approval request, with the URL of its review page.
     ApprovalRequested about AN_APPROVAL extends Approval {
-        approval_url: Text, approvers: Schema("Approvers"), subject: Text, may_act: TEXT_OR_NULL, client_auth: Optional(&Text),
+        approval_url: Text, subject: Text, may_act: TEXT_OR_NULL, client_auth: Optional(&Text),
         grant_type: Optional(&TEXT_OR_NULL), act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: ASKED,
     }
     /// An approval canceled by a revocation.
@@ -262,7 +267,8 @@ shapes! {
         identity_provider_id: Text, issuer: Text,
         name: Text, subject_claim: Text, client_id: TEXT_OR_NULL, has_client_secret: Boolean, has_scim_secret: Boolean,
         scopes: TEXTS, groups_claim: Text, groups: TEXTS, required_claims: TEXTS, role_mappings: List(&Record(&GroupRole)),
-        default_role: TEXT_OR_NULL, absent_groups_are_empty: Boolean, accept_id_jag: Boolean, jwks: KEYS, enabled: Boolean,
+        default_role: TEXT_OR_NULL, absent_groups_are_empty: Boolean, groups_can_approve: Boolean,
+        accept_id_jag: Boolean, jwks: KEYS, enabled: Boolean,
     }
     /// The identity provider fields that changed.
     IdentityProviderUpdated {

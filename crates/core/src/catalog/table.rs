@@ -108,7 +108,8 @@ event_types! {
                 [ ({data.arguments:pairs})] at {data.target_service}")),
             ocsf(Create, Informational, "requested the approval {approval_id} for {agent_id}");
         "approval.reviewed": Approval,
-            sentence(waiting, Waiting, "{actor} approved [{data.tool:code}|{data.scope:code}|a token] for {agent_id}, which needs another approver"),
+            sentence(waiting, Waiting, "{actor} reviewed [{data.tool:code}|{data.scope:code}|a token] for {agent_id}, \
+                which still needs [{data.waiting_for}|another approver]"),
             ocsf(Other("Review"), Informational, "reviewed the request {approval_id} of {agent_id}");
         "approval.approved": Approval,
             sentence(approved, Good, "{actor} approved [{data.tool:code}|{data.scope:code}|a token][ ({data.arguments:pairs})] \

@@ -189,7 +189,7 @@ fn the_number_and_size_of_changes_are_limited() {
 /// Adds a policy that requires approval, and lets `actor` ask for approval 1 with this source.
 fn ask(world: &mut World, actor: Actor, from: TokenSource) {
     world.events(ALICE, new_policy(1, vec![approval_rule()]).into());
-    let decision = PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 });
+    let decision = PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 }.into());
     let evaluation = world.evaluate(1, Vec::new(), decision);
     let mut request = deny_token(1, 1, evaluation).with(|it| it.source = from);
     request.evaluation.delegators = delegators_digest(&world.state, &request.request);

@@ -24,8 +24,14 @@ use crate::{
 const KIND: ResourceKind = ResourceKind::IdentityProvider(());
 
 /// Settings that would let an administrator admit a second account of their own.
-const ADMISSION_FIELDS: [&str; 5] =
-    ["client_id", "groups_claim", "required_claims", "role_mappings", "default_role"];
+const ADMISSION_FIELDS: [&str; 6] = [
+    "client_id",
+    "groups_claim",
+    "groups_can_approve",
+    "required_claims",
+    "role_mappings",
+    "default_role",
+];
 
 /// Changes to a provider's settings. `None` leaves a field unchanged; `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +43,7 @@ pub struct ProviderChanges {
     pub groups_claim: Option<String>,
     pub groups: Option<BTreeSet<String>>,
     pub absent_groups_are_empty: Option<bool>,
+    pub groups_can_approve: Option<bool>,
     pub required_claims: Option<BTreeMap<String, ClaimValue>>,
     pub role_mappings: Option<BTreeMap<String, Roles>>,
     pub default_role: Option<Option<Role>>,
@@ -58,6 +65,12 @@ impl ProviderChanges {
         set(&mut to.groups, &self.groups, "groups", &mut changed);
         let omits_empty = &mut to.absent_groups_are_empty;
         set(omits_empty, &self.absent_groups_are_empty, "absent_groups_are_empty", &mut changed);
+        set(
+            &mut to.groups_can_approve,
+            &self.groups_can_approve,
+            "groups_can_approve",
+            &mut changed,
+        );
         set(&mut to.required_claims, &self.required_claims, "required_claims", &mut changed);
         set(&mut to.role_mappings, &self.role_mappings, "role_mappings", &mut changed);
         set(&mut to.default_role, &self.default_role, "default_role", &mut changed);
@@ -78,6 +91,7 @@ impl ProviderChanges {
             scopes: None,
             required_claims: None,
             absent_groups_are_empty: None,
+            groups_can_approve: None,
             role_mappings: None,
             default_role: None,
             accept_id_jag: None,
@@ -129,6 +143,9 @@ pub struct CreateIdentityProvider {
     /// The claim that identifies a person.
     pub subject_claim: String,
     pub settings: ProviderSettings,
+    /// Turns on `groups_can_approve` if the organization has no other provider. The core decides
+    /// this, so that two providers created at once cannot both be the first.
+    pub groups_can_approve_if_first: bool,
 }
 
 impl Decide for CreateIdentityProvider {
@@ -159,12 +176,17 @@ impl Decide for CreateIdentityProvider {
             most,
             "identity providers in this organization",
         )?;
+
+        let mut settings = self.settings.clone();
+        settings.groups_can_approve |=
+            self.groups_can_approve_if_first && providers.count(&org) == 0;
+
         let provider = IdentityProvider {
             id: self.id,
             org,
             issuer: self.issuer.clone(),
             subject_claim: self.subject_claim.clone(),
-            settings: self.settings.clone(),
+            settings,
             scim_secret_hash: None,
             scim_secret_set_by: SecretHolders::default(),
             keys_set_by: caller.holders_of_new_secret().bounded()?,

@@ -44,6 +44,7 @@ fn data(provider: &IdentityProvider) -> Data {
         "groups_claim": settings.groups_claim,
         "groups": settings.groups,
         "absent_groups_are_empty": settings.absent_groups_are_empty,
+        "groups_can_approve": settings.groups_can_approve,
         // Claim values may contain a person's email address.
         "required_claims": settings.required_claims.keys().collect::<Vec<_>>(),
         "role_mappings": settings.mappings_json(),

@@ -32,6 +32,9 @@ pub struct ProviderSettings {
     pub groups: BTreeSet<String>,
     /// Whether a missing groups claim means "no groups" rather than "unknown".
     pub absent_groups_are_empty: bool,
+    /// Whether being in a group that an approval requires is enough to see and decide it, without
+    /// `approvals:write`. All providers share one namespace of groups.
+    pub groups_can_approve: bool,
     /// The claims that every token must have, by name or JSON pointer (RFC 6901).
     pub required_claims: BTreeMap<String, ClaimValue>,
     /// The roles granted by each group.
@@ -56,6 +59,7 @@ impl Default for ProviderSettings {
             groups_claim: "groups".into(),
             groups: BTreeSet::new(),
             absent_groups_are_empty: false,
+            groups_can_approve: false,
             required_claims: BTreeMap::new(),
             role_mappings: BTreeMap::new(),
             default_role: None,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::RuleRef;
+use super::{ApprovalRules, RuleRef};
 use crate::{Hash, Millis, codec::stored_enum, id::AgentId};
 
 stored_enum! {
@@ -12,17 +12,18 @@ stored_enum! {
         1 => Allow(Option<RuleRef>),
         /// Denied by this rule, or by the default effect if `None`.
         2 => Deny(Option<RuleRef>),
-        /// This rule requires an approval.
-        3 => RequireApproval(RuleRef),
+        /// These rules require an approval that meets all their requirements.
+        3 => RequireApproval(ApprovalRules),
     }
 }
 
 impl PolicyDecision {
-    /// Returns the deciding rule, or `None` for the default effect.
+    /// Returns the deciding rule, or `None` for the default effect. Of several rules that require
+    /// approval, this is the first.
     pub fn rule(self) -> Option<RuleRef> {
         match self {
             Self::Allow(rule) | Self::Deny(rule) => rule,
-            Self::RequireApproval(rule) => Some(rule),
+            Self::RequireApproval(rules) => Some(rules.first()),
         }
     }
 }

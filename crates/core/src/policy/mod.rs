@@ -6,6 +6,7 @@
 //! change advances the tenant's policy epoch and the core only accepts results from the current
 //! one, so a position always identifies the same rule.
 
+mod approval_rules;
 mod changes;
 mod commands;
 mod evaluation;
@@ -17,6 +18,7 @@ mod tests;
 mod throttles;
 mod windows;
 
+pub use approval_rules::ApprovalRules;
 pub use changes::{ApplyPolicies, PolicyChange, PolicyCommand};
 pub use commands::{CreatePolicy, DeletePolicy, UpdatePolicy};
 pub use evaluation::{Charge, Evaluation, PolicyDecision, PolicyResult};

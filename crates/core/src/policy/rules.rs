@@ -69,11 +69,11 @@ stored_enum! {
     }
 }
 
-/// Callers with permission to review approvals, who must be independent of the requester and each
-/// other.
+/// Reviewers, who must be independent of the requester and each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reviewers {
-    /// Each reviewer must be in one of these groups. `None` allows any person or key.
+    /// Each reviewer must be in one of these groups, and needs `approvals:write` unless their provider
+    /// has `groups_can_approve`. `None` allows any person or key with that permission.
     pub groups: Option<BTreeSet<String>>,
     /// 1 to [`limits::REVIEWERS_MAX`].
     pub count: u8,
@@ -81,10 +81,11 @@ pub struct Reviewers {
     pub allow_local: bool,
 }
 
-impl RequireApproval {
-    /// Whether any approval that meets these requirements also meets `other`.
-    pub fn satisfies(&self, other: &Self) -> bool {
-        self.approvers.satisfies(&other.approvers) && self.single_use >= other.single_use
+impl Reviewers {
+    /// Names the groups, as in "dba or sre". Returns `None` if any reviewer will do.
+    pub fn group_names(&self) -> Option<String> {
+        let names: Vec<_> = self.groups.as_ref()?.iter().map(String::as_str).collect();
+        Some(names.join(" or "))
     }
 }
 
@@ -95,19 +96,6 @@ impl Default for Approvers {
 }
 
 impl Approvers {
-    /// Whether any approval by these approvers also meets `other`.
-    pub fn satisfies(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Reviewers(own), Self::Reviewers(other)) => {
-                let is_within = |wanted| own.groups.as_ref().is_some_and(|it| it.is_subset(wanted));
-                own.count >= other.count
-                    && own.allow_local <= other.allow_local
-                    && other.groups.as_ref().is_none_or(is_within)
-            }
-            (own, other) => own == other,
-        }
-    }
-
     /// Returns the number of approvals required.
     pub fn count(&self) -> usize {
         match self {

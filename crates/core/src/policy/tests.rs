@@ -72,7 +72,7 @@ fn throttles_count_only_issued_tokens() {
     world.events(ALICE, create(1, vec![throttle(1, Per::Agent), approval_rule()]));
     let counted =
         |world: &World| world.state.policies.windows().map(|(_, window)| window.count).sum::<u64>();
-    let mut pending = deny(&world, 1, PolicyDecision::RequireApproval(rule_ref(1, 1)));
+    let mut pending = deny(&world, 1, PolicyDecision::RequireApproval(rule_ref(1, 1).into()));
     pending.evaluation.result.throttles = charges(1, [rule_ref(1, 0)]);
     assert_eq!(world.events(ALICE, Action::DenyToken(pending)), ["approval.requested"]);
     let mut denied = deny(&world, 2, PolicyDecision::Deny(None));
@@ -145,7 +145,7 @@ fn command_that_contradicts_its_evaluation_is_rejected() {
     for decision in [
         PolicyDecision::Deny(None),
         PolicyDecision::Deny(Some(rule_ref(1, 0))),
-        PolicyDecision::RequireApproval(rule_ref(1, 1)),
+        PolicyDecision::RequireApproval(rule_ref(1, 1).into()),
     ] {
         let mut new = issue(&world, 10, 1, Vec::new());
         new.evaluation.result.decision = decision;
@@ -161,7 +161,7 @@ fn with_pending_approval() -> (World, ApprovalId) {
     let mut world = World::new();
     world.events(ALICE, Action::CreateApiKey(new_key(5, 1, Environment::Live)));
     world.events(ALICE, create(1, vec![approval_rule()]));
-    let new = deny(&world, 1, PolicyDecision::RequireApproval(rule_ref(1, 0)));
+    let new = deny(&world, 1, PolicyDecision::RequireApproval(rule_ref(1, 0).into()));
     let id = new.id;
     assert_eq!(world.events(ALICE, Action::DenyToken(new)), ["approval.requested"]);
     (world, id)
@@ -170,7 +170,7 @@ fn with_pending_approval() -> (World, ApprovalId) {
 /// Returns the command that issues token `n` on the approval `id`.
 fn collect(world: &World, n: u128, id: ApprovalId) -> IssueToken {
     let new = issue(world, n, 1, Vec::new()).with(|it| it.approval = Some(id));
-    let decision = PolicyDecision::RequireApproval(rule_ref(1, 0));
+    let decision = PolicyDecision::RequireApproval(rule_ref(1, 0).into());
     let evaluation = world.evaluate(1, Vec::new(), decision);
     hashed(IssueToken { evaluation, ..new })
 }
@@ -185,7 +185,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
     world.rejects("pending", ALICE, early, not(ApprovalStatus::Pending));
     assert!(matches!(world.run_as(ALICE, Approve(id).into()), Err(Rejection::Forbidden(_))));
     // A key that makes the same request cannot approve it either.
-    let same = deny(&world, 2, PolicyDecision::RequireApproval(rule_ref(1, 0)));
+    let same = deny(&world, 2, PolicyDecision::RequireApproval(rule_ref(1, 0).into()));
     let (outcome, events) = world.run_as(APPROVER, Action::DenyToken(same)).expect("joined");
     assert!(matches!(outcome, Outcome::ApprovalPending(known) if known.id == id));
     assert_eq!(events, ["-"]);
@@ -234,7 +234,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
 fn retried_request_gets_the_same_denial_for_a_while() {
     let (world, id) = with_pending_approval();
     let answered = |world: &World, at| {
-        let again = deny(world, 9, PolicyDecision::RequireApproval(rule_ref(1, 0)));
+        let again = deny(world, 9, PolicyDecision::RequireApproval(rule_ref(1, 0).into()));
         again.request.answered(&world.state, at, &again.evaluation)
     };
     assert_eq!(answered(&world, T0), None, "pending");
@@ -320,7 +320,7 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
         let (mut pending, id) = with_pending_approval();
         pending.events(ALICE, change.clone());
         pending.rejects("the agent changed", APPROVER, Approve(id).into(), stale.clone());
-        let same = deny(&pending, 2, PolicyDecision::RequireApproval(rule_ref(1, 0)))
+        let same = deny(&pending, 2, PolicyDecision::RequireApproval(rule_ref(1, 0).into()))
             .with(|it| it.signed = Some(signed_with_present_key(&pending)));
         let (outcome, _) = pending.run_as(ALICE, Action::DenyToken(same)).expect("a new approval");
         let Outcome::ApprovalPending(new) = outcome else { panic!("{outcome:?}") };

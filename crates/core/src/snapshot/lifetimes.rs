@@ -167,7 +167,7 @@ fn add_requests(world: &mut World) {
     world.events(ALICE, hashed(IssueToken { evaluation, ..new_token(3, 1, S0, 300) }).into());
     world.events(ALICE, RevokeToken(TokenRef::Id(tok(1))).into());
     world.events(ALICE, record_rejection(1, 1).into());
-    let evaluation = world.evaluate(1, Vec::new(), PolicyDecision::RequireApproval(rule(1)));
+    let evaluation = world.evaluate(1, Vec::new(), PolicyDecision::RequireApproval(rule(1).into()));
     world.events(ALICE, deny_token(2, 1, evaluation).into());
     let claim = IdempotencyClaim { record: hash(1), request: hash(1), sealed: Vec::new() };
     world.accepts(&Command { idempotency: Some(claim), ..command(ALICE, new_agent(4).into()) });

@@ -61,7 +61,13 @@ pub fn new_provider(n: u8) -> CreateIdentityProvider {
         ..ProviderSettings::default()
     };
     let (id, issuer) = (idp(n.into()), format!("https://p{n}.example"));
-    CreateIdentityProvider { id, issuer, subject_claim: "sub".into(), settings }
+    CreateIdentityProvider {
+        id,
+        issuer,
+        subject_claim: "sub".into(),
+        settings,
+        groups_can_approve_if_first: true,
+    }
 }
 
 pub fn update_provider(n: u128, change: impl FnOnce(&mut ProviderChanges)) -> Action {

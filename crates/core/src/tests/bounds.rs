@@ -37,7 +37,7 @@ fn deny(world: &World, n: u128, decision: PolicyDecision) -> Action {
 
 /// Requests an approval, and returns the names of the events.
 fn request_approval(world: &mut World, n: u128) -> Result<Vec<&'static str>, Rejection> {
-    let action = deny(world, n, PolicyDecision::RequireApproval(APPROVAL_RULE));
+    let action = deny(world, n, PolicyDecision::RequireApproval(APPROVAL_RULE.into()));
     world.run_as(ALICE, action).map(|(_, events)| events)
 }
 

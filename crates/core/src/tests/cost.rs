@@ -264,7 +264,7 @@ fn commands(world: &World) -> Vec<Command> {
         evaluation: evaluation(PolicyDecision::Allow(None)),
         ..new_token(9, 1, S0, 300).with(|it| it.signed = Some(signed(9, S0)))
     };
-    let deny = deny_token(9, 1, evaluation(PolicyDecision::RequireApproval(rule(most))));
+    let deny = deny_token(9, 1, evaluation(PolicyDecision::RequireApproval(rule(most).into())));
     let mut call = world.call(9, 40);
     call.evaluation.result.throttles = charges(1, (0..most).map(rule));
     let domain = &world.state.domains[&dom(1)];

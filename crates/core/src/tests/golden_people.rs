@@ -38,6 +38,7 @@ fn changes() -> ProviderChanges {
         groups_claim: Some("d".into()),
         groups: Some(texts(&["e"])),
         absent_groups_are_empty: Some(true),
+        groups_can_approve: Some(true),
         required_claims: Some([("f".into(), ClaimValue::Number(2))].into()),
         role_mappings: Some([("g".into(), Role::ALL.into())].into()),
         default_role: Some(Some(Role::Auditor)),

@@ -82,13 +82,17 @@ pub(crate) fn an_approval() -> Approval {
         target_service: "b".into(),
         intent: None,
         rule: a_rule_ref(),
-        rule_digest: hash(3),
+        rules_digest: hash(3),
         call: Some(a_call()),
         single_use: true,
-        approvers: Approvers::default(),
+        requirements: vec![Requirement {
+            approvers: Approvers::default(),
+            rules: vec![a_rule_ref()],
+        }],
         requesters: some_secret_holders(),
         reviews: vec![Review {
             by: Party::ApiKey(key(2)),
+            counts_for: [0].into(),
             secret_holders: SecretHolders::default(),
             epoch: 3,
             sponsors: Vec::new(),
@@ -150,7 +154,7 @@ fn policy_action_encodings_are_stable() {
             has_prefix: true,
         },
         id: ApprovalId::from_ulid(1),
-        evaluation: evaluation(1, 2, PolicyDecision::RequireApproval(a_rule_ref())),
+        evaluation: evaluation(1, 2, PolicyDecision::RequireApproval(a_rule_ref().into())),
         public_url: "c".into(),
     };
     check(&[

@@ -65,7 +65,7 @@ fn lives() -> Vec<Step> {
             let IssueToken { request, mut evaluation, .. } =
                 world.asserted_token(4, 1).with(with_call);
             evaluation.result.decision =
-                PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 });
+                PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 }.into());
             command(
                 Actor::Agent(agent(1)),
                 DenyToken { request, ..deny_token(1, 1, evaluation) }.into(),

@@ -199,7 +199,7 @@ fn tenants_closed_approvals_are_evicted_for_its_new_ones() {
     let ids = ids(limits::APPROVALS_MAX as u64 - 3 - room).map(apr);
     world.state.approvals.table.fill(ids, &others);
     let request_approval = |world: &mut World, n: u128| {
-        let required = PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 });
+        let required = PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 }.into());
         let new = deny_token(n, 1, world.evaluate(1, Vec::new(), required));
         let new = new.with(|it| it.scope = vec![format!("s{n}")]);
         world.run_as(ALICE, Action::DenyToken(new)).map(|(_, events)| events)

@@ -245,13 +245,13 @@ impl RequestRef<'_> {
         at: Millis,
         evaluation: &Evaluation,
     ) -> Option<ApprovalId> {
-        let PolicyDecision::RequireApproval(rule) = evaluation.result.decision else {
+        let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
             return None;
         };
         let (agent, id) = (state.agents.get(&self.agent())?, ApprovalId([0; 16]));
         let caller = Caller::Agent(agent);
         let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
-        let new = granting.approval(state, at, id, rule, &granting.check_source(state, at).ok()?);
+        let new = granting.approval(state, at, id, rules, &granting.check_source(state, at).ok()?);
         approval::answered(state, at, &new.ok()?)
     }
 }

@@ -11,14 +11,13 @@ use super::{
 use crate::{
     Decided, Decision, Event, Fact, Millis, Rejection, Seconds, State,
     agent::{Agent, check_active},
-    approval::{self, Approval, ApprovalStatus, Collected},
+    approval::{self, Approval, ApprovalStatus, Collected, Terms},
     authority::caller::Caller,
     id::{ApprovalId, TokenId},
     limits,
     person::PersonFacts,
     policy::{
-        Approvers, Effect, Evaluation, PolicyDecision, PolicyEvent, RuleRef, ThrottleCheck,
-        check_throttles,
+        ApprovalRules, Evaluation, PolicyDecision, PolicyEvent, ThrottleCheck, check_throttles,
     },
     reply::TokenReply,
     text::{self, invalid},
@@ -123,20 +122,18 @@ impl Granting<'_> {
         }
     }
 
-    /// Builds the approval required by the rule at `place`.
+    /// Builds the approval that `rules` require.
     pub(crate) fn approval(
         &self,
         state: &State,
         at: Millis,
         id: ApprovalId,
-        place: RuleRef,
+        rules: ApprovalRules,
         checked: &Checked<'_>,
     ) -> Result<Approval, Rejection> {
         let tenant = self.agent.tenant;
-        let (rule, rule_digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
-        let Effect::RequireApproval(effect) = &rule.effect else {
-            return Err(Rejection::Stale(()));
-        };
+        let terms = Terms::of(state, tenant, &rules)?;
+
         Ok(Approval {
             id,
             tenant,
@@ -145,17 +142,17 @@ impl Granting<'_> {
             ttl_s: self.request.token().map(TokenRequest::lifetime_s),
             target_service: self.request.target_service().to_owned(),
             intent: self.request.intent().map(str::to_owned),
-            rule: place,
-            rule_digest,
+            rule: rules.first(),
+            rules_digest: terms.digest,
             call: self.request.call().cloned(),
             single_use: checked.single_use,
-            approvers: effect.approvers.clone(),
+            requirements: terms.requirements,
             requesters: checked.requesters(state),
             reviews: Vec::new(),
             url: String::new(),
             status: ApprovalStatus::Pending,
             created_at: at,
-            expires_at: at.saturating_add(effect.approval_ttl_s.saturating_mul(1000)),
+            expires_at: at.saturating_add(terms.ttl_s.saturating_mul(1000)),
             answered_by: None,
             answered_at: None,
             reason: None,
@@ -239,8 +236,8 @@ impl Granting<'_> {
             (PolicyDecision::Allow(_), None) => Ok(None),
             // The rule that required the approval no longer applies.
             (PolicyDecision::Allow(_), Some(_)) => Err(Rejection::ApprovalStale(())),
-            (PolicyDecision::RequireApproval(rule), Some(id)) => {
-                let requested = self.approval(state, at, id, rule, checked)?;
+            (PolicyDecision::RequireApproval(rules), Some(id)) => {
+                let requested = self.approval(state, at, id, rules, checked)?;
                 approval::collect(state, at, id, &requested, token).map(Some)
             }
             (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
@@ -264,10 +261,12 @@ impl Granting<'_> {
         match self.evaluation.result.decision {
             PolicyDecision::Allow(_) => Err(invalid("evaluation", "grants the request")),
             PolicyDecision::Deny(rule) => self.deny(state, at, checked, DenialReason::Policy(rule)),
-            PolicyDecision::RequireApproval(rule) => {
-                let new = self.approval(state, at, ApprovalId(self.id), rule, checked)?;
-                if new.approvers == Approvers::Subject(()) && checked.person().is_none() {
-                    return self.deny(state, at, checked, DenialReason::Policy(Some(rule)));
+            PolicyDecision::RequireApproval(rules) => {
+                let new = self.approval(state, at, ApprovalId(self.id), rules, checked)?;
+                if let Some(reason) =
+                    state.policies.unapprovable(&rules, checked.person().is_some())
+                {
+                    return self.deny(state, at, checked, reason);
                 }
                 match &new.call {
                     Some(call) if !call.is_reviewable() => {

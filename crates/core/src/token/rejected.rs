@@ -16,5 +16,7 @@ stored_tags! {
         6 => UnapprovedScope = "unapproved_scope",
         /// The call's approval was denied, is used, expired or void, or is for another call.
         7 => Approval = "approval",
+        /// More rules require approval than one approval can hold.
+        8 => ApprovalRules = "approval_rules",
     }
 }

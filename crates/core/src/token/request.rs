@@ -60,7 +60,7 @@ impl TokenRequest {
         self.source.has_consent() && self.call.is_none()
     }
 
-    /// Whether the token is single-use, per the request or its approval rule, or because the person
+    /// Whether the token is single-use, per the request or any of its approval rules, or because the person
     /// must approve each use of a scope. Such a token is opaque, so that offline verifiers cannot
     /// accept it.
     pub fn is_single_use(&self, state: &State, tenant: Tenant, evaluation: &Evaluation) -> bool {
@@ -69,11 +69,15 @@ impl TokenRequest {
         if parent.is_some_and(|parent| !parent.missing_scopes(&self.scope).is_empty()) {
             return true;
         }
-        let PolicyDecision::RequireApproval(place) = evaluation.result.decision else {
+        let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
             return is_requested;
         };
-        let effect = state.policies.rule(tenant, place).map(|(rule, _)| &rule.effect);
-        is_requested || matches!(effect, Some(Effect::RequireApproval(it)) if it.single_use)
+
+        let rules = rules.as_slice().iter().filter_map(|place| state.policies.rule(tenant, *place));
+        let mut effects = rules.map(|(rule, _)| &rule.effect);
+        is_requested
+            || effects
+                .any(|effect| matches!(effect, Effect::RequireApproval(terms) if terms.single_use))
     }
 
     /// Returns the requested lifetime, shortened if the token is bound to a call.

@@ -24,6 +24,6 @@ pub use deliveries::{
 pub use events::WebhookEvent;
 pub use outbox::{Delivery, DeliveryError, DeliveryStatus, OpenRetry, Outbox, Progress};
 pub use records::{
-    APPROVAL_REQUESTED, DisabledReason, EVERY_EVENT, PastFilter, PreviousSigningSecret,
-    SealedSecret, Webhook, WebhookFormat, Webhooks,
+    APPROVAL_REQUESTED, APPROVAL_REVIEWED, DisabledReason, EVERY_EVENT, PastFilter,
+    PreviousSigningSecret, SealedSecret, Webhook, WebhookFormat, Webhooks,
 };

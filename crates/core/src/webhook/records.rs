@@ -52,8 +52,11 @@ impl WebhookFormat {
 
 /// The event that opens an approval.
 pub const APPROVAL_REQUESTED: &str = "approval.requested";
+/// The event for a review that leaves a requirement open.
+pub const APPROVAL_REVIEWED: &str = "approval.reviewed";
 /// The events that a chat receives along with [`APPROVAL_REQUESTED`].
-const APPROVAL_OUTCOMES: [&str; 3] = ["approval.approved", "approval.denied", "approval.canceled"];
+const APPROVAL_OUTCOMES: [&str; 4] =
+    [APPROVAL_REVIEWED, "approval.approved", "approval.denied", "approval.canceled"];
 
 /// A signing secret or a chat's URL, sealed outside the core for its tenant, endpoint and version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -68,6 +68,7 @@ const ACCESS_LIMIT_FIELDS: [&str; 24] = [
     "tools",
     "allowed_people",
     "absent_groups_are_empty",
+    "groups_can_approve",
     "required_claims",
     "role_mappings",
     "default_role",

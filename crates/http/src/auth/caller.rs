@@ -260,9 +260,8 @@ impl<P> Caller<P> {
     }
 }
 
-impl<P: Requires> Caller<perm::OrSubject<P>> {
-    /// Checks the caller's permissions. Call this when the record is about someone other than the
-    /// caller.
+impl<P: Requires> Caller<perm::OrNamed<P>> {
+    /// Checks the caller's permissions. Call this when the record does not name the caller.
     ///
     /// # Errors
     ///

@@ -38,7 +38,7 @@ impl Requires for perm::AnyPerson {
     }
 }
 
-impl<P: Requires> Requires for perm::OrSubject<P> {
+impl<P: Requires> Requires for perm::OrNamed<P> {
     const ADMITS_ANY_PERSON: bool = true;
 
     fn permissions() -> impl Iterator<Item = Permission> {
@@ -70,9 +70,8 @@ macro_rules! permissions {
             /// Any person's session, regardless of permissions.
             pub enum AnyPerson {}
 
-            /// Requires the permissions `P`, unless the caller is the person that the record is
-            /// about.
-            pub struct OrSubject<P>(std::marker::PhantomData<P>);
+            /// Requires the permissions `P`, unless the caller is a person whom the record names.
+            pub struct OrNamed<P>(std::marker::PhantomData<P>);
 
             /// Any key or person. The handler requires permissions for each section of a
             /// configuration.

@@ -18,6 +18,10 @@ use super::{
     error::{policy_denied, policy_throttled},
 };
 
+/// The only reason for which an approval rule denies a request. The rule's `message` would mislead.
+const NO_SUBJECT: &str = "A policy requires confirmation by the person the agent is acting for, \
+                          but the agent is not acting for a person.";
+
 /// Returns the error for a request denied by `rule`, or by the baseline if there is no rule.
 pub fn denied(
     state: &State,
@@ -28,6 +32,13 @@ pub fn denied(
     let (agent, target) = (&parties.agent, &request.target_service);
     let mut problem = match (Baseline::of(state, RequestRef::Token(request), parties), rule) {
         (Baseline::Excluded(why), _) => return Code::POLICY_DENIED.problem(excluded(target, why)),
+        (Baseline::Environment(_) | Baseline::Covered, None) if !parties.on_approval.is_empty() => {
+            Code::POLICY_DENIED.problem(format!(
+                "The person allowed {} only with an approval, but the approval rules do not cover \
+                 the whole request. Add a require_approval rule for each scope.",
+                parties.on_approval.join(", ")
+            ))
+        }
         (Baseline::Environment(_) | Baseline::Covered, None) | (_, Some(_)) => by_rule(state, rule),
         (Baseline::NeedsRule, None) => not_granted(agent.id),
         (Baseline::NeedsRuleForTarget, None) => Code::POLICY_DENIED.problem(format!(
@@ -53,6 +64,10 @@ pub fn denied(
 
 /// Returns the error for a token that `rule` denies, or that no rule allows.
 pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
+    if rule.is_some_and(|rule| state.policies.asks_subject(rule)) {
+        return preceded_by(Some(NO_SUBJECT.to_owned()), policy_denied(rule));
+    }
+
     let found = rule.and_then(|at| state.policies.rule_at(at));
     let message = found.and_then(|it| {
         it.message.clone().or_else(|| it.tools.is_some().then(|| call_message(state, rule)))
@@ -88,10 +103,7 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
              whole number and not negative, and read only from the {} KiB of arguments that rules see.",
             VISIBLE_MAX_BYTES / 1024
         ),
-        (Effect::RequireApproval(_), None) => {
-            "This call is denied because nobody can give the approvals that the policies require."
-                .to_owned()
-        }
+        (Effect::RequireApproval(_), _) => NO_SUBJECT.to_owned(),
         (_, Some(message)) => message.clone(),
         (Effect::Allow(_) | Effect::Deny(()) | Effect::Throttle(_), None) => {
             "A policy denies this call.".to_owned()
@@ -133,6 +145,11 @@ pub fn not_allowed(part: Rejected) -> String {
              for one. They can reconnect to allow it outright."
                 .to_owned()
         }
+        Rejected::ApprovalRules => format!(
+            "More than {} rules require approval of this request, which is more than one approval \
+             can hold. An administrator must merge or narrow them.",
+            limits::APPROVAL_RULES_MAX
+        ),
         Rejected::Approval => "The approval for this call cannot be used.".to_owned(),
         Rejected::Scope => "The agent is not allowed the scope that this call needs.".to_owned(),
         Rejected::Target => "The agent is not allowed to use this resource.".to_owned(),

@@ -152,7 +152,7 @@ impl From<Rejection> for Problem {
                  again with a new nonce.",
             ),
             Rejection::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
-                "This approval is no longer valid: the agent or the rule that required it has \
+                "This approval is no longer valid: the agent or the rules that require approval have \
                  changed, a reviewer has lost permission to approve, or the access behind the \
                  request has ended.",
             ),

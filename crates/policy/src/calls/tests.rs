@@ -6,7 +6,7 @@ use authrai_core::{
     agent::Agent,
     id::{AgentId, PolicyId},
     organization::DefaultEffect,
-    policy::{Policy, Reviewers},
+    policy::{ApprovalRules, Approvers, Policy, Reviewers},
     protected_resource::ProtectedResource,
     testing::{client_samples::res, world::World},
 };
@@ -105,7 +105,12 @@ fn denied_by(place: u16) -> PolicyDecision {
 }
 
 fn held_by(place: u16) -> PolicyDecision {
-    PolicyDecision::RequireApproval(at(place))
+    held_by_all([place])
+}
+
+fn held_by_all(places: impl IntoIterator<Item = u16>) -> PolicyDecision {
+    let rules = ApprovalRules::of(places.into_iter().map(at));
+    PolicyDecision::RequireApproval(rules.expect("some rules"))
 }
 
 fn charge(place: u16, cost: u64) -> Charge {
@@ -197,7 +202,7 @@ fn a_call_rule_never_grants_a_token() {
 }
 
 #[test]
-fn any_denial_wins_and_the_strictest_approval_applies_whatever_the_priority() {
+fn any_denial_wins_and_approval_requirements_add_up_whatever_the_priority() {
     let of_call = |count, groups| reviewed(count, groups, on_refunds("require_approval"));
     let of_token = |count, groups| reviewed(count, groups, on_tokens("require_approval"));
     let arguments = cents(5);
@@ -206,15 +211,35 @@ fn any_denial_wins_and_the_strictest_approval_applies_whatever_the_priority() {
         (vec![on_tokens("allow"), on_refunds("deny")], denied_by(1)),
         (vec![of_call(1, &[]), on_tokens("deny")], denied_by(1)),
         (vec![on_tokens("allow"), of_call(1, &[])], held_by(1)),
-        (vec![of_call(1, &[]), of_call(2, &[]), of_call(1, &[])], held_by(1)),
-        (vec![of_token(1, &[]), of_call(2, &[])], held_by(1)),
-        (vec![of_call(1, &[]), of_token(2, &[])], held_by(1)),
-        (vec![of_call(2, &[]), of_call(1, &["finance"])], denied_by(1)),
-        (vec![of_token(2, &[]), of_call(1, &["finance"])], denied_by(1)),
-        (vec![of_call(2, &[]), of_call(1, &["finance"]), of_call(2, &["finance"])], held_by(2)),
+        (vec![of_call(1, &[]), of_call(2, &[]), of_call(1, &[])], held_by_all([0, 1, 2])),
+        (vec![of_call(1, &[]), of_token(2, &[])], held_by_all([1, 0])),
+        (vec![of_call(2, &[]), of_call(1, &["finance"])], held_by_all([0, 1])),
+        (vec![of_token(2, &[]), of_call(1, &["finance"])], held_by_all([0, 1])),
+        // Priority still selects among token rules.
+        (vec![of_token(1, &[]), of_token(2, &[]), of_call(1, &[])], held_by_all([0, 2])),
     ] {
         let call = CallInput { has_token: false, ..call("refund", &arguments) };
         assert_eq!(decide(&set(&rules), call).decision, expected, "{rules:?}");
+    }
+}
+
+#[test]
+fn each_approval_rule_counts_once_in_a_chain_and_none_is_dropped_silently() {
+    let boss = Agent { id: AgentId::from_ulid(8), name: "boss".into(), ..agent() };
+    let delegators = [Arc::new(boss)];
+    let arguments = cents(5);
+    let call = CallInput { delegators: &delegators, ..call("refund", &arguments) };
+
+    let of_boss = RuleDraft { agents: list(&["boss"]), ..on_refunds("require_approval") };
+    let rules = [of_boss, on_refunds("require_approval")];
+    assert_eq!(decide(&set(&rules), call).decision, held_by_all([1, 0]));
+
+    let most = limits::APPROVAL_RULES_MAX;
+    for (count, is_truncated) in [(most, false), (most + 1, true)] {
+        let result = decide(&set(&vec![on_refunds("require_approval"); count]), call);
+
+        let PolicyDecision::RequireApproval(rules) = result.decision else { panic!("{result:?}") };
+        assert_eq!(rules.is_truncated(), is_truncated);
     }
 }
 

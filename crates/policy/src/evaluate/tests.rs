@@ -5,7 +5,7 @@ use authrai_core::{
     agent::Agent,
     id::{AgentId, PersonId, PolicyId},
     person::PersonFacts,
-    policy::{Allow, Approvers, Per, RequireApproval, Reviewers, Throttle},
+    policy::{Allow, ApprovalRules, Approvers, Per, RequireApproval, Reviewers, Throttle},
     testing::samples::rule,
 };
 
@@ -59,8 +59,9 @@ fn oracle(rules: &[(RuleRef, u16, Effect)], default: DefaultEffect) -> PolicyRes
         if let Some(at) = first("deny") {
             return PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at)) };
         }
-        if let Some(at) = first("require_approval") {
-            return PolicyResult { throttles, decision: PolicyDecision::RequireApproval(at) };
+        let approvals = here.iter().filter(|(.., effect)| effect.as_str() == "require_approval");
+        if let Some(rules) = ApprovalRules::of(approvals.map(|(at, ..)| *at)) {
+            return PolicyResult { throttles, decision: PolicyDecision::RequireApproval(rules) };
         }
         throttles.extend(
             here.iter().filter(|(.., e)| e.as_str() == "throttle").map(|(at, ..)| charge(*at)),
@@ -312,6 +313,10 @@ fn needs(scope: &str, count: u8, single_use: bool) -> Rule {
     Rule { scopes: Some(vec![scope.into()]), ..rule(Effect::RequireApproval(effect)) }
 }
 
+fn held_by(rules: impl IntoIterator<Item = RuleRef>) -> PolicyDecision {
+    PolicyDecision::RequireApproval(ApprovalRules::of(rules).expect("some rules"))
+}
+
 #[test]
 fn making_a_condition_fail_never_weakens_an_approval() {
     let failing = |rule| Rule { condition: Some("agent.metadata.tier == '1'".into()), ..rule };
@@ -320,12 +325,12 @@ fn making_a_condition_fail_never_weakens_an_approval() {
     let (weak, strict) = (needs("pay.*", 1, false), needs("pay.*", 2, true));
     let (allow, deny) = (DefaultEffect::Allow, DefaultEffect::Deny);
     for (later, default, expected) in [
-        (vec![strict.clone()], allow, PolicyDecision::RequireApproval(at(2))),
-        (vec![failing(weak.clone()), strict], allow, PolicyDecision::RequireApproval(at(3))),
+        (vec![strict.clone()], allow, held_by([1, 2].map(at))),
+        (vec![failing(weak.clone()), strict], allow, held_by([1, 2, 3].map(at))),
         (vec![rule(DENY)], allow, PolicyDecision::Deny(Some(at(2)))),
         (vec![], deny, PolicyDecision::Deny(None)),
-        (vec![weak.clone()], deny, PolicyDecision::RequireApproval(at(1))),
-        (vec![], allow, PolicyDecision::RequireApproval(at(1))),
+        (vec![weak.clone()], deny, held_by([1, 2].map(at))),
+        (vec![], allow, held_by([at(1)])),
     ] {
         let rules = [failing(weak.clone())].into_iter().chain(later).zip(1..);
         let policies: Vec<_> =
@@ -347,28 +352,24 @@ fn asking_for_more_than_a_condition_means_never_weakens_an_approval() {
         let set = PolicySet::new([&policy(1, 100, vec![weak, needs("*", 3, true)])]);
         let decide = |input| set.decide(&input, DefaultEffect::Allow).decision;
         let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
-        assert_eq!(decide(narrow()), PolicyDecision::RequireApproval(at(0)), "{condition}");
-        assert_eq!(decide(wide), PolicyDecision::RequireApproval(at(1)), "{condition}");
+        assert_eq!(decide(narrow()), held_by([at(0)]), "{condition}");
+        assert_eq!(decide(wide), held_by([0, 1].map(at)), "{condition}");
     }
 }
 
 #[test]
 fn adding_a_scope_never_weakens_an_approval() {
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
-    let (first_decides, denied) =
-        (PolicyDecision::RequireApproval(at(0)), PolicyDecision::Deny(Some(at(1))));
-    let second_decides = PolicyDecision::RequireApproval(at(1));
+    let both = held_by([0, 1].map(at));
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
     let condition = Some("'mail.send' in request.scope".into());
     let by_condition = Rule { scopes: None, condition, ..needs("", 1, false) };
     for (first, second, expected) in [
-        (needs("mail.*", 1, false), needs("pay.*", 3, false), second_decides),
-        (needs("mail.*", 1, false), needs("pay.*", 1, true), second_decides),
-        (needs("mail.*", 2, false), needs("pay.*", 1, true), denied),
-        (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), denied),
-        (by_condition, needs("pay.*", 3, false), second_decides),
-        (needs("mail.*", 2, true), needs("pay.*", 1, false), first_decides),
-        (needs("*", 1, false), needs("pay.*", 3, true), first_decides),
+        (needs("mail.*", 1, false), needs("pay.*", 3, false), both),
+        (needs("mail.*", 2, false), needs("pay.*", 1, true), both),
+        (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), both),
+        (by_condition, needs("pay.*", 3, false), both),
+        (needs("*", 1, false), needs("pay.*", 3, true), held_by([at(0)])),
     ] {
         let set = PolicySet::new([&policy(1, 100, vec![first, second])]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
@@ -376,19 +377,14 @@ fn adding_a_scope_never_weakens_an_approval() {
 }
 
 #[test]
-fn among_policies_of_one_priority_the_strictest_approval_decides() {
+fn among_policies_of_one_priority_approval_requirements_add_up() {
     let (agent, scope) = (agent(), ["pay.send".to_owned()]);
     let at = |id| RuleRef { policy: PolicyId::from_ulid(id), rule: 0 };
     let older = policy(1, 100, vec![needs("*", 2, false)]);
     for (priority, rules, expected) in [
-        (100, vec![needs("pay.*", 3, true)], PolicyDecision::RequireApproval(at(2))),
-        (100, vec![needs("pay.*", 1, true)], PolicyDecision::Deny(Some(at(2)))),
-        (
-            100,
-            vec![needs("*", 1, false), needs("*", 3, true)],
-            PolicyDecision::RequireApproval(at(1)),
-        ),
-        (99, vec![needs("pay.*", 3, true)], PolicyDecision::RequireApproval(at(1))),
+        (100, vec![needs("pay.*", 1, true)], held_by([1, 2].map(at))),
+        (100, vec![needs("*", 1, false), needs("*", 3, true)], held_by([1, 2].map(at))),
+        (99, vec![needs("pay.*", 3, true)], held_by([at(1)])),
     ] {
         let set = PolicySet::new([&older, &policy(2, priority, rules)]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
@@ -403,10 +399,7 @@ fn adding_a_scope_that_needs_an_approval_escapes_no_throttle() {
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     assert_eq!(
         set.decide(&request(&agent, &scope), DefaultEffect::Allow),
-        PolicyResult {
-            throttles: vec![charge(at(1))],
-            decision: PolicyDecision::RequireApproval(at(0))
-        }
+        PolicyResult { throttles: vec![charge(at(1))], decision: held_by([at(0)]) }
     );
 }
 
@@ -415,10 +408,9 @@ fn an_exchange_gets_a_scope_beyond_its_token_only_by_a_rule_that_names_it() {
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
     let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1, false)])]);
     let at = RuleRef { policy: PolicyId::from_ulid(1), rule: 0 };
-    for (beyond, expected) in [
-        ("mail.send", PolicyDecision::RequireApproval(at)),
-        ("pay.send", PolicyDecision::Deny(Some(at))),
-    ] {
+    for (beyond, expected) in
+        [("mail.send", held_by([at])), ("pay.send", PolicyDecision::Deny(None))]
+    {
         let origin = &RequestOrigin { on_approval: vec![beyond.into()], ..Default::default() };
         let input = PolicyInput { origin, ..request(&agent, &scope) };
         assert_eq!(set.decide(&input, DefaultEffect::Allow).decision, expected);

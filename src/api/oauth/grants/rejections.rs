@@ -41,6 +41,7 @@ pub(super) async fn read_or_record(
         | Rejected::Tool
         | Rejected::Arguments
         | Rejected::UnapprovedScope
+        | Rejected::ApprovalRules
         | Rejected::Approval => true,
     };
     if let Some(part) = part.filter(names_access) {

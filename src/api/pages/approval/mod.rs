@@ -1,11 +1,12 @@
 //! The page where a person approves or denies a call or a token request.
 //!
 //! The link is shared through chat tools, so it grants no access by itself. The page is visible
-//! only to people who can read approvals and to the person the agent acts for. To anyone else, the
+//! only to people who can read approvals and to the people whom this one names. To anyone else, the
 //! approval does not exist. The core decides who can approve.
 
 mod arguments;
 mod earlier;
+mod requirements;
 mod view;
 
 use std::sync::Arc;
@@ -70,7 +71,8 @@ enum PageAccess<'a> {
 fn not_shown() -> Problem {
     Code::NOT_FOUND.problem(
         "This request does not exist, or you do not have access to it. It is visible to the \
-         person the agent is acting for and to anyone who can read approvals; ask an \
+         person the agent is acting for, to the groups that must approve it, and to anyone who \
+         can read approvals. If you just joined such a group, sign in again; otherwise ask an \
          administrator for the approver role. Requests are deleted 7 days after they expire.",
     )
 }
@@ -93,8 +95,8 @@ impl<'a> ApprovalViewer<'a> {
         let can_read =
             state.permissions_of(person, tenant.environment).contains(Permission::ApprovalsRead);
         let approval = state.approvals.find(tenant, id);
-        let approval =
-            approval.filter(|it| can_read || it.is_on_behalf_of(Party::Person(person.id)));
+        let approval = approval
+            .filter(|approval| can_read || state.is_named_in(approval, Party::Person(person.id)));
         let approval = Arc::clone(approval.ok_or_else(not_shown)?);
         Ok(PageAccess::ApprovalViewer(Self { app, parts, signed_in, approval, can_read }))
     }

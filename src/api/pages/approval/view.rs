@@ -5,10 +5,9 @@
 
 use authrai_core::{
     Millis, State,
-    approval::{Approval, ApprovalStatus},
+    approval::{Approval, ApprovalStatus, waiting_for},
     id::AgentId,
     limits,
-    policy::Approvers,
     token::ANY_TARGET,
 };
 use authrai_http::{
@@ -19,7 +18,7 @@ use authrai_node::call_summary::{SummaryPart, SummaryPartKind, address, summary}
 use authrai_sys::untrusted::{line, shortened};
 use maud::{Markup, html};
 
-use super::{arguments, earlier};
+use super::{arguments, earlier, requirements};
 use crate::api::{
     pages::layout::{Page, untrusted, untrusted_whole},
     wire::approval::{ApprovalClient, grant_of, name_of, subject_name},
@@ -40,9 +39,14 @@ pub struct AvailableActions {
 /// Renders the request, with either the buttons or the outcome.
 pub fn request(state: &State, at: Millis, approval: &Approval, choices: &AvailableActions) -> Page {
     let status = approval.status_at(at);
+    let progress = state.approval_progress(approval, at);
+    let missing = waiting_for(&progress);
+    let missing = missing.as_deref();
+
     let title = match status {
         ApprovalStatus::Pending if approval.call.is_some() => "Approve this action?",
         ApprovalStatus::Pending => "Approve this access?",
+        ApprovalStatus::Approved if missing.is_some() => "This approval is no longer valid",
         ApprovalStatus::Approved | ApprovalStatus::Consumed => "Approved",
         ApprovalStatus::Denied => "Denied",
         ApprovalStatus::Canceled => "This request was canceled",
@@ -51,10 +55,11 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Availab
     let is_relevant = choices.can_read && status == ApprovalStatus::Pending;
     let earlier = is_relevant.then(|| earlier::answers(state, at, approval)).flatten();
     let body = html! {
-        (outcome(state, approval, status))
+        (outcome(state, approval, status, missing))
         (facts(state, approval))
-        p.muted { (progress(state, approval, status)) @if let Some(earlier) = earlier { " " (earlier) } }
-        @if status == ApprovalStatus::Pending { (obstacle(choices)) }
+        (requirements::list(state, &progress, status))
+        @if let Some(earlier) = earlier { p.muted { (earlier) } }
+        @if status == ApprovalStatus::Pending { (obstacle(choices, missing)) }
         @if let Some(call) = &approval.call { (arguments::card(call)) }
         @if let Some(intent) = approval.intent.as_ref().filter(|it| !it.is_empty()) {
             div.card.quote { p.muted { "The agent's own words (unverified)" } p { (words(intent)) } }
@@ -115,7 +120,7 @@ fn client(ApprovalClient { name, verified, host }: &ApprovalClient) -> Markup {
 }
 
 /// Renders a party's name, or its ID if the name is no longer available.
-fn name(name: Option<String>, id: &impl ToString) -> Markup {
+pub(super) fn name(name: Option<String>, id: &impl ToString) -> Markup {
     html! { span.name { (untrusted(&name.unwrap_or_else(|| id.to_string()))) } }
 }
 
@@ -136,13 +141,21 @@ fn words(text: &str) -> Markup {
     untrusted_whole(&format!("“{shown}”"))
 }
 
-fn outcome(state: &State, approval: &Approval, status: ApprovalStatus) -> Markup {
+fn outcome(
+    state: &State,
+    approval: &Approval,
+    status: ApprovalStatus,
+    missing: Option<&str>,
+) -> Markup {
     let either = |of_call: &'static str, of_token: &'static str| {
         if approval.call.is_some() { of_call } else { of_token }
     };
     html! {
         @match status {
             ApprovalStatus::Pending => {}
+            ApprovalStatus::Approved if missing.is_some() => p.notice.warn role="status" {
+                "A reviewer has lost the right to approve. The agent must ask again."
+            }
             ApprovalStatus::Approved => p.notice.good role="status" {
                 (either("The agent can now do this, once.", "The agent can now collect its token."))
             }
@@ -235,37 +248,18 @@ fn service(state: &State, approval: &Approval) -> Markup {
     }
 }
 
-/// Shows which policy requires whose approval, and who has approved.
-fn progress(state: &State, approval: &Approval, status: ApprovalStatus) -> Markup {
-    let policy = state.policies.get(&approval.rule.policy).map(|policy| policy.name.clone());
-    let (given, needed) = (approval.reviews.len(), approval.approvers.count());
-    html! {
-        "Required by "
-        @match policy {
-            Some(policy) => { "the policy " span.name { (untrusted(&policy)) } ". " }
-            None => { "a deleted policy. " }
-        }
-        @if status == ApprovalStatus::Pending {
-            @if approval.approvers == Approvers::Subject(()) { "The person the agent is acting for decides. " }
-            @if needed > 1 { (given) " of " (needed) " approvals so far. " }
-        }
-        @for (place, review) in approval.reviews.iter().enumerate() {
-            @if place == 0 { "Approved by " } @else { ", " }
-            (name(name_of(state, review.by), &review.by))
-            @if place + 1 == given { "." }
-        }
-    }
-}
-
 /// Explains why the person cannot approve a pending request.
-fn obstacle(choices: &AvailableActions) -> Markup {
+fn obstacle(choices: &AvailableActions, missing: Option<&str>) -> Markup {
     html! {
         @match &choices.approve {
             Err(problem) => p.notice.warn {
                 strong { "You cannot approve this. " } (line(&problem.detail))
                 @if problem.code == Code::FORBIDDEN { " Send this page's link to someone who can approve it." }
             }
-            Ok(None) => p.notice.good role="status" { "You have approved. The request is waiting for another reviewer." }
+            Ok(None) => p.notice.good role="status" {
+                "Your review is recorded."
+                @if let Some(missing) = missing { " The request is still waiting for " (line(missing)) "." }
+            }
             Ok(Some(_)) => {}
         }
     }

@@ -73,10 +73,17 @@ async fn create(
         return Err(Problem::invalid_field("subject_claim", message));
     }
     let key = app.key_file.active()?;
+    let groups_can_approve_if_first = body.groups_can_approve.is_none();
     let settings = body.into_settings(|secret| seal_secret(&key, id, secret));
     check_width(&issuer, &settings.required_claims)?;
     check_issuer(app, &issuer, &settings)?;
-    let command = core::CreateIdentityProvider { id, issuer, subject_claim, settings };
+    let command = core::CreateIdentityProvider {
+        id,
+        issuer,
+        subject_claim,
+        settings,
+        groups_can_approve_if_first,
+    };
     let completed = caller.propose_once(command).await?;
     Ok(Reply::created(completed.map(|provider| IdentityProvider::new(&provider, &app.public_url))))
 }

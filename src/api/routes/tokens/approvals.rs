@@ -7,7 +7,7 @@ use authrai_core::{
     approval::{ApprovalStatus, Approve},
     collections::Span,
     id::ApprovalId,
-    limits::SEARCHED_MAX_ITEMS,
+    limits::{APPROVALS_PER_TENANT_MAX, SEARCHED_MAX_ITEMS},
 };
 use authrai_http::{
     app::App,
@@ -23,6 +23,10 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::wire::approval::{Approval, ApprovalFilter, DenyApproval, names_of};
 
+// A search that is cut short returns the ID of the last approval that it examined, which the caller
+// may not be allowed to see.
+const _: () = assert!(SEARCHED_MAX_ITEMS >= APPROVALS_PER_TENANT_MAX);
+
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(list))
@@ -31,13 +35,13 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(deny))
 }
 
-/// Rejects a person who lacks the permissions `P`, unless the agent is acting for them. The error
+/// Rejects a person who lacks the permissions `P`, unless the approval names them. The error
 /// does not reveal whether the approval exists.
-async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId) -> ApiResult<()> {
+async fn admit<P: Requires>(caller: &Caller<perm::OrNamed<P>>, id: ApprovalId) -> ApiResult<()> {
     let Err(refusal) = caller.check_permitted() else { return Ok(()) };
     let own = |state: &State| {
-        let (approval, person) = (state.approvals.find(caller.tenant(), id)?, caller.person()?);
-        approval.is_on_behalf_of(Party::Person(person.id)).then_some(())
+        let approval = state.approvals.find(caller.tenant(), id)?;
+        state.is_named_in(approval, Party::Person(caller.person()?.id)).then_some(())
     };
     let found = caller.find(ApprovalId::KIND, own).await;
     found.map_err(|problem| if problem.code.status == 404 { refusal } else { problem })
@@ -48,6 +52,9 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId)
 /// Returns the environment's approvals, newest first, or with `order=asc` in queue order. An
 /// approval is deleted 7 days after its `expires_at`, or sooner if it is closed and its requester
 /// needs the space.
+///
+/// A person without `approvals:read` gets only the approvals that name them: as the person the
+/// agent is acting for, or through a required group, if their provider has `groups_can_approve`.
 #[utoipa::path(
     get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
     params(Page, ApprovalFilter),
@@ -55,15 +62,22 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrSubject<P>>, id: ApprovalId)
     security(("api_key" = ["approvals:read"])),
 )]
 async fn list(
-    caller: Caller<perm::ApprovalsRead>,
+    caller: Caller<perm::OrNamed<perm::ApprovalsRead>>,
     Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
 ) -> ApiResult<Response> {
     let (app, tenant) = (caller.app.clone(), caller.tenant());
+    // A person who lacks the permission is limited to the approvals that name them.
+    let limited_to = match (caller.check_permitted(), caller.person()) {
+        (Ok(()), _) => None,
+        (Err(_), Some(person)) => Some(Party::Person(person.id)),
+        (Err(problem), None) => return Err(problem),
+    };
+
     let make = move |state: &State| {
         let at = now_ms(&app, state);
         let statuses = filter.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
         let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
-        let mut found = match (filter.matcher(state, tenant), filter.order) {
+        let mut found = match (filter.matcher(state, tenant, limited_to), filter.order) {
             (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
             (None, Order::Descending) => state.approvals.page(&lists, span),
             (Some(is_wanted), Order::Ascending) => {
@@ -84,8 +98,8 @@ async fn list(
 /// Get an approval
 ///
 /// Returns an approval with the full token request and the agent's current details. Fails with 404
-/// `not_found` if the environment has no such approval. The person the agent is acting for needs no
-/// permission.
+/// `not_found` if the environment has no such approval. A person whom the approval names, as its
+/// subject or through a group, needs no permission.
 #[utoipa::path(
     get, path = "/v1/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
     params(("id" = schema::ApprovalId, Path, description = "The approval's ID.")),
@@ -93,7 +107,7 @@ async fn list(
     security(("api_key" = ["approvals:read"])),
 )]
 async fn get(
-    caller: Caller<perm::OrSubject<perm::ApprovalsRead>>,
+    caller: Caller<perm::OrNamed<perm::ApprovalsRead>>,
     Id(id): Id<ApprovalId>,
 ) -> ApiResult<Json<Approval>> {
     admit(&caller, id).await?;
@@ -109,10 +123,12 @@ async fn get(
 /// Approves a pending token request. This does not issue the token. To collect it, the requester
 /// retries the same request before the approval expires.
 ///
-/// If the rule requires several reviewers, the request stays pending until all have approved. If it
-/// requires the `subject`, only that person can approve, and they need no permission.
+/// The request stays `pending` until all its `requirements` are met. A review counts for each one
+/// that the caller satisfies. The `subject` needs no permission, and neither does a member of a
+/// required group whose identity provider has `groups_can_approve`.
 ///
-/// Fails with 403 `forbidden` if the caller is not independent of the requester or of another
+/// Fails with 403 `forbidden` if the review would count for no open requirement, for example because
+/// the caller is not independent of the requester or of another
 /// reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
 /// has changed since the request, or with another 409 if the approval is no longer pending.
 #[utoipa::path(
@@ -122,7 +138,7 @@ async fn get(
     security(("api_key" = ["approvals:write"])),
 )]
 async fn approve(
-    caller: Caller<perm::OrSubject<perm::ApprovalsWrite>>,
+    caller: Caller<perm::OrNamed<perm::ApprovalsWrite>>,
     Id(id): Id<ApprovalId>,
 ) -> WriteResult<Approval> {
     admit(&caller, id).await?;
@@ -133,7 +149,7 @@ async fn approve(
 ///
 /// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
 /// A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-/// the token. One denial is enough, and the person the agent is acting for needs no permission.
+/// the token. One denial is enough, and a person whom the approval names needs no permission.
 /// Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
 /// was canceled, or can no longer be withdrawn.
 #[utoipa::path(
@@ -144,7 +160,7 @@ async fn approve(
     security(("api_key" = ["approvals:write"])),
 )]
 async fn deny(
-    caller: Caller<perm::OrSubject<perm::ApprovalsWrite>>,
+    caller: Caller<perm::OrNamed<perm::ApprovalsWrite>>,
     Id(id): Id<ApprovalId>,
     OptionalBody(body): OptionalBody<DenyApproval>,
 ) -> WriteResult<Approval> {

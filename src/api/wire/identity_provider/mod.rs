@@ -109,6 +109,10 @@ request_body! {
         /// Whether a missing groups claim means that the person has no groups. If false, their
         /// groups are unknown. Defaults to false.
         optional absent_groups_are_empty: bool,
+        /// Whether a member of a group that an approval requires can see and decide it without the
+        /// `approver` role. All providers share group names, so this defaults to true only if the
+        /// organization has no other provider.
+        optional groups_can_approve: bool,
         /// The claims that every token must have, matched as in an identity. Google requires `hd`.
         optional required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
         /// Mappings from groups to roles.
@@ -138,6 +142,7 @@ impl CreateIdentityProvider {
             groups_claim: self.groups_claim.unwrap_or(default.groups_claim),
             groups: self.groups.unwrap_or_default(),
             absent_groups_are_empty: self.absent_groups_are_empty.unwrap_or(false),
+            groups_can_approve: self.groups_can_approve.unwrap_or(default.groups_can_approve),
             required_claims: self.required_claims.unwrap_or_default(),
             role_mappings: self.role_mappings.unwrap_or_default(),
             default_role: self.default_role,
@@ -168,6 +173,9 @@ request_body! {
         /// Whether a missing groups claim means that the person has no groups. If false, their
         /// groups are unknown.
         changeable absent_groups_are_empty: bool,
+        /// Whether a member of a group that an approval requires can see and decide it without the
+        /// `approver` role. While it is false, the unused reviews that relied on it do not count.
+        changeable groups_can_approve: bool,
         /// The claims that all future tokens must have. Replaces the existing claims.
         clearable required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
         /// Mappings from groups to roles. Changes apply to existing people immediately.
@@ -200,6 +208,7 @@ impl PatchIdentityProvider {
             groups_claim: self.groups_claim,
             groups: self.groups.map(Option::unwrap_or_default),
             absent_groups_are_empty: self.absent_groups_are_empty,
+            groups_can_approve: self.groups_can_approve,
             required_claims: self.required_claims.map(Option::unwrap_or_default),
             role_mappings: self.role_mappings.map(Option::unwrap_or_default),
             default_role: self.default_role,
@@ -237,6 +246,9 @@ pub struct IdentityProvider {
     /// Whether a missing groups claim means that the person has no groups. If false, their groups
     /// are unknown.
     pub absent_groups_are_empty: bool,
+    /// Whether a member of a group that an approval requires can see and decide it without the
+    /// `approver` role.
+    pub groups_can_approve: bool,
     /// The claims that every token must have.
     pub required_claims: schema::RequiredClaims,
     /// Mappings from groups to roles.
@@ -284,6 +296,7 @@ impl IdentityProvider {
             groups_claim: settings.groups_claim.clone(),
             groups: settings.groups.iter().cloned().collect(),
             absent_groups_are_empty: settings.absent_groups_are_empty,
+            groups_can_approve: settings.groups_can_approve,
             required_claims: schema::RequiredClaims(claims.collect::<Map<_, _>>().into()),
             role_mappings: schema::RoleMappings(settings.mappings_json()),
             default_role: settings.default_role.map(|role| schema::Role(role.as_str())),

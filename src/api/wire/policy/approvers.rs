@@ -12,15 +12,16 @@ use crate::api::wire::schema;
 
 request_body! {
     /// Who must approve: either `subject`, or reviewers as described by the other fields. A
-    /// reviewer needs `approvals:write`, and must be independent of the requester and of the other
-    /// reviewers.
+    /// reviewer must be independent of the requester and of the other reviewers. If several rules
+    /// match a request, the approvers of each must approve.
     #[derive(Clone, Default, Serialize)]
     pub struct Approvers {
         /// Requires approval by the person the agent is acting for. If there is no such person, the
         /// rule denies the request.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional subject: bool as schema::True = only_true,
-        /// Each reviewer must be a person in one of these groups. By default, any person or key can review.
+        /// Each reviewer must be a person in one of these groups, and needs no role if their identity
+        /// provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
         #[serde(skip_serializing_if = "Option::is_none")]
         optional groups: Vec<String> as schema::GroupNames = groups,
         /// The number of reviewers required. Defaults to 1.

@@ -11,7 +11,8 @@ use authrai_core::{
     person::{PersonFacts, UnknownGroups},
     policy::{Effect, PolicyDecision, RuleRef},
     token::{
-        ClientAuth, GrantType, Parties, Rejected, Request, RequestRef, SignedRequest, TokenRequest,
+        ClientAuth, DenialReason, GrantType, Parties, Rejected, Request, RequestRef, SignedRequest,
+        TokenRequest,
     },
 };
 use authrai_http::{
@@ -381,16 +382,17 @@ fn outcome(
     let rule = match result.decision {
         PolicyDecision::Allow(rule) => return (allow, rule, None),
         PolicyDecision::Deny(rule) => rule,
-        PolicyDecision::RequireApproval(rule)
-            if person.is_none() && state.policies.asks_subject(rule) =>
-        {
-            Some(rule)
-        }
-        PolicyDecision::RequireApproval(rule) => {
-            return match request.call().iter().all(|call| call.is_reviewable()) {
-                true => (require_approval, Some(rule), None),
-                false => (deny, None, Some(denial::not_allowed(Rejected::Arguments))),
-            };
+        PolicyDecision::RequireApproval(rules) => {
+            match state.policies.unapprovable(&rules, person.is_some()) {
+                Some(DenialReason::NotAllowed(part)) => {
+                    return (deny, None, Some(denial::not_allowed(part)));
+                }
+                Some(reason) => reason.rule(),
+                None if request.call().iter().all(|call| call.is_reviewable()) => {
+                    return (require_approval, Some(rules.first()), None);
+                }
+                None => return (deny, None, Some(denial::not_allowed(Rejected::Arguments))),
+            }
         }
     };
     let message = match request {

@@ -59,6 +59,9 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
             let said = match question.request(&id, &response) {
                 None => "skipped".to_owned(),
                 Some(request) => match client.send(&request).await {
+                    Ok(answered) if answered["status"] == "pending" => {
+                        format!("pending: still waiting for {}", text(&answered["waiting_for"]))
+                    }
                     Ok(answered) => text(&answered["status"]),
                     // Someone else decided first, or this key requested the token.
                     Err(rejected) if rejected.exit == Exit::Negative => rejected.message,
@@ -120,6 +123,7 @@ impl Prompt {
             ("derived from", &request["parent_token_id"]),
             ("can be passed to", &request["may_act"]),
             ("requested by", &approval["asked_by"]),
+            ("waiting for", &approval["waiting_for"]),
             ("valid for", &json!(request["ttl"].as_u64().map(units::duration))),
             ("single use", &json!((request["single_use"] == true).then_some("yes"))),
         ] {

@@ -152,9 +152,10 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
         "deleteResource" => "Deleted the resource {}. Its tokens stay valid until they expire.",
         "deleteWebhook" => "Deleted the webhook {}. Pending events will not be sent.",
         "deleteDomain" => "Deleted the domain {}. Token verifications no longer list it.",
-        "approveApproval" if response["status"] == "pending" => {
-            "Added your review of {}. The request needs more reviewers."
-        }
+        "approveApproval" if response["status"] == "pending" => &format!(
+            "Added your review of {{}}. The request is still waiting for {}.",
+            reader.value("waiting_for", &response["waiting_for"])
+        ),
         "approveApproval" if response["tool"].is_string() => {
             "Approved {}. The agent can now make this call once."
         }

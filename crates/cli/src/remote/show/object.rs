@@ -12,12 +12,13 @@ use crate::{
 };
 
 /// Fields shown first, in this order. The rest follow alphabetically, with timestamps last.
-const FIRST: [&str; 27] = [
+const FIRST: [&str; 28] = [
     "name",
     "id",
     "token_id",
     "kid",
     "status",
+    "waiting_for",
     "summary",
     "authorization_details",
     "failing_since",
@@ -144,7 +145,7 @@ fn is_needless(field: &str, object: &Value, reader: &Reader<'_>) -> bool {
 
 /// Returns whether a value contains nested API fields.
 fn is_group(field: &str, value: &Value) -> bool {
-    value.is_object() && field != "approvers" && !FREE_MEMBERS.contains(&field)
+    value.is_object() && !FREE_MEMBERS.contains(&field)
 }
 
 fn label(field: &str, object: &Value) -> Text {
@@ -176,6 +177,12 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
             };
             return rules.iter().enumerate().flat_map(numbered).collect();
         }
+        Value::Array(all) if field == "requirements" => {
+            return all
+                .iter()
+                .flat_map(|one| requirement(one, reader).behind("- ".into(), room))
+                .collect();
+        }
         Value::Array(_) if field == "summary" => headline::of(value),
         // Only JSON shows each argument's type, and where it ends.
         Value::Array(call) if field == "authorization_details" => {
@@ -198,7 +205,6 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
                 .collect();
         }
         _ if is_group(field, value) => return fields(value, reader, room),
-        Value::Object(_) if field == "approvers" => sentence::approvers(value, reader),
         // Here an empty list allows nothing, whereas a missing list allows everything.
         Value::Array(all) if all.is_empty() && ["allowed_scope", "tools"].contains(&field) => {
             "none".into()
@@ -218,6 +224,24 @@ fn tool(tool: &Value, reader: &Reader<'_>) -> Text {
         + part(", scope ", "scope", "")
         + part(": ", "summary", "")
         + part(" (audits ", "audit_arguments", ")")
+}
+
+/// Formats an approval's requirement: `2 reviewers in dba (Deletes): 1 missing, given by Sam`.
+fn requirement(requirement: &Value, reader: &Reader<'_>) -> Text {
+    let rules = requirement["rules"].as_array().into_iter().flatten();
+    let policies = rules.map(|rule| reader.value("policy_id", &rule["policy_id"]));
+    let progress = match requirement["missing"].as_u64() {
+        Some(0) => Look::Good.of("met"),
+        _ => Look::Waiting.of(format!("{} missing", text(&requirement["missing"]))),
+    };
+
+    let line = sentence::approvers(&requirement["approvers"], reader)
+        + " ("
+        + Text::join(policies, ", ")
+        + "): "
+        + progress;
+    let reviewers = reader.value("approved_by", &requirement["approved_by"]);
+    if reviewers.is_empty() { line } else { line + ", given by " + reviewers }
 }
 
 /// Formats a list item on one line.

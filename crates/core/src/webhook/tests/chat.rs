@@ -68,7 +68,13 @@ fn only_a_chat_gets_the_outcomes_of_approvals_without_subscribing_to_them() {
         names.sort_unstable();
         names
     };
-    let all = ["approval.approved", "approval.canceled", "approval.denied", "approval.requested"];
+    let all = [
+        "approval.approved",
+        "approval.canceled",
+        "approval.denied",
+        "approval.requested",
+        "approval.reviewed",
+    ];
     assert_eq!(chosen(1), all);
     assert_eq!(chosen(2), ["approval.requested"]);
     assert_eq!(chosen(3), ["agent.paused"]);

@@ -7,9 +7,10 @@ use authrai_core::{
     State,
     approval::Approval,
     catalog::event_type,
+    limits::DESCRIPTION_MAX_CHARS,
     rfc3339,
     token::ANY_TARGET,
-    webhook::{APPROVAL_REQUESTED, Webhook},
+    webhook::{APPROVAL_REQUESTED, APPROVAL_REVIEWED, Webhook},
 };
 use authrai_sys::{
     units::{counted, minute},
@@ -65,11 +66,12 @@ impl Entry {
         let mut names = Map::new();
         collect_names(state, &Reader::administrator(webhook.tenant), &event, &mut names);
         let template = event_type(&name).map_or("{actor} caused {event}", |it| it.sentence.text);
-        let label = if waiting.is_some() { "Review the request" } else { "See the request" };
+        let is_open = waiting.is_some() || name == APPROVAL_REVIEWED;
+        let label = if is_open { "Review the request" } else { "See the request" };
         Self {
             text: sentence::fill(template, &event, &names.into()).to_string(),
             details: waiting
-                .map(|it| details(state, it, webhook.include_arguments))
+                .map(|it| details(state, it, &event, webhook.include_arguments))
                 .unwrap_or_default(),
             link: approval.map(|it| Link { label, url: it.url.clone() }),
             event: name,
@@ -90,7 +92,12 @@ fn collect_names(state: &State, reader: &Reader, value: &Value, names: &mut Map<
     }
 }
 
-fn details(state: &State, approval: &Approval, include_arguments: bool) -> Vec<String> {
+fn details(
+    state: &State,
+    approval: &Approval,
+    event: &Value,
+    include_arguments: bool,
+) -> Vec<String> {
     let mut facts =
         vec![format!("Expires {}", minute(&rfc3339::seconds(approval.expires_at / 1000)))];
     // The agent chooses the target, so it may imitate a resource's name.
@@ -102,6 +109,9 @@ fn details(state: &State, approval: &Approval, include_arguments: bool) -> Vec<S
     facts.extend(agent.map(|it| format!("Agent {}, owned by {}", it.id, word(&it.owner))));
     let call = approval.call.as_ref().filter(|_| include_arguments);
     let mut lines = vec![facts.join(" · ")];
+    if let Some(missing) = event["data"]["waiting_for"].as_str() {
+        lines.push(format!("Needs {}", shortened(&line(missing), DESCRIPTION_MAX_CHARS)));
+    }
     lines.extend(call.and_then(|_| summary(state, approval)).map(headline));
     lines.extend(approval.intent.iter().map(|it| format!("The agent says: {}", quoted(it))));
     lines.extend(call.and_then(|it| it.arguments.as_deref()).into_iter().flat_map(arguments));

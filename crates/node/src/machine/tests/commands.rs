@@ -250,9 +250,15 @@ fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
         1 => Just(Effect::Deny(())),
         2 => (0u64..3, 0u64..60, select(Per::ALL.to_vec()))
             .prop_map(|(limit, window_s, per)| Effect::Throttle(Throttle { name: None, cost: None, limit, window_s, per })),
-        3 => (0u64..600, any::<bool>(), 0u8..4).prop_map(|(approval_ttl_s, single_use, count)| {
+        3 => (0u64..600, any::<bool>(), 0u8..5).prop_map(|(approval_ttl_s, single_use, count)| {
             let approvers = match count {
                 0 => Approvers::Subject(()),
+                // People sign in with groups that are named after roles.
+                4 => Approvers::Reviewers(Reviewers {
+                    groups: Some(["member", "admin"].map(String::from).into()),
+                    count: 1,
+                    allow_local: true,
+                }),
                 _ => Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false }),
             };
             Effect::RequireApproval(RequireApproval { approval_ttl_s, single_use, approvers })
@@ -286,7 +292,14 @@ pub(super) fn decision() -> impl Strategy<Value = PolicyDecision> {
     prop_oneof![
         3 => Just(PolicyDecision::Allow(None)),
         1 => rule().prop_map(|rule| PolicyDecision::Deny(Some(rule))),
-        4 => rule().prop_map(PolicyDecision::RequireApproval),
+        3 => rule().prop_map(|rule| PolicyDecision::RequireApproval(rule.into())),
+        // The longest lists have more rules than an approval can hold.
+        1 => prop_oneof![
+            4 => vec(rule(), 2..4),
+            1 => vec(rule(), 30),
+        ]
+        .prop_filter_map("no rules", ApprovalRules::of)
+        .prop_map(PolicyDecision::RequireApproval),
     ]
 }
 

@@ -58,6 +58,9 @@ fn providers() -> impl Strategy<Value = Action> {
                 (it.default_role, it.enabled) = (default_role, state.map(|state| state > 0));
             })
         }),
+        1 => (any_number(), any::<bool>()).prop_map(|(n, can_approve)| {
+            update_provider(n, |changes| changes.groups_can_approve = Some(can_approve))
+        }),
         2 => (any_number(), option::weighted(0.8, Just(SCIM_SECRET)))
             .prop_map(|(n, secret_hash)| SetScimSecret { id: idp(n), secret_hash }.into()),
         1 => any_number().prop_map(|n| DeleteIdentityProvider(idp(n)).into()),

@@ -117,7 +117,9 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.request.ttl_s = chosen.ttl_s;
     new.request.call.clone_from(&chosen.call);
     new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
-    new.evaluation.result.decision = PolicyDecision::RequireApproval(chosen.rule);
+    let rules = chosen.requirements.iter().flat_map(|requirement| requirement.rules.clone());
+    let rules = ApprovalRules::of(rules).expect("an approval has rules");
+    new.evaluation.result.decision = PolicyDecision::RequireApproval(rules);
 }
 
 /// Brings a request's evaluation and signature up to date. Random epochs leave some of them stale.
@@ -156,9 +158,13 @@ fn update_evaluation(
         };
         let charge = |rule| Charge { rule, agent: agent.id, cost: call_commands::cost_of(request) };
         evaluation.result.throttles = rules_with("throttle").map(charge).collect();
-        if let PolicyDecision::RequireApproval(rule) = &mut evaluation.result.decision {
-            let nearest = rules_with("require_approval").min_by_key(|it| it.rule != rule.rule);
-            *rule = nearest.unwrap_or(*rule);
+        if let PolicyDecision::RequireApproval(rules) = &mut evaluation.result.decision
+            && !rules.is_truncated()
+        {
+            let nearest = rules.as_slice().iter().filter_map(|wanted| {
+                rules_with("require_approval").min_by_key(|rule| rule.rule != wanted.rule)
+            });
+            *rules = ApprovalRules::of(nearest).unwrap_or(*rules);
         }
     }
     evaluation.at = now;

@@ -76,11 +76,13 @@ impl Side {
 
     /// Returns how the core would act on a policy decision for the whole request.
     fn conclude(&self, resolved: &ResolvedRequest, decision: PolicyDecision) -> Decision {
-        let lacks_subject =
-            |rule| resolved.parties.person.is_none() && self.view.state.policies.asks_subject(rule);
+        let policies = &self.view.state.policies;
+        let has_person = resolved.parties.person.is_some();
         match decision {
             PolicyDecision::Allow(_) if resolved.origin.on_approval.is_empty() => Decision::Allow,
-            PolicyDecision::RequireApproval(rule) if !lacks_subject(rule) => {
+            PolicyDecision::RequireApproval(rules)
+                if policies.unapprovable(&rules, has_person).is_none() =>
+            {
                 Decision::RequireApproval
             }
             PolicyDecision::Allow(_)
