@@ -6,8 +6,6 @@ import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import { type ResponseBody, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
-import { RuleLink } from "../policies/origin";
-import { Reviewers } from "../policies/sentence";
 import { Quote, visible } from "../ui/untrusted";
 import { count } from "../ui/format";
 import { Name } from "../ui/name";
@@ -15,6 +13,7 @@ import { Status, type Tone } from "../ui/status";
 import { Time } from "../ui/time";
 import "./approvals.css";
 import { type Approval, Headline, Requested, Requester, requesterLabelOf } from "./request";
+import { Requirements } from "./requirements";
 
 const STATUSES: Record<Approval["status"], [string, Tone]> = {
   pending: ["pending", "waiting"],
@@ -70,9 +69,8 @@ type Props = {
 };
 
 export function Card({ approval, hasLeft = false, recent, menu, children }: Props) {
-  const { id, status, summary, request, policy_id, rule, approvers, reviews, created_at, expires_at } = approval;
+  const { id, status, summary, request, created_at, expires_at } = approval;
   const isOpen = status === "pending" && !hasLeft;
-  const isUsual = !approvers.subject && !approvers.groups && (approvers.count ?? 1) === 1;
   const offer = summary || request.single_use ? "You are allowing exactly this, once" : "You are allowing";
   const asks = summary
     ? `${isOpen ? "asks" : "asked"} to make this call`
@@ -118,18 +116,7 @@ export function Card({ approval, hasLeft = false, recent, menu, children }: Prop
       {request.intent && <Quote text={request.intent} />}
       <Requested of={approval} title={isOpen ? offer : "What it requested"} />
       <Text c="dimmed" component="div" className="grounds">
-        Required by <RuleLink id={policy_id} rule={rule} />.{" "}
-        {!isUsual && (
-          <>
-            It needs <Reviewers approvers={approvers} />.{" "}
-          </>
-        )}
-        {!isUsual &&
-          reviews.map(({ by, name }) => (
-            <span key={by}>
-              <Name id={by} name={name} /> approved.{" "}
-            </span>
-          ))}
+        <Requirements of={approval} />
         {(status === "pending" || children) && recent.isSuccess && todaysDecisions(approval, recent.data)}
       </Text>
       {children}

@@ -42,22 +42,31 @@ function useSteady(element: RefObject<HTMLElement | null>) {
 }
 
 /** Returns whether the caller can deny a request and, as far as the client can tell, why they cannot approve it. */
-export function useReviewEligibility({ request, approvers, asked_by, reviews, stale }: Approval) {
+export function useReviewEligibility({ request, requirements, waiting_for, asked_by, reviews, stale }: Approval) {
   const { person, key_id, permissions } = useIdentity();
   const me = person?.id ?? key_id ?? "";
-  const [isSubject, isReviewer] = [request.subject === me, permissions.includes("approvals:write")];
-  const blockers: [unknown, string][] = [
+  const isSubject = request.subject === me;
+  const isReviewer = permissions.includes("approvals:write");
+  const isIn = (groups: string[]) => groups.some((group) => person?.groups.includes(group));
+
+  // Only the node knows whether a person's groups replace the permission, so it has the last word.
+  const whyNot = ({ subject, groups }: Approval["requirements"][number]["approvers"]) => {
+    if (subject) return !isSubject && "Only the person the agent is acting for can confirm this request.";
+    if (!groups && !isReviewer) return "You need the approvals:write permission to approve.";
+    if (asked_by.includes(me)) return "You are a party to this request, so someone else must approve it.";
+    return !!groups && !isIn(groups) && "You are not in any group that can approve this request.";
+  };
+  const open = requirements.filter(({ missing, approved_by }) => missing > 0 && !approved_by.includes(me));
+  const reasons = open.map(({ approvers }) => whyNot(approvers));
+  const canHelp = reasons.includes(false);
+  const blockers: [boolean, string][] = [
     [stale, "The agent changed after making this request, so the request is stale. The agent must send a new one."],
-    [approvers.subject && !isSubject, "Only the person the agent is acting for can confirm this request."],
-    [!approvers.subject && !isReviewer, "You need the approvals:write permission to approve."],
-    [!approvers.subject && asked_by.includes(me), "You are a party to this request, so someone else must approve it."],
-    [reviews.some(({ by }) => by === me), "You approved this request. It is waiting for another reviewer."],
-    [
-      approvers.groups && !approvers.groups.some((it) => person?.groups.includes(it)),
-      "You are not in any group that can approve this request.",
-    ],
+    [!canHelp && reviews.some(({ by }) => by === me), `Your review is recorded. It is still waiting for ${waiting_for}.`],
+    [!canHelp, [...new Set(reasons)].join(" ")],
   ];
-  return { canDeny: isSubject || isReviewer, blocker: blockers.find(([applies]) => applies)?.[1] };
+
+  const isNamed = isSubject || requirements.some(({ approvers }) => isIn(approvers.groups ?? []));
+  return { canDeny: isNamed || isReviewer, blocker: blockers.find(([applies]) => applies)?.[1] };
 }
 
 function DenialForm({ of, onDone }: { of: Approval; onDone: (denied: Approval) => void }) {

@@ -10,7 +10,6 @@ import { ApprovalStatus, Card, useRecent } from "../approvals/card";
 import { ApprovalMenu } from "../approvals/menu";
 import { type Approval, requesterOf } from "../approvals/request";
 import { History } from "../audit/events";
-import { Reviewers } from "../policies/sentence";
 import { Untrusted, Quote } from "../ui/untrusted";
 import { Name } from "../ui/name";
 import { ObjectPage } from "../ui/object";
@@ -33,7 +32,7 @@ function LoadedApproval() {
 }
 
 function ApprovalPage({ approval }: { approval: Approval }) {
-  const { id, status, agent, approvers, asked_by, reviews, reason, answered_at, answered_by, expires_at, token_id } =
+  const { id, status, agent, waiting_for, asked_by, reviews, reason, answered_at, answered_by, expires_at, token_id } =
     approval;
   const recent = useRecent();
   // Keep the buttons after the request is resolved, so they keep focus.
@@ -49,8 +48,8 @@ function ApprovalPage({ approval }: { approval: Approval }) {
       )),
     "Agent's owner": agent && <Untrusted text={agent.owner} />,
     "Agent's model": model && <Untrusted text={model} />,
-    Needs: <Reviewers approvers={approvers} />,
-    "Approved by":
+    [status === "pending" ? "Waiting for" : "Not met"]: waiting_for && <Untrusted text={waiting_for} />,
+    [waiting_for ? "Reviewed by" : "Approved by"]:
       reviews.length > 0 &&
       reviews.map(({ by, name, at }) => (
         <div key={by}>

@@ -68,10 +68,12 @@ export const entryOf = (path: string) =>
     .flat()
     .find(({ to }) => to === `/${path.split("/")[1]}`);
 
-/** Returns the pages the caller can use, by section. The first is their landing page. */
+/** Returns the pages the caller can use, by section. Approvals are offered to anyone whom a pending one names. */
 export function useSections(): [string, Entry[]][] {
   const can = useCan();
-  const isOffered = ({ to, need }: Entry) => can(need) && !(to === "/" && can("operator_key"));
+  const isAwaited = Boolean(useWaiting().data?.total);
+  const isOffered = ({ to, need }: Entry) =>
+    (to === "/approvals" && isAwaited) || (can(need) && !(to === "/" && can("operator_key")));
   const sections = Object.entries(SECTIONS).map(([title, all]): [string, Entry[]] => [title, all.filter(isOffered)]);
   return sections.filter(([, entries]) => entries.length > 0);
 }

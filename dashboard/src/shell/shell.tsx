@@ -82,6 +82,8 @@ function PermittedPage() {
   const entry = entryOf(path);
   const can = useCan();
   if (!entry || entry.to === "/" || can(entry.need)) return <Outlet />;
+  // Every person can see the approvals that name them.
+  if (entry.to === "/approvals" && can("person")) return <Outlet />;
   const needed = { operator_key: "an operator key", person: "signing in as a person" }[entry.need as string];
   return (
     <Page title={entry.title}>

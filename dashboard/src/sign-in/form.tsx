@@ -31,6 +31,8 @@ const valuesOf = (provider?: Provider) => ({
   ]) as Pairs,
   groups: provider?.groups ?? [],
   absent_groups_are_empty: provider?.absent_groups_are_empty ?? false,
+  /** Null leaves the choice to the node. */
+  groups_can_approve: provider ? String(provider.groups_can_approve) : null,
   groups_claim: provider?.groups_claim ?? "groups",
   subject_claim: provider?.subject_claim ?? "",
   scopes: provider?.scopes ?? ["openid", "email", "profile"],
@@ -45,6 +47,7 @@ const bodyOf = (values: Values) => ({
   client_id: orNull(values.client_id),
   client_secret: orNull(values.client_secret),
   subject_claim: orNull(values.subject_claim),
+  groups_can_approve: values.groups_can_approve === null ? undefined : values.groups_can_approve === "true",
   role_mappings: values.role_mappings.filter(({ group }) => group),
   required_claims: Object.fromEntries(
     values.required_claims.filter((pair) => pair.some(Boolean)).map(([name, text]) => [name, claimOf(text)]),
@@ -153,6 +156,17 @@ function RoleFields({ form }: { form: UseFormReturnType<Values> }) {
         data={ROLES}
         clearable
         {...form.getInputProps("default_role")}
+      />
+      <Select
+        label="Groups can approve"
+        placeholder="Only if this is the first provider"
+        description="Members of a group that a rule requires can see and decide that approval without the approver role. All providers share group names."
+        data={[
+          { value: "true", label: "Yes" },
+          { value: "false", label: "No, they need the approver role" },
+        ]}
+        allowDeselect={false}
+        {...form.getInputProps("groups_can_approve")}
       />
     </>
   );

@@ -114,6 +114,7 @@ function About({ provider }: { provider: Provider }) {
           "Subject claim": <Scopes scopes={[provider.subject_claim]} />,
           "Groups claim": <Scopes scopes={[provider.groups_claim]} />,
           "Missing groups": provider.absent_groups_are_empty ? "Treated as none" : "Treated as unknown",
+          "Groups can approve": provider.groups_can_approve ? "Yes" : "Only with the approver role",
           "Known groups": provider.groups.length > 0 && <Scopes scopes={provider.groups} />,
           "Required claims": required.length > 0 && <Scopes scopes={required} />,
           Agents: provider.accept_id_jag && "Can act on behalf of its people with an assertion",
