@@ -1,12 +1,11 @@
 //! The changes in a configuration plan, as a diff.
 
-use authrai_sys::untrusted;
 use serde_json::Value;
 
-use super::{sentence, units::number, value::Reader};
+use super::{flow::value, sentence, tool_changes, units::number, value::Reader};
 use crate::{
     output::counted,
-    remote::api::render::{items, text},
+    remote::api::render::{count, items, text},
     styled::{Look, Text},
 };
 
@@ -29,6 +28,7 @@ pub fn lines(changes: &[Value], room: usize) -> Vec<Text> {
         let is_new = change["action"] == "create";
         let fields = items(&change["fields"]).iter().filter(|it| !is_new || it["field"] != "name");
         lines.extend(fields.flat_map(|it| field(it, is_new, room)));
+        lines.extend(revocations(change, room));
     }
     let totals = ACTIONS.map(|(action, ..)| {
         format!(
@@ -39,6 +39,23 @@ pub fn lines(changes: &[Value], room: usize) -> Vec<Text> {
     lines.push(Text::default());
     lines.extend(Look::Strong.of(format!("Plan: {}.", totals.join(", "))).wrapped(room));
     lines
+}
+
+/// Says what a change to a resource revokes. For a new resource, that is usually nothing.
+fn revocations(change: &Value, room: usize) -> Vec<Text> {
+    let Some(revokes) = change.get("revokes") else { return Vec::new() };
+    let counts = [("tokens", "token"), ("grants", "grant"), ("approvals", "approval")];
+    let is_complete = revokes["is_complete"] != false;
+    let is_nothing = is_complete && counts.iter().all(|(field, _)| count(&revokes[field]) == 0);
+    if is_nothing && change["action"] == "create" {
+        return Vec::new();
+    }
+
+    let [tokens, grants, approvals] =
+        counts.map(|(field, noun)| counted(number(count(&revokes[field])), noun));
+    let bound = if is_complete { "" } else { "at least " };
+    let sentence = format!("This revokes {bound}{tokens}, {grants} and {approvals}.");
+    Look::Waiting.of(sentence).behind(Text::blank(4), room)
 }
 
 /// Names the object of a change: `trusted issuer GitHub`.
@@ -75,6 +92,13 @@ fn field(change: &Value, is_new: bool, room: usize) -> Vec<Text> {
     let has_objects = [old, new].iter().any(|it| items(it).iter().any(Value::is_object));
     match name.as_str() {
         "rules" => changed_rules(items(old), items(new), room),
+        "tools" if !items(new).is_empty() && (is_new || old.is_array()) => {
+            tool_changes::lines(items(old), items(new), room)
+        }
+        "tools" if old.is_array() != new.is_array() && !is_new => {
+            (tool_list(old) + " → " + tool_list(new)).behind(head, room)
+        }
+        "tools" if !items(old).is_empty() => tool_changes::lines(items(old), &[], room),
         _ if is_new && !has_objects => value(new).behind(head, room),
         // Null is not an empty list: it often allows everything.
         _ if new.is_array() && (old.is_array() || is_new) && !is_reordered(old, new) => {
@@ -95,26 +119,14 @@ fn field(change: &Value, is_new: bool, room: usize) -> Vec<Text> {
     }
 }
 
-fn is_reordered(old: &Value, new: &Value) -> bool {
-    items(old).len() == items(new).len() && items(old).iter().all(|it| items(new).contains(it))
+/// Names a resource's tools. Without a list, it admits any.
+fn tool_list(tools: &Value) -> Text {
+    let Some(tools) = tools.as_array() else { return Look::Faint.of("(any tool)") };
+    value(&tools.iter().map(|tool| tool["name"].clone()).collect())
 }
 
-/// Formats a value like YAML's flow style.
-fn value(it: &Value) -> Text {
-    match it {
-        Value::Null => Look::Faint.of("(not set)"),
-        Value::Array(all) => Text::from("[") + Text::join(all.iter().map(value), ", ") + "]",
-        Value::Object(all) => {
-            let member = |(name, it): (&String, &Value)| {
-                Text::from(untrusted::word(name)) + ": " + value(it)
-            };
-            Text::from("{") + Text::join(all.iter().map(member), ", ") + "}"
-        }
-        Value::String(it) if it.is_empty() || it.contains([',', '→', '[', ']', '{', '}']) => {
-            untrusted::quoted(it).into()
-        }
-        other => text(other).into(),
-    }
+fn is_reordered(old: &Value, new: &Value) -> bool {
+    items(old).len() == items(new).len() && items(old).iter().all(|it| items(new).contains(it))
 }
 
 /// Returns the old and new rule at each position where they differ.

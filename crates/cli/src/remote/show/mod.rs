@@ -7,6 +7,7 @@
 pub mod changes;
 mod confirmation;
 pub mod events;
+mod flow;
 mod footprint;
 pub mod headline;
 pub mod list;
@@ -18,6 +19,7 @@ pub mod sentence;
 mod simulation;
 mod stats;
 pub mod table;
+mod tool_changes;
 mod usage;
 pub mod value;
 
@@ -50,7 +52,6 @@ pub async fn answer(
             footprint::lines(request, answer, room)
         }
         "getPolicyUsage" => usage::lines(answer, room),
-        "replayPolicies" => replay::lines(answer, "this period", room),
         "simulatePolicies" => simulation::lines(request, answer, room),
         _ if !operation.columns.is_empty() => list::page(operation, request, answer, room),
         // The command's error message says it all.

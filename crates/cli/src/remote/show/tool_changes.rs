@@ -1,0 +1,147 @@
+//! The changes to a resource's tools in a plan, one line per tool and field.
+
+use std::collections::BTreeSet;
+
+use authrai_sys::untrusted;
+use serde_json::Value;
+
+use super::flow::value;
+use crate::{
+    remote::api::render::{items, text},
+    styled::{Look, Text},
+};
+
+/// Returns a line for each removed or added tool, and for each changed field of the others.
+pub fn lines(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
+    let mut lines = Vec::new();
+    for tool in old.iter().filter(|tool| find(new, tool).is_none()) {
+        lines.extend(overview(tool).behind(head(Look::Bad, '-', tool), room));
+    }
+
+    for tool in new {
+        let Some(before) = find(old, tool) else {
+            lines.extend(overview(tool).behind(head(Look::Good, '+', tool), room));
+            continue;
+        };
+        for difference in differences(before, tool) {
+            lines.extend(difference.behind(head(Look::Waiting, '~', tool), room));
+        }
+    }
+
+    if lines.is_empty() {
+        lines.push(Text::from("    tools: only their order changes"));
+    }
+    lines
+}
+
+fn find<'a>(tools: &'a [Value], tool: &Value) -> Option<&'a Value> {
+    tools.iter().find(|other| other["name"] == tool["name"])
+}
+
+fn head(look: Look, sign: char, tool: &Value) -> Text {
+    look.of(format!("    {sign} tool {}: ", text(&tool["name"])))
+}
+
+/// Describes a whole tool. Of its schema, only the arguments' names are shown.
+fn overview(tool: &Value) -> Text {
+    let mut parts = vec![Text::from("scope ") + value(&tool["scope"])];
+    if tool["hidden"] == true {
+        parts.push("hidden".into());
+    }
+    if let Some(properties) = tool["input_schema"]["properties"].as_object() {
+        let names = properties.keys().map(String::as_str).collect();
+        parts.push(Text::from("arguments ") + value(&names));
+    }
+    for field in ["summary", "units", "audit_arguments"] {
+        if !tool[field].is_null() {
+            parts.push(Text::from(field) + " " + value(&tool[field]));
+        }
+    }
+    Text::join(parts, ", ")
+}
+
+fn differences(old: &Value, new: &Value) -> Vec<Text> {
+    let mut found = Vec::new();
+    for field in keys(old, new).into_iter().filter(|field| old[field] != new[field]) {
+        match field {
+            "hidden" if new[field] == true => found.push("is now hidden".into()),
+            "hidden" => found.push("is no longer hidden".into()),
+            "input_schema" => compare_schemas("arguments", &old[field], &new[field], &mut found),
+            _ => found.push(arrow(field, &old[field], &new[field])),
+        }
+    }
+    found
+}
+
+/// Adds the differences between the schemas of `path`. The node bounds their depth.
+fn compare_schemas(path: &str, old: &Value, new: &Value, found: &mut Vec<Text>) {
+    if old.is_null() != new.is_null() {
+        let change = if old.is_null() { "is now declared" } else { "is no longer declared" };
+        found.push(format!("{path} {change}").into());
+        return;
+    }
+
+    for keyword in keys(old, new).into_iter().filter(|keyword| old[keyword] != new[keyword]) {
+        let before = &old[keyword];
+        let after = &new[keyword];
+        match keyword {
+            "properties" => {
+                for name in keys(before, after) {
+                    let path = format!("{path}.{}", untrusted::word(name));
+                    compare_schemas(&path, &before[name], &after[name], found);
+                }
+            }
+            "items" => compare_schemas(&format!("{path}[]"), before, after, found),
+            "required" => {
+                let [before, after] = [before, after].map(|names| Value::from(items(names)));
+                found.push(arrow(&format!("{path} required"), &before, &after));
+            }
+            _ => found.push(arrow(&format!("{path} {keyword}"), before, after)),
+        }
+    }
+}
+
+/// Returns the keys of two objects, either of which may be null.
+fn keys<'a>(old: &'a Value, new: &'a Value) -> BTreeSet<&'a str> {
+    let objects = [old, new].into_iter().filter_map(Value::as_object);
+    objects.flat_map(|object| object.keys().map(String::as_str)).collect()
+}
+
+fn arrow(label: &str, old: &Value, new: &Value) -> Text {
+    Text::from(label) + " " + value(old) + " → " + value(new)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_what_changes_about_each_tool_is_shown() {
+        let same = json!({"name": "same", "scope": "a"});
+        let old = [
+            same.clone(),
+            json!({"name": "gone", "scope": "a"}),
+            json!({"name": "put", "scope": "a", "input_schema": {"properties": {"n": {"type": "string"}}}}),
+        ];
+        let schema = json!({"properties": {"m": {}, "n": {"type": "integer"}}});
+        let new = [
+            same,
+            json!({"name": "new", "scope": "b", "hidden": true, "input_schema": schema}),
+            json!({"name": "put", "scope": "b", "hidden": true, "input_schema": schema}),
+        ];
+
+        let mut shown: Vec<_> = lines(&old, &new, 200).iter().map(ToString::to_string).collect();
+        shown.sort();
+        let expected = [
+            "    + tool new: scope b, hidden, arguments [m, n]",
+            "    - tool gone: scope a",
+            "    ~ tool put: arguments.m is now declared",
+            "    ~ tool put: arguments.n type string → integer",
+            "    ~ tool put: is now hidden",
+            "    ~ tool put: scope a → b",
+        ];
+        assert_eq!(shown, expected);
+    }
+}
