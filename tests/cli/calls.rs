@@ -6,7 +6,7 @@ use crate::{
     cli::{remote::User, untrusted_text::watch},
     testkit::{
         harness::{TestNode, text},
-        process::output_of,
+        process::{authrai, output_of},
     },
 };
 
@@ -103,6 +103,67 @@ async fn the_exit_code_of_a_call_tells_its_decision() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_test_token_or_another_organizations_never_vouches_for_itself() {
+    let shop = Shop::open().await;
+    let url = &shop.node.api.url;
+    let session = shop.node.api.get("/v1/session").await.expect(200);
+    let organization = text(&session, "organization_id");
+    let issuer = text(&session, "issuer");
+
+    let own_test = shop
+        .node
+        .key("test", &["agents:write", "resources:write", "policies:write", "tokens:issue"])
+        .await;
+    let (_, stranger) = shop.node.tenant("Stranger", "live").await;
+    let mut tokens = vec![(shop.token.clone(), true)];
+    for api in [own_test, stranger] {
+        let resource =
+            json!({"name": "Payments", "identifier": PAY, "scopes": [{"name": "refunds.create"}]});
+        api.post("/v1/resources", &resource).await.expect(201);
+
+        let agent = api.agent("support-bot").await;
+        let request =
+            json!({"agent_id": agent, "scope": ["refunds.create"], "target_service": PAY});
+        tokens.push((text(&api.post("/v1/tokens", &request).await.expect(201), "token"), false));
+    }
+
+    for (token, is_ours) in &tokens {
+        let call = ["call", "refund", "--resource", PAY, "--scope", "refunds.create"];
+        let words = [&call[..], &["--arguments", r#"{"cents": 1}"#, "--token", token]].concat();
+
+        let mut by_variable = authrai(&words);
+        by_variable.env("AUTHRAI_URL", url).env("AUTHRAI_ORGANIZATION", &organization);
+        let mut by_issuer = authrai(&words);
+        by_issuer.env("AUTHRAI_ISSUER", &issuer);
+        for command in [shop.admin.command(&words), by_variable, by_issuer] {
+            let output = output_of(command).await;
+            assert_eq!(output.status.success(), *is_ours, "{output:?}");
+        }
+
+        let mut unconfigured = authrai(&words);
+        unconfigured.env("AUTHRAI_URL", url).env("XDG_CONFIG_HOME", shop.admin.path("nobody"));
+        assert_eq!(output_of(unconfigured).await.status.code(), Some(64));
+    }
+    shop.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_is_consumed_only_in_the_callers_own_environment() {
+    let shop = Shop::open().await;
+    let issue =
+        ["token", "issue", "support-bot", "--scope", "refunds.create", "--single-use", "-q"];
+    let token = shop.admin.get(&[&issue[..], &["--resource", "payments"]].concat()).await;
+
+    let tester = shop.node.key("test", &["agents:read"]).await;
+    let tester = User::log_in(&tester.url, tester.key.as_deref().expect("a key")).await;
+    let consume =
+        ["token", "consume", &token, "--attempt-id", "order-8-attempt-1", "--resource", PAY];
+    assert_eq!(tester.run(&consume).await.status.code(), Some(1));
+    shop.admin.get(&consume).await;
+    shop.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reviewer_sees_the_headline_and_the_log_tells_who_approved_the_call() {
     let shop = Shop::open().await;
     let arguments = r#"{"order": 8, "cents": 14900, "note": "late"}"#;
@@ -192,8 +253,12 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
         ("call.arguments.note == 'a'", "Not judged: 1 call; "),
     ] {
         let rules = json!([{"effect": "deny", "tools": ["refund"], "condition": condition}]);
-        let changes = json!([{"action": "create", "policy": {"name": "p", "rules": rules}}]);
-        let replay = shop.admin.get(&["policy", "replay", "--changes", &changes.to_string()]).await;
+        let file = shop.admin.path("change.json");
+        let change = json!({"policies": [{"name": "p", "rules": rules}]});
+        std::fs::write(&file, change.to_string()).expect("written");
+
+        let plan = shop.admin.run(&["plan", "-f", &file]).await;
+        let replay = String::from_utf8_lossy(&plan.stdout);
         assert_has(&replay, said);
     }
     shop.node.stop().await;

@@ -64,6 +64,12 @@ authrai person get ada@example.com -o json | 0 | "name": "Ada Lovelace"
 authrai resource create https://files.example.com --name Files --scopes a,b -q | 0 | res_
 authrai token issue crawler --scope a --target Files -o json | 0 | "https://files.example.com"
 authrai token issue crawler --scope a --target Fiels -q | 0 | Did you mean "Files"?
+authrai token issue crawler --scope a --resource files -o json | 0 | "https://files.example.com"
+authrai token issue crawler --scope a --resource Fiels -q | 64 | Did you mean "Files"?
+authrai audit list --resource Fiels | 64 | use --target-service
+authrai token list --target-service plain | 0 | not a registered resource
+authrai grant list --resource Files -o json | 0 | "data": []
+authrai call t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
 authrai token issue crawler --scope a,z --target Files -q | 0 | Files does not define the scope 'z'
 authrai audit list --target https://file.example.com | 0 | Did you mean "https://files.example.com"?
 authrai token issue crawler --scope a,b..c | 1 | got 'b..c'
@@ -101,7 +107,8 @@ authrai agent create bot --owner y --allowed-scope a,b -q > "$XDG_CONFIG_HOME/bo
 eval "$AS_BOT"; authrai token --scope z | 1 | includes 'z', which is outside the agent's allowed_scope
 eval "$AS_BOT"; authrai token --scope b --resource https://files.example.com | 1 | includes 'b', which is outside the resource's scopes
 authrai policy simulate bot --scope z | 0 | The scope z is beyond
-eval "$AS_BOT"; authrai token --scope a --resource Files | 64 | full URL
+eval "$AS_BOT"; authrai token --scope a --resource Files | 0 | Files is the resource https://files.example.com
+eval "$AS_BOT"; env -u AUTHRAI_KEY authrai token --scope a --resource Files | 64 | full URL
 eval "$AS_BOT"; authrai policy create no --rules '[{"effect":"deny"}]' -q; authrai token --scope b | 1 | `authrai policy simulate`
 authrai login "$AUTHRAI_KEY" | 64 | standard input
 authrai login <<< "$AUTHRAI_KEY" && authrai logout && env -u AUTHRAI_KEY authrai whoami | 64 | no API key

@@ -1,22 +1,27 @@
 //! `authrai call`: asks whether a tool may run, and reports the decision as the exit code.
 
-use authrai_client::Request;
+use authrai_client::{Request, Transport};
+use authrai_core::id::Environment;
 use authrai_protocol::limits::DETAILS_JSON;
 use authrai_sys::{secrets, untrusted};
 use authrai_token::json;
 use clap::{Arg, ArgMatches, Command};
 use serde_json::{Value, json};
 
-use super::flags::{connect, connection, scope, scope_flag, text};
+use super::flags::{connect, connection, resource, resource_flag, scope, scope_flag, text};
 use crate::{
-    Exit, Failure, flag,
+    Exit, Failure, flag, http,
     output::{print, unreadable},
-    pasted, remote,
+    pasted,
+    remote::{self, Access, tenant},
 };
 
 const NOTES: &str = "\
 This is a real call: it is recorded, charged to budgets, and may open an approval. It runs no tool. \
 To try a policy without any of that, use `authrai policy simulate`.
+
+The token must be from the expected organization and environment. Without flags, those come from \
+AUTHRAI_ORGANIZATION, the issuer or your API key, and never from the token.
 
 Exits with 0 if the call is allowed, 77 if it is denied, 79 if it would exceed a budget, and 75 if \
 it needs approval.";
@@ -28,12 +33,18 @@ pub fn command() -> Command {
     let call_id = "Distinguishes calls with equal arguments, so that each needs its own approval";
     let approval = "Admit the call only by consuming this approval";
     let format = flag::with_value("format", "FORMAT", "Output format");
+    let environment =
+        flag::with_value("environment", "NAME", "Environment that the token must be from");
     Command::new("call")
         .about("Ask whether a tool call may run, with an agent's token")
         .after_help(NOTES)
         .arg(Arg::new("tool").value_name("TOOL").help("Name of the tool").required(true))
         .arg(flag::with_value("arguments", "JSON", arguments).default_value("{}"))
-        .arg(flag::with_value("resource", "URL", "Resource that runs the tool").required(true))
+        .arg(
+            resource_flag("Resource that runs the tool; a name requires an API key").required(true),
+        )
+        .arg(flag::with_value("organization-id", "ID", "Organization that the token must be from"))
+        .arg(environment.value_parser(Environment::ALL.map(Environment::as_str)))
         .arg(scope_flag(
             "Scopes that the call needs [default: the tool's, if the resource lists it]",
         ))
@@ -56,8 +67,13 @@ pub fn command() -> Command {
 /// Unless the call is allowed.
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let token = pasted::secret_or_input(text(flags, "token").unwrap_or_default())?;
-    let (transport, _) = connect(flags)?;
-    let request = Request::post("/v1/calls", &body(flags)?).access_token(&token);
+    let transport = transport(flags)?;
+
+    let mut body = body(flags)?;
+    body["target_service"] = resource(flags).await?.into();
+    tenant::complete(flags, &mut body).await?;
+
+    let request = Request::post("/v1/calls", &body).access_token(&token);
     let response = transport.call(request).await?;
     let outcome = outcome(&response);
     match text(flags, "format") {
@@ -68,17 +84,35 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     outcome
 }
 
+/// Connects to the nodes in the flags and variables, or else to those of the current login.
+fn transport(flags: &ArgMatches) -> Result<Transport, Failure> {
+    if text(flags, "url").or(text(flags, "issuer")).is_some() {
+        return connect(flags).map(|(transport, _)| transport);
+    }
+
+    let access = Access::of(flags, false)?;
+    if access.key().is_err() {
+        let message = "no node is configured. Set AUTHRAI_URL, or run `authrai login`";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    http::transport(&access.url, access.ca_file.as_deref())
+}
+
 fn body(flags: &ArgMatches) -> Result<Value, Failure> {
     let mut body = json!({
         "tool": text(flags, "tool"),
         "arguments": arguments(text(flags, "arguments").unwrap_or_default())?,
-        "target_service": text(flags, "resource"),
         "required_scope": scope(flags).split_whitespace().collect::<Vec<_>>(),
         "attempt_id": hex::encode(*secrets::random::<16>()),
     });
-    for (field, flag) in [("call_id", "call-id"), ("approval_id", "approval-id")] {
-        if let Some(id) = text(flags, flag) {
-            body[field] = id.into();
+    for (field, flag) in [
+        ("call_id", "call-id"),
+        ("approval_id", "approval-id"),
+        ("organization_id", "organization-id"),
+        ("environment", "environment"),
+    ] {
+        if let Some(value) = text(flags, flag) {
+            body[field] = value.into();
         }
     }
     Ok(body)

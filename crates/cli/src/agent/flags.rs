@@ -3,7 +3,7 @@
 use authrai_client::Transport;
 use clap::{Arg, ArgAction, ArgMatches};
 
-use crate::{Exit, Failure, flag, http, pasted};
+use crate::{Exit, Failure, flag, http, pasted, remote::targets};
 
 /// Returns the flags that [`connect`] reads.
 pub(super) fn connection() -> [Arg; 3] {
@@ -19,6 +19,17 @@ pub(super) fn connection() -> [Arg; 3] {
 /// Returns the flag that [`scope`] reads.
 pub(super) fn scope_flag(help: &'static str) -> Arg {
     flag::with_value("scope", "SCOPE", help).action(ArgAction::Append).value_delimiter(',')
+}
+
+/// Returns the flag that [`resource`] reads.
+pub(super) fn resource_flag(help: &'static str) -> Arg {
+    flag::with_value("resource", "NAME|URL", help).alias("target")
+}
+
+/// Returns the URL of `--resource`.
+pub(super) async fn resource(flags: &ArgMatches) -> Result<Option<String>, Failure> {
+    let Some(given) = text(flags, "resource") else { return Ok(None) };
+    targets::url_of(flags, given).await.map(Some)
 }
 
 pub(super) fn text<'a>(flags: &'a ArgMatches, name: &str) -> Option<&'a str> {

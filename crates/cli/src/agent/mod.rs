@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use self::{
     cache::Cache,
-    flags::{connect, connection, scope, scope_flag, text},
+    flags::{connect, connection, resource, resource_flag, scope, scope_flag, text},
 };
 use super::{Exit, Failure, flag, output::print, pasted, remote, times};
 
@@ -66,7 +66,7 @@ fn with_request(command: Command) -> Command {
     let format = flag::with_value("format", "FORMAT", "Output format");
     command
         .args(connection())
-        .arg(flag::with_value("resource", "URL", "Resource that the token is for"))
+        .arg(resource_flag("Resource that the token is for; a name requires an API key"))
         .arg(scope_flag("Comma-separated scopes; repeatable"))
         .arg(ttl.value_parser(times::seconds))
         .arg(flag::with_value(
@@ -93,16 +93,18 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     let (transport, issuer) = connect(flags).map_err(or_with_api_key)?;
     let identity = identity()?;
     let helper = helper(flags).await?;
+    let resource = resource(flags).await?;
+
     // An action-bound token cannot be reused, and its details may contain personal data.
     let is_bound = flags.get_flag("single-use") || flags.contains_id("authorization-details");
-    let parameters =
-        json!([scope(flags), text(flags, "resource"), helper, flags.get_one::<u64>("ttl")]);
+    let parameters = json!([scope(flags), resource, helper, flags.get_one::<u64>("ttl")]);
     let cache = (!is_bound).then(|| Cache::of(&issuer, &identity, &parameters)).flatten();
     let kept = cache.as_ref().filter(|_| !flags.get_flag("no-cache")).and_then(Cache::read);
     let response = match kept {
         Some(response) if !is_rejected(&transport, &response).await => response,
         _ => {
-            let response = ask(Agent::new(transport, &issuer, identity)?, helper, flags).await?;
+            let agent = Agent::new(transport, &issuer, identity)?;
+            let response = ask(agent, resource, helper, flags).await?;
             if let Some(cache) = cache {
                 cache.write(&response);
             }
@@ -121,7 +123,11 @@ pub async fn delegate(flags: &ArgMatches) -> Result<(), Failure> {
     let subject = pasted::secret_or_input(text(flags, "subject-token").unwrap_or_default())?;
     let (transport, issuer) = connect(flags)?;
     let agent = Agent::new(transport, &issuer, identity()?)?;
-    show(&ask(agent.acting_for(&subject), helper(flags).await?, flags).await?, flags)
+    let resource = resource(flags).await?;
+    let helper = helper(flags).await?;
+
+    let response = ask(agent.acting_for(&subject), resource, helper, flags).await?;
+    show(&response, flags)
 }
 
 /// Reads the agent's identity from the environment.
@@ -152,18 +158,18 @@ async fn is_rejected(transport: &Transport, response: &Value) -> bool {
 }
 
 /// Requests the token described by the flags and returns the token endpoint's response.
-async fn ask(agent: Agent, helper: Option<String>, flags: &ArgMatches) -> Result<Value, Failure> {
+async fn ask(
+    agent: Agent,
+    resource: Option<String>,
+    helper: Option<String>,
+    flags: &ArgMatches,
+) -> Result<Value, Failure> {
     let agent = agent.on_approval(|approval| {
         eprintln!("Waiting for approval: authrai approval approve {}", word(&approval.id));
         eprintln!("Reviewers can also open {}", word(&approval.url));
     });
     let mut request = agent.token(&scope(flags)).wait(!flags.get_flag("no-wait"));
-    if let Some(resource) = text(flags, "resource") {
-        if !resource.contains(':') {
-            let message = "--resource must be the resource's full URL, such as \
-                https://mcp.example.com/mcp. Run `authrai resource list` to find it";
-            return Err(Failure::new(Exit::Usage, message));
-        }
+    if let Some(resource) = &resource {
         request = request.resource(resource);
     }
     if let Some(ttl) = flags.get_one::<u64>("ttl") {

@@ -22,7 +22,7 @@ pub use self::api::{
     render::{items, text},
     request::Request,
 };
-pub use self::manual::configuration;
+pub use self::{api::tenant, generated::targets, manual::configuration};
 
 use self::{
     api::{contexts, flags, operations},

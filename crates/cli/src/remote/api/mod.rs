@@ -13,3 +13,4 @@ pub mod rejection;
 pub mod render;
 pub mod request;
 pub mod stream;
+pub mod tenant;

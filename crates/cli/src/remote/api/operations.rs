@@ -126,7 +126,6 @@ pub const OPERATIONS: &[Operation] = operations! {
     policy "delete" deletePolicy [];
     policy "usage" getPolicyUsage [];
     policy "simulate" simulatePolicies ("agent_id") [];
-    policy "replay" replayPolicies [];
     settings "show" getSettings [];
     settings "update" updateSettings [];
     approval "list" listApprovals [status agent_id request id | created_at target_service intent];

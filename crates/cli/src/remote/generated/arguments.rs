@@ -4,7 +4,11 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use super::{approvals, help, ids, scopes, targets, values::Kind};
+use super::{
+    approvals, help, ids, scopes,
+    targets::{self, Unknown},
+    values::Kind,
+};
 use crate::{
     Exit, Failure,
     confirm::Confirm,
@@ -30,6 +34,10 @@ struct Input<'a> {
 
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
+
+/// The two flags of a target. The first must resolve, and the second can be any string.
+const RESOURCE: &str = "resource";
+const TARGET_SERVICE: &str = "target-service";
 
 impl Input<'_> {
     /// Returns the flag name, which is also the clap argument ID.
@@ -81,8 +89,28 @@ impl Input<'_> {
         }
     }
 
+    /// Returns the other flag that sets a target: [`RESOURCE`] or [`TARGET_SERVICE`].
+    fn twin(&self) -> Option<Arg> {
+        if !matches!(self.kind, Kind::Service) {
+            return None;
+        }
+
+        let arg = if self.name == RESOURCE {
+            let help = "Like --resource, but also takes a target that is not registered";
+            flag::with_value(TARGET_SERVICE, "SERVICE", help)
+        } else {
+            let help = "Like --target-service, but a name must be that of a registered resource";
+            flag::with_value(RESOURCE, "NAME|URL", help)
+        };
+        Some(arg.conflicts_with(self.flag()))
+    }
+
     /// Returns the flag's value, with names resolved to IDs or URLs.
     async fn value(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
+        if matches!(self.kind, Kind::Service) {
+            return target(flags).await;
+        }
+
         // A bulk command has only some of a list's flags.
         let Ok(Some(texts)) = flags.try_get_many::<String>(&self.flag()) else { return Ok(None) };
         let value = self.kind.read(&self.label(), &texts.collect::<Vec<_>>())?;
@@ -91,10 +119,19 @@ impl Input<'_> {
                 approvals::of_agent(flags, given, how).await?.into()
             }
             (Kind::Id(nouns), Some(given)) => lookup::id(flags, nouns, given, how).await?.into(),
-            (Kind::Service, Some(given)) => targets::resolve(flags, given).await?.into(),
             _ => value,
         }))
     }
+}
+
+/// Returns the value of [`RESOURCE`] or [`TARGET_SERVICE`], with a name resolved to its URL.
+async fn target(flags: &ArgMatches) -> Result<Option<Value>, Failure> {
+    for (flag, unknown) in [(RESOURCE, Unknown::Reject), (TARGET_SERVICE, Unknown::Warn)] {
+        if let Ok(Some(given)) = flags.try_get_one::<String>(flag) {
+            return Ok(Some(targets::resolve(flags, given, unknown).await?.into()));
+        }
+    }
+    Ok(None)
 }
 
 /// An operation with its inputs.
@@ -140,6 +177,8 @@ impl<'a> Described<'a> {
         let preset = command.preset.as_ref();
         // The prompt or --yes sets `confirm`.
         let fields = fields.filter(|(name, _)| *name != "confirm" && preset.is_none());
+        // The only file format for policies is that of `authrai plan`.
+        let fields = fields.filter(|(name, _)| *name != "changes");
         let in_body = fields.map(|(name, schema)| Input {
             name,
             help: schema["description"]
@@ -235,10 +274,17 @@ pub fn command(operation: &Operation) -> Command {
         command = command.arg(match (operation.id, input.name) {
             // A call can take its scope from the resource's tool.
             ("simulatePolicies", "scope") => arg.required_unless_present_any(["file", "call"]),
+            // They default to the caller's own.
+            ("consumeToken", "organization_id" | "environment") => arg,
+            (_, "target_service") if input.is_required => {
+                arg.required_unless_present_any(["file", RESOURCE])
+            }
             _ if input.is_required => arg.required_unless_present("file"),
             _ => arg,
         });
     }
+    command =
+        command.args(described.in_query.iter().chain(&described.in_body).filter_map(Input::twin));
     command = command.args(scopes::flags(operation));
     if operation.has_pages() {
         command = command.arg(flag::switch("all", "Show all pages"));

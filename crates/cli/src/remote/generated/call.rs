@@ -16,6 +16,7 @@ use crate::{
             rejection,
             render::{self, Format},
             request::Request,
+            tenant,
         },
         show,
     },
@@ -53,6 +54,10 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     if let Some(mistake) = mistake(operation, &request) {
         return Err(Failure::new(Exit::Usage, mistake));
     }
+    if operation.id == "consumeToken" {
+        tenant::complete(flags, request.body.get_or_insert_default()).await?;
+    }
+
     let client = Client::new(flags, request.by_operator)?;
     scopes::edit(&client, operation, flags, &mut request).await?;
     if operation.id == "approveApproval" {
@@ -168,6 +173,11 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
             "{token} is a token ID, and only the token itself can be verified. Run `authrai token \
              get {token}` to see whether it is active"
         ),
+        "simulatePolicies" if !body["changes"].is_null() => {
+            "a simulation uses the current policies. To try a change, use `authrai check` or \
+             `authrai plan`"
+                .into()
+        }
         _ if operation.id.starts_with("create")
             && SECTIONS.iter().any(|it| body[it].is_array()) =>
         {

@@ -66,12 +66,43 @@ pub async fn confirm(
     request: &Request,
     flags: &ArgMatches,
 ) -> Result<(), Failure> {
-    let Some(effect) = effect(operation).filter(|_| !Confirm::of(flags).yes) else { return Ok(()) };
+    if Confirm::of(flags).yes {
+        return Ok(());
+    }
+    if operation.id == "updateResource" {
+        return confirm_move(client, request, flags).await;
+    }
+
+    let Some(effect) = effect(operation) else { return Ok(()) };
     if let Some(shown) = preview_of(operation).filter(|_| Format::of(flags) == Format::Table) {
         Box::pin(preview(client, shown, request)).await?;
     }
     let effect = effect.replace("{}", &object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
+}
+
+/// Asks before an update changes a resource's identifier.
+async fn confirm_move(
+    client: &Client,
+    update: &Request,
+    flags: &ArgMatches,
+) -> Result<(), Failure> {
+    let Some(new) = update.body.as_ref().and_then(|body| body.get("identifier")) else {
+        return Ok(());
+    };
+
+    // A key that cannot read the resource is asked in any case.
+    let current = client.send(&Request::get(&update.path)).await.unwrap_or_default();
+    if current["identifier"] == *new {
+        return Ok(());
+    }
+
+    Confirm::of(flags).ask(&format!(
+        "This moves the resource {} to {}, and revokes all tokens, grants and approvals for its old \
+         and new identifier.",
+        object(client, update).await,
+        render::text(new)
+    ))
 }
 
 fn preview_of(operation: &Operation) -> Option<&'static Operation> {

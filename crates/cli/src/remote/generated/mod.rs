@@ -8,5 +8,5 @@ mod help;
 mod ids;
 mod irreversible;
 mod scopes;
-mod targets;
+pub mod targets;
 mod values;

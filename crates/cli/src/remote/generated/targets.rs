@@ -1,5 +1,7 @@
-//! Resolves a target to a resource, and warns about a likely typo. The API accepts any target, so
-//! a misspelled one would otherwise yield a token that no service accepts, or an empty list.
+//! Resolves `--resource` and `--target-service` to a resource's URL.
+//!
+//! The API accepts any target, so a misspelled one would otherwise yield a token that no service
+//! accepts, or an empty list.
 
 use std::time::Duration;
 
@@ -14,13 +16,14 @@ use authrai_token::{
 };
 use clap::ArgMatches;
 use serde_json::Value;
+use url::Url;
 
 use super::values;
 use crate::{
-    Failure, output, pasted,
+    Exit, Failure, output, pasted,
     remote::api::{
+        access::Access,
         client::Client,
-        lookup,
         render::{items, text},
         request::Request,
     },
@@ -29,42 +32,106 @@ use crate::{
 /// A node without a quorum cannot list resources, but may still verify tokens.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 
-/// Returns the URL of the resource whose name or ID is `given`, or else `given` itself. Does not
-/// warn if there are no resources or the key cannot read them.
+/// What to do with a value that is neither a URL nor a registered resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unknown {
+    /// For `--resource`.
+    Reject,
+    /// For `--target-service`, since a plain token's target can be any string.
+    Warn,
+}
+
+/// Returns the URL for the `--resource` of an agent's command. Only a name or ID needs an API key.
 ///
 /// # Errors
-/// If several resources have this name.
-pub async fn resolve(flags: &ArgMatches, given: &str) -> Result<String, Failure> {
-    // An operator who names an organization does not mean the resources of their own API key.
-    let is_foreign = matches!(flags.try_contains_id("organization-id"), Ok(true));
-    if is_foreign || given == ANY_TARGET || pasted::is_secret(given) {
+/// As [`resolve`].
+pub async fn url_of(flags: &ArgMatches, given: &str) -> Result<String, Failure> {
+    if is_url(given) {
         return Ok(given.to_owned());
     }
-    let page = resources(flags).await.unwrap_or_default();
+
+    resolve(flags, given, Unknown::Reject).await
+}
+
+/// Returns the URL of the resource whose name or ID is `given`. Returns any other URL as it is, and
+/// warns if it is not registered.
+///
+/// # Errors
+/// If `unknown` rejects a name that does not resolve, or that the key cannot look up.
+pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Result<String, Failure> {
+    if given == ANY_TARGET || pasted::is_secret(given) {
+        return Ok(given.to_owned());
+    }
+
+    let must_resolve = unknown == Unknown::Reject && !is_url(given);
+    let page = match resources(flags).await {
+        Ok(page) => page,
+        Err(failure) if must_resolve => {
+            let message = format!(
+                "--resource {} is not a URL, and cannot be looked up as a name: {}\nPass the \
+                 resource's full URL instead, which `authrai resource list` shows",
+                quoted(given),
+                failure.message
+            );
+            return Err(Failure::new(failure.exit, message));
+        }
+        Err(_) => return Ok(given.to_owned()),
+    };
+
     let resources = items(&page["data"]);
-    if let Some(resource) = resources.iter().find(|it| is_same(url(it), given)) {
+    if let Some(resource) = resources.iter().find(|resource| is_same(url(resource), given)) {
         warn_about_scopes(flags, resource);
         return Ok(given.to_owned());
     }
-    let id = match resources.iter().any(|it| it["name"] == given) {
-        true => lookup::among("resource", resources, given)?,
-        false => given.to_owned(),
-    };
-    let Some(resource) = resources.iter().find(|it| it["id"] == id) else {
-        if !resources.is_empty() {
-            let (given, hint) = (quoted(given), suggestion(resources, given));
-            output::note(&format!("warning: {given} is not a registered resource. {hint}"));
-        }
-        return Ok(id);
-    };
-    output::note(&format!("{} is the resource {}", word(given), word(url(resource))));
-    warn_about_scopes(flags, resource);
-    Ok(url(resource).to_owned())
+    if let Some(resource) = resources.iter().find(|resource| is_named(resource, given)) {
+        output::note(&format!("{} is the resource {}", word(given), word(url(resource))));
+        warn_about_scopes(flags, resource);
+        return Ok(url(resource).to_owned());
+    }
+
+    let problem =
+        format!("{} is not a registered resource. {}", quoted(given), suggestion(resources, given));
+    if must_resolve {
+        let has_literal_flag = flags.try_contains_id("target-service").is_ok();
+        let hint = "\nFor a target that is not registered, use --target-service";
+        let message = if has_literal_flag { problem + hint } else { problem };
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    if !resources.is_empty() {
+        output::note(&format!("warning: {problem}"));
+    }
+    Ok(given.to_owned())
 }
 
-async fn resources(flags: &ArgMatches) -> Option<Value> {
-    let client = Client::new(flags, false).ok()?;
-    tokio::time::timeout(LONGEST_WAIT, client.all(Request::get("/v1/resources"))).await.ok()?.ok()
+async fn resources(flags: &ArgMatches) -> Result<Value, Failure> {
+    if Access::of(flags, false)?.key().is_err() {
+        return Err(Failure::new(Exit::Usage, "that needs an API key"));
+    }
+
+    let client = Client::new(flags, false)?;
+    let lookup = async {
+        // An operator who names an organization does not mean the resources of their own API key.
+        if let Ok(Some(organization)) = flags.try_get_one::<String>("organization-id") {
+            let session = client.send(&Request::get("/v1/session")).await?;
+            if session["organization_id"] != *organization {
+                return Err(Failure::new(Exit::Usage, "that needs a key of that organization"));
+            }
+        }
+        client.all(Request::get("/v1/resources")).await
+    };
+
+    let page = tokio::time::timeout(LONGEST_WAIT, lookup).await;
+    page.map_err(|_| Failure::new(Exit::Unavailable, "no node responded in time"))?
+}
+
+fn is_url(given: &str) -> bool {
+    !given.contains(char::is_whitespace) && Url::parse(given).is_ok()
+}
+
+/// Names are unique in an environment, ignoring case.
+fn is_named(resource: &Value, given: &str) -> bool {
+    let name = resource["name"].as_str().unwrap_or_default();
+    resource["id"] == given || name.to_lowercase() == given.to_lowercase()
 }
 
 fn url(resource: &Value) -> &str {

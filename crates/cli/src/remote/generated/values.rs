@@ -123,6 +123,7 @@ impl Kind {
                 [noun] => format!("or a name from `authrai {}`", noun.command),
                 _ => "or a name".into(),
             },
+            Self::Service => "or a name from `authrai resource list`".into(),
             Self::Token => "- reads standard input".into(),
             Self::Seconds => "such as 90s, 15m, 1h or 7d".into(),
             Self::Time(_) => "also a date, or a duration such as 2h or 30d".into(),

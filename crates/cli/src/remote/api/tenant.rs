@@ -1,0 +1,84 @@
+//! The organization and environment whose tokens a command accepts.
+//!
+//! They come from whoever runs the command, and never from the token that it judges. Otherwise a
+//! test token, or another organization's, would vouch for itself.
+
+use clap::ArgMatches;
+use serde_json::Value;
+
+use super::{access::Access, client::Client, request::Request};
+use crate::{Exit, Failure};
+
+const ORGANIZATION: &str = "AUTHRAI_ORGANIZATION";
+const ISSUER: &str = "AUTHRAI_ISSUER";
+
+/// Sets `organization_id` and `environment` in a request's `body`, unless flags have.
+///
+/// The organization is that of `AUTHRAI_ORGANIZATION`, the issuer or the API key, in that order. The
+/// environment is that of the issuer or key that names the organization, and otherwise `live`.
+///
+/// # Errors
+/// If nothing names an organization, or the key is rejected.
+pub async fn complete(flags: &ArgMatches, body: &mut Value) -> Result<(), Failure> {
+    let named = body["organization_id"].as_str().map(str::to_owned);
+    let named = named.or_else(|| variable(ORGANIZATION));
+
+    let own = match of_issuer(flags) {
+        None if named.is_none() => Some(of_key(flags).await?),
+        own => own,
+    };
+    let tenant = match (named, own) {
+        (Some(named), Some(own)) if own.organization == named => own,
+        (Some(organization), _) => Tenant { organization, environment: "live".to_owned() },
+        (None, own) => own.ok_or_else(unconfigured)?,
+    };
+
+    body["organization_id"] = tenant.organization.into();
+    if body["environment"].is_null() {
+        body["environment"] = tenant.environment.into();
+    }
+    Ok(())
+}
+
+struct Tenant {
+    organization: String,
+    environment: String,
+}
+
+fn variable(name: &str) -> Option<String> {
+    let value = std::env::var(name).ok()?;
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+/// Reads an issuer such as `https://auth.example.com/o/org_…/live`.
+fn of_issuer(flags: &ArgMatches) -> Option<Tenant> {
+    let flag = flags.try_get_one::<String>("issuer").ok().flatten().cloned();
+    let issuer = flag.or_else(|| variable(ISSUER))?;
+
+    let (_, path) = issuer.trim().trim_end_matches('/').rsplit_once("/o/")?;
+    let (organization, environment) = path.split_once('/')?;
+    Some(Tenant { organization: organization.to_owned(), environment: environment.to_owned() })
+}
+
+async fn of_key(flags: &ArgMatches) -> Result<Tenant, Failure> {
+    if Access::of(flags, false)?.key().is_err() {
+        return Err(unconfigured());
+    }
+
+    let session = Client::new(flags, false)?.send(&Request::get("/v1/session")).await?;
+    match (session["organization_id"].as_str(), session["environment"].as_str()) {
+        (Some(organization), Some(environment)) => Ok(Tenant {
+            organization: organization.to_owned(),
+            environment: environment.to_owned(),
+        }),
+        _ => Err(unconfigured()),
+    }
+}
+
+fn unconfigured() -> Failure {
+    let message = format!(
+        "no organization is configured, and the token cannot be trusted to name its own. Pass \
+         --organization-id, set {ORGANIZATION}, or run `authrai login` with an API key"
+    );
+    Failure::new(Exit::Usage, message)
+}
