@@ -3,10 +3,10 @@
 import type { Agent } from "@authrai/sdk";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";
 
-/** Reads a file on the server at `url`, and tries to write two. */
-export async function takeNotes(agent: Agent, url: string): Promise<void> {
+/** Reads a file on the server `name` at `url`, and tries to write two. */
+export async function takeNotes(agent: Agent, name: string, url: string): Promise<void> {
   const client = new Client({ name: "scribe", version: "1.0.0" });
-  const fetch = agent.fetch("files.read files.write", { resource: url });
+  const fetch = agent.fetch(`${name}.read ${name}.write`, { resource: url });
   await client.connect(new StreamableHTTPClientTransport(new URL(url), { fetch }));
   await use(client, "read_text_file", { path: "todo.txt" });
   await use(client, "write_file", { path: "done.txt", content: "Bought milk" });

@@ -12,23 +12,24 @@ process.chdir(folder);
 mkdirSync("files");
 writeFileSync("files/todo.txt", "Buy milk");
 
+// Resource names are unique, and an interrupted run leaves its resource behind.
+const name = `notes-${crypto.randomUUID().slice(0, 8)}`;
 const upstream = await startFilesystem();
-const url = await startGateway(upstream);
+const url = await startGateway(name, upstream);
 console.log(`A request that bypasses the gateway gets ${(await fetch(upstream, { method: "POST" })).status}.`);
 
 const admin = AuthRAI.fromEnv();
-const name = `scribe-${crypto.randomUUID().slice(0, 8)}`;
-const scribe = await admin.agents.create({ name, owner: "notes", allowed_scope: ["files.read", "files.write"] });
+const scribe = await admin.agents.create({ name, owner: "notes", allowed_scope: [`${name}.*`] });
 // The same key creates the agent and your sign-in link, so you would not count as an independent reviewer.
 const approvers = { allow_local: true };
 const policy = await admin.policies.create({
   name,
-  rules: [{ effect: "require_approval", target_services: [url], tools: ["*"], scopes: ["files.write"], approvers }],
+  rules: [{ effect: "require_approval", resources: [name], tools: ["*"], except_scopes: [`${name}.read`], approvers }],
 });
 const approver = await admin.people.create({ name: "File approver", roles: ["approver"] });
 console.log(`Sign in at ${approver.sign_in_url}`);
 
-await takeNotes(Agent.fromEnv({ clientId: scribe.id, clientSecret: `${scribe.secret_key}` }), url);
+await takeNotes(Agent.fromEnv({ clientId: scribe.id, clientSecret: `${scribe.secret_key}` }), name, url);
 for (const file of readdirSync("files")) console.log(`On disk, ${file} has "${readFileSync(`files/${file}`)}".`);
 
 await admin.agents.revoke(scribe.id);

@@ -19,15 +19,15 @@ export async function startFilesystem(): Promise<string> {
   return `http://127.0.0.1:${port}/mcp`;
 }
 
-/** Puts the server at `upstream` behind a gateway, and returns the protected URL. */
-export async function startGateway(upstream: string): Promise<string> {
+/** Puts the server at `upstream` behind a gateway as the resource `name`, and returns the protected URL. */
+export async function startGateway(name: string, upstream: string): Promise<string> {
   const port = await freePort();
   const secret = ["--secret-env", "MCP_PROXY_API_KEY", "--secret-header", "X-API-Key"];
-  const add = ["gateway", "add", "files", upstream, ...secret, "--public-url", `http://127.0.0.1:${port}`];
+  const add = ["gateway", "add", name, upstream, ...secret, "--public-url", `http://127.0.0.1:${port}`];
   // Only `add` needs the AuthRAI key.
   execFileSync(AUTHRAI, add, { env: { ...process.env, ...env } });
   await start(port, AUTHRAI, ["gateway", "run"]);
-  return `http://127.0.0.1:${port}/files/mcp`;
+  return `http://127.0.0.1:${port}/${name}/mcp`;
 }
 
 /** Starts a server, and waits until it responds on `port`. */

@@ -143,6 +143,9 @@ pub fn run() -> ExitCode {
         }
         Some(("delegate", flags)) => return report(block_on(agent::delegate(flags))),
         Some(("call", flags)) => return report(block_on(agent::call::run(flags))),
+        Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
+            return report(block_on(gateway::tools::run(flags)));
+        }
         Some(("plan", flags)) => return report(block_on(configuration::plan(flags))),
         Some(("apply", flags)) => return report(block_on(configuration::apply(flags))),
         _ => {}
@@ -195,6 +198,11 @@ fn command_with(only: Option<&str>) -> clap::Command {
         .mut_subcommand("token", agent::with_flags)
         .mut_subcommand("gateway", gateway::with_flags)
         .mut_subcommand("audit", |group| audit::with_flags(stopped_export::with_flag(group)));
+    let program = if program.find_subcommand("resource").is_some() {
+        program.mut_subcommand("resource", |group| group.subcommand(gateway::tools::command()))
+    } else {
+        program
+    };
     aliases::add_to(help::add_to(program))
 }
 

@@ -4,6 +4,7 @@ mod audit_vectors;
 mod calls;
 mod client;
 mod fleet;
+mod gateway_files;
 mod mistakes;
 mod monitor;
 mod newcomer;

@@ -14,6 +14,7 @@ use authrai_client::Environment;
 use authrai_token::scope;
 use secrecy::SecretString;
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
+use serde_json::Value;
 use url::{Host, Url};
 
 use crate::limits;
@@ -93,8 +94,9 @@ pub struct Cluster {
     pub ca_file: Option<PathBuf>,
 }
 
-/// A server behind the gateway.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// A server behind the gateway, and its resource. Only the node validates the resource's fields,
+/// when `authrai apply` sends them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpstreamConfig {
     /// An MCP server's endpoint, or an HTTP API's base URL.
@@ -117,6 +119,25 @@ pub struct UpstreamConfig {
     pub ca_file: Option<PathBuf>,
     /// How long the server may stay silent before or during a response.
     pub timeout_seconds: Option<NonZeroU32>,
+    /// The resource's name. Defaults to the upstream's.
+    pub resource_name: Option<String>,
+    /// The resource's ID, which keeps it when its name and its URL change at once.
+    pub resource_id: Option<String>,
+    /// The people on whose behalf agents can get its tokens.
+    pub allowed_people: Option<Value>,
+    /// The scopes of a token request that names none.
+    pub default_scope: Option<Vec<String>>,
+    /// What the consent page says about each scope.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub scope_descriptions: BTreeMap<String, String>,
+    /// The lifetime of tokens issued with a person's consent, in seconds.
+    pub token_ttl: Option<Value>,
+    /// The format of its tokens.
+    pub token_format: Option<Value>,
+    /// The claims about a person that its tokens reveal.
+    pub person_claims: Option<Value>,
+    /// The URL of its developer documentation.
+    pub documentation: Option<Value>,
 }
 
 /// The value of an upstream's `protocol`.
@@ -184,29 +205,35 @@ impl Config {
         self.path.with_file_name(format!("{name}.tools.yaml"))
     }
 
-    pub(crate) fn resolve(&self, path: &Path) -> PathBuf {
-        self.path.parent().unwrap_or(Path::new("")).join(path)
+    /// Returns the directory at which relative paths start.
+    pub(crate) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
     }
 
-    /// Reads the secret that the keys `{key}_env` and `{key}_file` name, if either is set.
-    pub(crate) fn secret(
-        &self,
-        key: &str,
-        variable: Option<&str>,
-        file: Option<&Path>,
-    ) -> Result<Option<SecretString>, ConfigError> {
-        let (place, text) = match (variable, file) {
-            (None, None) => return Ok(None),
-            (Some(name), None) => (format!("{key}_env"), read_variable(name)),
-            (None, Some(file)) => (format!("{key}_file"), read_secret_file(&self.resolve(file))),
-            (Some(_), Some(_)) => {
-                return Err(ConfigError(format!("set {key}_env or {key}_file, not both")));
-            }
-        };
-        match text.map_err(|why| ConfigError::at(&place, why))?.trim() {
-            "" => Err(ConfigError::at(place, "the secret is empty")),
-            secret => Ok(Some(secret.into())),
+    pub(crate) fn resolve(&self, path: &Path) -> PathBuf {
+        self.folder().join(path)
+    }
+}
+
+/// Reads the secret that the keys `{key}_env` and `{key}_file` name, if either is set.
+pub(crate) fn read_secret(
+    folder: &Path,
+    key: &str,
+    variable: Option<&str>,
+    file: Option<&Path>,
+) -> Result<Option<SecretString>, ConfigError> {
+    let (place, text) = match (variable, file) {
+        (None, None) => return Ok(None),
+        (Some(name), None) => (format!("{key}_env"), read_variable(name)),
+        (None, Some(file)) => (format!("{key}_file"), read_secret_file(&folder.join(file))),
+        (Some(_), Some(_)) => {
+            return Err(ConfigError(format!("set {key}_env or {key}_file, not both")));
         }
+    };
+
+    match text.map_err(|why| ConfigError::at(&place, why))?.trim() {
+        "" => Err(ConfigError::at(place, "the secret is empty")),
+        secret => Ok(Some(secret.into())),
     }
 }
 

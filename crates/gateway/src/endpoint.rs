@@ -15,7 +15,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::{
-    config::{Config, ConfigError, UpstreamConfig, is_loopback, parse_url, read},
+    config::{Config, ConfigError, UpstreamConfig, is_loopback, parse_url, read, read_secret},
     limits,
     rejection::Rejection,
 };
@@ -64,10 +64,14 @@ pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, Config
 impl Endpoint {
     /// Reads the upstream's secret and CAs. Does not connect.
     pub fn new(config: &Config, name: &str) -> Result<Self, ConfigError> {
-        let own = &config.upstreams[name];
+        Self::of(name, &config.upstreams[name], config.folder())
+    }
+
+    /// Like [`Endpoint::new`], with relative paths that start at `folder`.
+    pub fn of(name: &str, own: &UpstreamConfig, folder: &Path) -> Result<Self, ConfigError> {
         let url = parse_url("url", &own.url)?;
         let (variable, file) = (own.secret_env.as_deref(), own.secret_file.as_deref());
-        let secret = config.secret("secret", variable, file)?;
+        let secret = read_secret(folder, "secret", variable, file)?;
         let secret_header = header_name(own.secret_header.as_deref().unwrap_or("authorization"))?;
         let mut headers = fixed_headers(own)?;
         if let Some(secret) = &secret {
@@ -78,7 +82,7 @@ impl Endpoint {
         let seconds = own.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
         Ok(Self {
             name: name.to_owned(),
-            client: client(&url, own.ca_file.as_ref().map(|it| config.resolve(it)).as_deref())?,
+            client: client(&url, own.ca_file.as_ref().map(|file| folder.join(file)).as_deref())?,
             url,
             timeout: Duration::from_secs(seconds.into()),
             secret_header,

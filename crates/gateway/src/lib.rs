@@ -11,6 +11,7 @@
 pub mod config;
 mod cors;
 mod credential;
+mod declared;
 mod endpoint;
 mod exchange;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -28,6 +29,7 @@ mod telemetry;
 mod upstream;
 mod watcher;
 
+pub use declared::{DeclaredTool, ToolSettings, ToolsFileError};
 pub use endpoint::probe;
-pub use route::Protocol;
+pub use route::declared_tools;
 pub use server::Gateway;

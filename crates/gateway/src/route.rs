@@ -8,6 +8,7 @@ use http_body_util::BodyExt;
 use crate::{
     config::{Config, ConfigError, ProtocolName, parse_yaml, read},
     credential::{Callers, Credential},
+    declared::{DeclaredTool, ToolsFileError},
     endpoint::Endpoint,
     exchange::{Exchange, Shared},
     http, mcp,
@@ -16,7 +17,7 @@ use crate::{
 };
 
 /// What callers can do at an upstream, according to its tools file.
-pub enum Protocol {
+enum Protocol {
     /// An MCP server's pinned tools.
     Mcp(mcp::Server),
     /// An HTTP API's operations.
@@ -25,24 +26,41 @@ pub enum Protocol {
 
 impl Protocol {
     /// Compiles `text`, the tools file of the upstream `name`.
-    ///
-    /// # Errors
-    /// If the file is invalid.
-    pub fn parse(config: &Config, name: &str, text: &str) -> Result<Self, ConfigError> {
+    fn parse(config: &Config, name: &str, text: &str) -> Result<Self, ToolsFileError> {
         let path = config.tools_file(name);
-        let compiled = match config.upstreams[name].protocol {
+        match config.upstreams[name].protocol {
             ProtocolName::Mcp => mcp::Server::new(&parse_yaml(text, &path)?).map(Self::Mcp),
             ProtocolName::Http => http::Api::new(parse_yaml(text, &path)?).map(Self::Http),
-        };
-        compiled.map_err(|why| ConfigError::at(path.display(), why))
+        }
     }
 
     /// Returns the scope of each tool that can be called.
-    pub fn scopes(&self) -> BTreeMap<String, String> {
+    fn scopes(&self) -> BTreeMap<String, String> {
         match self {
             Self::Mcp(server) => server.scopes(),
             Self::Http(api) => api.scopes(),
         }
+    }
+}
+
+/// Validates `text`, the tools file of the upstream `name`, and returns the tools of its resource.
+/// Needs no secret and no network.
+///
+/// # Errors
+/// If the gateway could not serve the file, or a callable tool has no definition.
+pub fn declared_tools(
+    config: &Config,
+    name: &str,
+    text: &str,
+) -> Result<Vec<DeclaredTool>, ToolsFileError> {
+    let path = config.tools_file(name);
+    match config.upstreams[name].protocol {
+        ProtocolName::Mcp => {
+            let pins = mcp::Pins::parse(text, &path)?;
+            mcp::Server::new(&pins)?;
+            pins.declared(name)
+        }
+        ProtocolName::Http => Ok(http::Api::new(parse_yaml(text, &path)?)?.declared()),
     }
 }
 
@@ -55,8 +73,13 @@ pub struct Route {
 
 impl Route {
     pub fn load(config: &Config, nodes: &Nodes, name: &str) -> Result<Self, ConfigError> {
-        let text = read(&config.tools_file(name), "Create it with `authrai gateway pin`")?;
-        let protocol = Protocol::parse(config, name, &text)?;
+        let path = config.tools_file(name);
+        let text = read(&path, "Create it with `authrai gateway pin`")?;
+        let protocol = Protocol::parse(config, name, &text).map_err(|error| match error {
+            ToolsFileError::Malformed(error) => error,
+            ToolsFileError::Entry { message, .. } => ConfigError::at(path.display(), message),
+        })?;
+
         let endpoint = Endpoint::new(config, name)?;
         let upstream =
             Upstream::new(config, nodes, endpoint, protocol.scopes().into_values().collect());

@@ -67,6 +67,27 @@ impl Schema {
         Ok(Self { root, validator, explained })
     }
 
+    /// Returns the schema for embedding in another at the JSON Pointer `place`.
+    pub fn nested_at(&self, place: &str) -> Value {
+        let mut nested = self.root.clone();
+        let mut pending = vec![&mut nested];
+        while let Some(value) = pending.pop() {
+            for keyword in REFERENCES {
+                if let Some(pointer) = value[keyword].as_str().and_then(|uri| uri.strip_prefix('#'))
+                {
+                    value[keyword] = format!("#{place}{pointer}").into();
+                }
+            }
+
+            match value {
+                Value::Object(members) => pending.extend(members.values_mut()),
+                Value::Array(items) => pending.extend(items),
+                Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+            }
+        }
+        nested
+    }
+
     /// Validates `value`, which errors call `name`. They never quote values.
     pub fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
         let invalid = |why: String| {

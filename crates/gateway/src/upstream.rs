@@ -127,6 +127,10 @@ impl Upstream {
 
     /// Converts the failure of a request to a node. Nothing has been forwarded.
     pub fn rejection(&self, error: &Error) -> Rejection {
+        if error.code() == Some("unknown_resource") {
+            return self.not_registered();
+        }
+
         let retry_after = error.retry_after().map_or(1, |it| it.as_secs().max(1));
         match error.kind() {
             ErrorKind::InvalidToken => self.invalid_token(error.to_string()),
@@ -144,6 +148,20 @@ impl Upstream {
                 unavailable()
             }
         }
+    }
+
+    /// Reports that the node has no resource for this upstream, and so no rules for its calls.
+    fn not_registered(&self) -> Rejection {
+        let detail = format!(
+            "The call has not run, because {} is not a registered resource. The gateway's operator \
+             must run `authrai apply -f gateway.yaml`.",
+            self.url
+        );
+
+        let upstream = &self.endpoint.name;
+        let cause = format!("{upstream} unregistered");
+        log_limited!(warn, &cause, "an upstream is not registered", %upstream, %detail);
+        Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "resource_not_registered", detail)
     }
 
     fn invalid_token(&self, detail: impl Into<String>) -> Rejection {

@@ -104,7 +104,7 @@ export function GatewaySteps() {
         description="It verifies every request, and asks AuthRAI before each tool call. It needs no AuthRAI key."
       >
         <Text>
-          Review each tool's scope in <Code>{server.name}.tools.yaml</Code>, and run <Code>authrai gateway pin</Code> if
+          Review each tool's scope in <Code>{server.name}.tools.yaml</Code>, and run <Code>authrai apply -f .</Code> if
           you change one. Then run this in the same shell.
         </Text>
         <Snippet label="the command that starts the gateway" code="authrai gateway run" />

@@ -10,6 +10,7 @@ use authrai_cli::{
 use authrai_gateway::config::Config;
 use clap::ArgMatches;
 
+use super::gateways::{self, FileKind};
 use crate::commands::gateway::resource;
 
 /// Everything that `--file` names.
@@ -24,13 +25,27 @@ impl Input {
     /// Reads the files, without a secret or the network.
     pub fn read(flags: &ArgMatches) -> Result<Self, Failure> {
         let mut files = Files::default();
+        let mut gateway_files = Vec::new();
+        let mut tools_files = Vec::new();
         for source in Source::read_all(flags)? {
             let documents = source.documents()?;
-            files.add(source, documents)?;
+            match FileKind::of(&source.path, &documents) {
+                FileKind::Configuration => files.add(source, documents)?,
+                FileKind::Gateway => gateway_files.push(source),
+                FileKind::Tools => tools_files.push(source.path),
+            }
+        }
+
+        let mut gateways = Vec::new();
+        for source in gateway_files {
+            gateways.push(gateways::add(&mut files, source)?);
+        }
+        for path in tools_files {
+            gateways::require_owner(&path, &gateways)?;
         }
 
         files.finish()?;
-        Ok(Self { files, gateways: Vec::new() })
+        Ok(Self { files, gateways })
     }
 
     /// Checks that every gateway is for the organization and environment of the client's key.

@@ -1,5 +1,6 @@
 //! `authrai plan` and `apply`. They start here, because the CLI crate cannot read every file.
 
+mod gateways;
 mod input;
 
 use authrai_cli::{

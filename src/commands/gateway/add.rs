@@ -1,28 +1,38 @@
 //! `authrai gateway add`: from an upstream's URL to a protected one.
 
 use std::{
-    collections::BTreeMap,
-    io::ErrorKind,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
     path::{Path, PathBuf},
+    rc::Rc,
 };
 
 use authrai_cli::{
     Exit, Failure, invocation,
     output::{self, counted, print},
-    remote::{Access, Client, Request, text},
+    remote::{
+        Access, Client, Request,
+        configuration::{Files, Plan, Source, findings},
+        items, text,
+    },
 };
 use authrai_gateway::{
     config::{Config, check_name},
+    http::Operations,
+    mcp::{Pins, flow_list, scalar},
     probe,
 };
+use authrai_token::target;
 use clap::{ArgMatches, Args};
-use serde_json::{Value, json};
+use serde_json::Value;
 use url::Url;
 
 use super::{
-    config_text::{self, ConfigFlag, invalid},
-    pin::{FILE_MODE, Plan},
-    resource,
+    config_text::{self, ConfigFlag, apply_command, invalid},
+    draft::{self, Draft},
+    pin::{self, read_if_present},
+    resource::{self, Upstream},
+    update::Update,
 };
 
 /// How many tools to name per scope.
@@ -67,113 +77,241 @@ pub struct Add {
     file: ConfigFlag,
 }
 
-/// Runs `authrai gateway add`. It writes the configuration last, so it can be repeated after a
-/// failure.
+/// Runs `authrai gateway add`. A failure leaves the files as they were, so it can be repeated.
 pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
-    let (name, path) = (&add.name, &add.file.config);
+    let name = &add.name;
+    let path = &add.file.config;
     check_name(name).map_err(|error| Failure::new(Exit::Usage, error.0))?;
-    let (access, client) = (Access::of(flags, false)?, Client::new(flags, false)?);
+
+    let access = Access::of(flags, false)?;
+    let client = Client::new(flags, false)?;
     let session = client.send(&Request::get("/v1/session")).await?;
-    let old = match std::fs::read_to_string(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            config_text::new_file(add.public_url.as_ref(), &access, &session)
-        }
-        read => read.map_err(|error| output::unreadable(&path.display(), &error))?,
+    let existing = read_if_present(path)?;
+    let base = match &existing {
+        Some(text) => text.clone(),
+        None => config_text::new_file(add.public_url.as_ref(), &access, &session),
     };
-    let new = add.edit(&old, &session)?;
+    add.check_file(&base, &session)?;
+
+    // The upstream's `default_scope` depends on its tools, which need the rest of its keys.
+    let config = Config::parse(&add.edit(&base, &[])?, path).map_err(invalid)?;
+    let tools_file = add.tools_file(&config).await?;
+    let tools_source = Source::new(tools_file.path.clone(), tools_file.new.clone());
+    let default_scope = add.default_scope(&Upstream::new(&config, name, tools_source)?);
+    let new = add.edit(&base, &default_scope)?;
     let config = Config::parse(&new, path).map_err(invalid)?;
-    if add.http
-        && let Some(warning) = probe(&config, name).await.map_err(invalid)?
-    {
-        output::note(&format!("warning: {warning}"));
+
+    let tools_source = Source::new(tools_file.path.clone(), tools_file.new.clone());
+    let upstream = Upstream::new(&config, name, tools_source)?;
+    let mut files = Files::default();
+    upstream.add_to(&mut files, &Rc::new(Source::new(path.clone(), new.clone())))?;
+
+    reject_existing(&client, &config, name).await?;
+    let drafts = [tools_file, Draft { path: path.clone(), old: existing, new }];
+    let plan = write_and_apply(&client, &config, &files, &drafts).await?;
+
+    print(&add.review(&config, &upstream))?;
+    findings::show(&files, plan.warnings())?;
+    print(&add.next_steps(&config))
+}
+
+/// Fails if a resource has the upstream's name or URL. Adopting it would move or overwrite it.
+async fn reject_existing(client: &Client, config: &Config, name: &str) -> Result<(), Failure> {
+    let url = config.resource_url(name);
+    let resources = client.all(Request::get("/v1/resources")).await?;
+    let taken = items(&resources["data"]).iter().find(|resource| {
+        resource["name"].as_str().is_some_and(|own| own.to_lowercase() == name)
+            || resource["identifier"].as_str().is_some_and(|own| target::is_same(own, &url))
+    });
+    let Some(taken) = taken else { return Ok(()) };
+
+    let message = format!(
+        "the resource {} already exists, at {}, and `gateway add` never takes one over. Choose \
+         another name for the upstream, or delete that resource first. Nothing was changed",
+        text(&taken["name"]),
+        text(&taken["identifier"]),
+    );
+    Err(Failure::new(Exit::Config, message))
+}
+
+/// Writes the files and creates their one resource. Returns the plan that was applied.
+async fn write_and_apply(
+    client: &Client,
+    config: &Config,
+    files: &Files,
+    drafts: &[Draft],
+) -> Result<Plan, Failure> {
+    let plan = Plan::fetch(client, files, false).await?;
+    if !matches!(plan.changes(), [only] if only["action"] == "create") {
+        let message = "someone else has just registered this resource. Nothing was changed";
+        return Err(Failure::new(Exit::TryAgain, message));
     }
-    if add.upstream_url.contains('?') {
-        output::note("warning: the URL's query is written to the file. Do not commit a key in it");
+    plan.check_permissions()?;
+
+    draft::write_all(drafts)?;
+    match plan.apply(client, files).await {
+        Ok(_) => Ok(plan),
+        // The resource may exist now, and would then have no definition without the files.
+        Err(failure) if failure.exit == Exit::Unavailable => {
+            let message = format!(
+                "{}\nThe files are complete, but the resource may not be registered. To finish, \
+                 run `{}`",
+                failure.message,
+                apply_command(config)
+            );
+            Err(Failure::new(failure.exit, message))
+        }
+        Err(failure) => {
+            draft::restore_all(drafts);
+            Err(failure)
+        }
     }
-    let plan = Plan::new(&config, name).await?;
-    let resource = resource::register(&client, &config, name, &plan.tools, add.people()).await?;
-    plan.write(&config, name)?;
-    output::replace(path, FILE_MODE, new.as_bytes())?;
-    print(&(add.review(&config, &plan) + &add.next_steps(&config, &resource)))
 }
 
 impl Add {
-    /// Returns the configuration file's text with this upstream.
-    fn edit(&self, old: &str, session: &Value) -> Result<String, Failure> {
-        let (name, path) = (&self.name, &self.file.config);
-        let config = Config::parse(old, path).map_err(invalid)?;
+    /// Checks that the configuration file with this text can take the upstream.
+    fn check_file(&self, text: &str, session: &Value) -> Result<(), Failure> {
+        let name = &self.name;
+        let config = Config::parse(text, &self.file.config).map_err(invalid)?;
         resource::check_tenant(&config, session)?;
-        let is_elsewhere = |url: &Url| url.origin().ascii_serialization() != config.public_url;
-        let why = if config.upstreams.contains_key(name) {
-            format!("already has the upstream {name}. Edit it there, and run `authrai gateway pin`")
-        } else if self.public_url.as_ref().is_some_and(is_elsewhere) {
-            format!("already has the public URL {}. Omit --public-url", config.public_url)
-        } else if let Some(new) = config_text::with_upstream(old, name, &self.keys()) {
-            return Ok(new);
-        } else {
-            "needs a line with only `upstreams:`, followed by indented entries".to_owned()
-        };
-        Err(Failure::new(Exit::Usage, format!("{} {why}", path.display())))
+
+        if config.upstreams.contains_key(name) {
+            let apply = apply_command(&config);
+            let why = format!("already has the upstream {name}. Edit it there, and run `{apply}`");
+            return Err(self.unsuitable(&why));
+        }
+
+        let origin = self.public_url.as_ref().map(|url| url.origin().ascii_serialization());
+        if origin.is_some_and(|origin| origin != config.public_url) {
+            let why =
+                format!("already has the public URL {}. Omit --public-url", config.public_url);
+            return Err(self.unsuitable(&why));
+        }
+        Ok(())
     }
 
-    fn keys(&self) -> Vec<(&'static str, String)> {
-        // Paths in the file start at its directory.
-        let is_here = output::folder_of(&self.file.config) == Path::new(".");
-        let path = |path: &PathBuf| {
-            let absolute = std::path::absolute(path).ok().filter(|_| !is_here);
-            absolute.as_ref().unwrap_or(path).display().to_string()
-        };
+    fn unsuitable(&self, why: &str) -> Failure {
+        Failure::new(Exit::Usage, format!("{} {why}", self.file.config.display()))
+    }
+
+    /// Returns the configuration file's text with this upstream.
+    fn edit(&self, text: &str, default_scope: &[String]) -> Result<String, Failure> {
+        let mut keys = self.connection_keys();
+        if self.allow_everyone {
+            keys.push(("allowed_people", "everyone".to_owned()));
+        } else if !self.allow_group.is_empty() {
+            keys.push(("allowed_people", format!("{{groups: {}}}", flow_list(&self.allow_group))));
+        }
+        if !default_scope.is_empty() {
+            keys.push(("default_scope", flow_list(default_scope)));
+        }
+
+        config_text::with_upstream(text, &self.name, &keys).ok_or_else(|| {
+            self.unsuitable("needs a line with only `upstreams:`, followed by indented entries")
+        })
+    }
+
+    /// Returns the keys that say how to reach the upstream, with their values as YAML.
+    fn connection_keys(&self) -> Vec<(&'static str, String)> {
         let keys = [
             ("url", Some(self.upstream_url.clone())),
             ("protocol", self.http.then(|| "http".to_owned())),
             ("secret_env", self.secret_env.clone()),
-            ("secret_file", self.secret_file.as_ref().map(path)),
+            ("secret_file", self.secret_file.as_deref().map(|path| self.path_in_file(path))),
             ("secret_header", self.secret_header.clone()),
             ("secret_scheme", self.secret_scheme.clone()),
-            ("ca_file", self.upstream_ca_file.as_ref().map(path)),
+            ("ca_file", self.upstream_ca_file.as_deref().map(|path| self.path_in_file(path))),
         ];
-        keys.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+        keys.into_iter().filter_map(|(key, value)| Some((key, scalar(&value?)))).collect()
     }
 
-    fn people(&self) -> Option<Value> {
-        let groups = (!self.allow_group.is_empty()).then(|| json!({"groups": self.allow_group}));
-        groups.or(self.allow_everyone.then(|| json!("everyone")))
+    /// Paths in the file start at its directory.
+    fn path_in_file(&self, path: &Path) -> String {
+        let is_here = output::folder_of(&self.file.config) == Path::new(".");
+        let absolute = std::path::absolute(path).ok().filter(|_| !is_here);
+        absolute.as_deref().unwrap_or(path).display().to_string()
+    }
+
+    /// Contacts the upstream, and returns its tools file. An existing one is updated as by `pin`.
+    async fn tools_file(&self, config: &Config) -> Result<Draft, Failure> {
+        let name = &self.name;
+        let path = config.tools_file(name);
+        let old = read_if_present(&path)?;
+
+        let new = if self.http {
+            if let Some(warning) = probe(config, name).await.map_err(invalid)? {
+                output::note(&format!("warning: {warning}"));
+            }
+            old.clone().unwrap_or_else(|| Operations::example(name))
+        } else if let Some(text) = &old {
+            let pins = Pins::parse(text, &path).map_err(invalid)?;
+            let update = Update::new(name, &pins, pin::fetch(config, name).await?);
+            if update.is_empty() { text.clone() } else { update.pins.to_yaml() }
+        } else {
+            pin::fetch(config, name).await?.to_yaml()
+        };
+
+        if self.upstream_url.contains('?') {
+            output::note(
+                "warning: the URL's query is written to the file. Do not commit a key in it",
+            );
+        }
+        Ok(Draft { path, old, new })
+    }
+
+    /// Some MCP hosts request no scope. Their users still see each one when they consent.
+    fn default_scope(&self, upstream: &Upstream<'_>) -> Vec<String> {
+        if self.http {
+            return Vec::new();
+        }
+
+        let scopes: BTreeSet<_> = upstream.callable().map(|tool| &tool.settings.scope).collect();
+        scopes.into_iter().cloned().collect()
     }
 
     /// Summarizes the tools by scope, and asks for their review.
-    fn review(&self, config: &Config, plan: &Plan) -> String {
-        let (name, file) = (&self.name, config.tools_file(&self.name));
-        let mut by_scope = BTreeMap::<_, Vec<_>>::new();
-        plan.tools
-            .iter()
-            .for_each(|(tool, scope)| by_scope.entry(scope).or_default().push(&**tool));
-        let width = by_scope.keys().map(|scope| scope.len()).max().unwrap_or_default();
-        let row = |(scope, tools): (&&String, &Vec<&str>)| {
+    fn review(&self, config: &Config, upstream: &Upstream<'_>) -> String {
+        let mut groups = BTreeMap::<&str, Vec<&str>>::new();
+        for tool in &upstream.tools {
+            let group =
+                if tool.settings.hidden { "(hidden)" } else { tool.settings.scope.as_str() };
+            groups.entry(group).or_default().push(&tool.name);
+        }
+
+        let width = groups.keys().map(|group| group.len()).max().unwrap_or_default();
+        let mut rows = String::new();
+        for (group, tools) in groups {
             let (shown, rest) = tools.split_at(tools.len().min(TOOLS_SHOWN));
             let more =
                 if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-            format!("  {scope:width$}  {}{more}\n", shown.join(", "))
-        };
-        let rows = by_scope.iter().map(row).collect::<String>();
-        let (count, file) = (plan.tools.len(), file.display());
-        let request = match self.http {
-            true if count == 0 => format!("List its operations in {file}"),
-            true => format!("To change its operations, edit {file}"),
-            false => format!(
+            let _ = writeln!(rows, "  {group:width$}  {}{more}", shown.join(", "));
+        }
+
+        let count = upstream.tools.len();
+        let file = config.tools_file(&self.name).display().to_string();
+        let request = if !self.http {
+            format!(
                 "These scopes follow the server's own read-only hints, so review them and the \
                  descriptions\nin {file}. To change a scope or hide a tool, edit it"
-            ),
+            )
+        } else if count == 0 {
+            format!("List its operations in {file}")
+        } else {
+            format!("To change its operations, edit {file}")
         };
         format!(
-            "Added {name} to {}, with {}.\n{rows}\n{request}, then run `authrai gateway pin`.\n",
+            "Added {} to {}, with {}.\n{rows}\n{request}, then run `{}`.\n",
+            self.name,
             config.path.display(),
             counted(count, if self.http { "operation" } else { "tool" }),
+            apply_command(config),
         )
     }
 
-    fn next_steps(&self, config: &Config, resource: &Value) -> String {
-        let (name, url, program) =
-            (&self.name, config.resource_url(&self.name), invocation::program());
+    fn next_steps(&self, config: &Config) -> String {
+        let name = &self.name;
+        let url = config.resource_url(name);
+        let program = invocation::program();
         let file = Some(&config.path).filter(|it| *it != Path::new("gateway.yaml"));
         let file =
             file.map(|it| format!(" --config {}", invocation::quoted(it))).unwrap_or_default();
@@ -187,9 +325,10 @@ impl Add {
             );
         }
         let closed = format!(
-            "\nOnly agents can get tokens for it so far. To let people connect their hosts:\n\n  \
-             {program} resource update {} --allowed-people everyone\n",
-            text(&resource["id"])
+            "\nOnly agents can get tokens for it so far. To let people connect their hosts, add\n\
+             `allowed_people: everyone` to {name} in {}, and run `{}`.\n",
+            config.path.display(),
+            apply_command(config),
         );
         format!(
             "{start}Then add {url} to an MCP host:\n\n  \
@@ -197,7 +336,7 @@ impl Add {
              codex mcp add {name} --url {url}\n  \
              gemini mcp add --scope user --transport http {name} {url}\n  \
              {{\"mcpServers\": {{\"{name}\": {{\"url\": \"{url}\"}}}}}}\n{}",
-            if resource["allowed_people"].is_null() { closed.as_str() } else { "" }
+            if config.upstreams[name].allowed_people.is_none() { closed.as_str() } else { "" }
         )
     }
 }

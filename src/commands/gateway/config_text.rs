@@ -3,16 +3,19 @@
 use std::{net::SocketAddr, path::PathBuf};
 
 use authrai_cli::{
-    Exit, Failure,
+    Exit, Failure, invocation,
     remote::{Access, text},
 };
 use authrai_gateway::{
-    config::{ConfigError, LISTEN, is_loopback},
+    config::{Config, ConfigError, LISTEN, is_loopback},
     mcp::scalar,
 };
 use clap::Args;
 use serde_json::Value;
 use url::Url;
+
+/// The mode of the files that belong in git.
+pub const FILE_MODE: u32 = 0o644;
 
 /// The `--config` flag.
 #[derive(Debug, Args)]
@@ -30,6 +33,11 @@ pub struct ConfigFlag {
 /// Reports an invalid file, secret or upstream.
 pub fn invalid(error: ConfigError) -> Failure {
     Failure::new(Exit::Config, error.0)
+}
+
+/// Returns the command that registers the gateway's resources.
+pub fn apply_command(config: &Config) -> String {
+    format!("authrai apply -f {}", invocation::quoted(&config.path))
 }
 
 /// Returns a file without upstreams, for the cluster in `access` and the tenant of `session`.
@@ -62,8 +70,8 @@ pub fn new_file(public_url: Option<&Url>, access: &Access, session: &Value) -> S
     )
 }
 
-/// Adds an upstream with these keys to the end of `upstreams`. Returns `None` unless that key starts
-/// a block.
+/// Adds an upstream with these keys and YAML values to the end of `upstreams`. Returns `None` unless
+/// that key starts a block.
 pub fn with_upstream(file: &str, name: &str, keys: &[(&str, String)]) -> Option<String> {
     let mut lines: Vec<String> = file.lines().map(str::to_owned).collect();
     let code = |line: &String| line.split('#').next().unwrap_or_default().trim_end().to_owned();
@@ -72,7 +80,7 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, String)]) -> Option<
     let block: Vec<_> = rest.take_while(|(_, line)| line.starts_with(' ')).collect();
     let width = block.first().map_or(2, |(_, line)| line.len() - line.trim_start().len());
     let indent = " ".repeat(width);
-    let key = |(key, value): &(&str, String)| format!("\n{indent}{indent}{key}: {}", scalar(value));
+    let key = |(key, value): &(&str, String)| format!("\n{indent}{indent}{key}: {value}");
     let entry = format!("{indent}{}:{}", scalar(name), keys.iter().map(key).collect::<String>());
     lines.insert(block.last().map_or(start, |(at, _)| *at) + 1, entry);
     Some(lines.join("\n") + "\n")
@@ -84,7 +92,7 @@ mod tests {
 
     #[test]
     fn an_upstream_is_added_without_disturbing_the_file() {
-        let add = |file| with_upstream(file, "b", &[("url", "http://b".into())]);
+        let add = |file| with_upstream(file, "b", &[("url", scalar("http://b"))]);
         for (file, expected) in [
             ("upstreams:", "upstreams:\n  b:\n    url: \"http://b\"\n"),
             (

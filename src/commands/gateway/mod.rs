@@ -2,9 +2,15 @@
 
 mod add;
 mod config_text;
+mod draft;
 mod pin;
 pub mod resource;
 mod run;
+mod schema_change;
+#[cfg(test)]
+mod tests;
+pub mod tools;
+mod update;
 
 use authrai_cli::{Failure, remote::with_connection};
 use authrai_sys::fair::half_the_cpus;
@@ -15,13 +21,15 @@ use clap::{ArgMatches, Subcommand};
 pub enum Command {
     /// Put an MCP server or HTTP API behind the gateway
     #[command(after_help = "\
-Writes the upstream into the configuration file, pins its tools in NAME.tools.yaml, and registers \
-it as a resource. Neither file contains a secret, so commit both.")]
+Writes the upstream into the configuration file, pins its tools in NAME.tools.yaml, and applies \
+the resource that they define. Neither file contains a secret, so commit both. After you edit \
+them, run `authrai apply -f gateway.yaml`.")]
     Add(Box<add::Add>),
-    /// Accept changes to the upstreams' tools, and update their resources
+    /// Write the MCP servers' changes to their tools files, without widening access
     #[command(after_help = "\
 Shows how each MCP server's instructions and tools differ from its tools file, and rewrites the \
-file. Also run this after you edit a tools file. Then send the gateway SIGHUP.")]
+file. Hides each tool that is new or removed, loses its read-only hint, or changes its arguments. \
+Needs no AuthRAI key. Afterward, run `authrai apply`, and send the gateway SIGHUP.")]
     Pin(pin::Pin),
     /// Start the gateway
     #[command(after_help = "\
@@ -30,9 +38,9 @@ stops the gateway once its calls have finished.")]
     Run(run::Run),
 }
 
-/// Adds the connection flags to the commands that call the API.
+/// Adds the connection flags to the command that calls the API.
 pub fn with_flags(group: clap::Command) -> clap::Command {
-    group.mut_subcommand("add", with_connection).mut_subcommand("pin", with_connection)
+    group.mut_subcommand("add", with_connection)
 }
 
 /// Returns one worker per two CPUs, unless `TOKIO_WORKER_THREADS` is set. A call is a chain of short
@@ -50,7 +58,7 @@ pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> 
     let flags = flags.unwrap_or(matches);
     match command {
         Command::Add(add) => add::run(&add, flags).await,
-        Command::Pin(pin) => pin::run(&pin, flags).await,
+        Command::Pin(pin) => pin::run(&pin).await,
         Command::Run(run) => run::run(run).await,
     }
 }

@@ -1,28 +1,25 @@
-//! `authrai gateway pin`: brings the tools files and resources in line with the upstreams.
+//! `authrai gateway pin`: writes the MCP servers' changes to their tools files, and nowhere else.
 
-use std::{collections::BTreeMap, io::ErrorKind};
+use std::{fmt::Write, io::ErrorKind, path::Path};
 
 use authrai_cli::{
     Exit, Failure,
     output::{self, counted, print},
-    remote::{Client, Request},
+    remote::configuration::Source,
 };
 use authrai_gateway::{
-    Protocol,
     config::{Config, ProtocolName},
     http::Operations,
     mcp::{Offer, Pins},
 };
-use clap::{ArgMatches, Args};
+use clap::Args;
 use similar::TextDiff;
 
 use super::{
-    config_text::{ConfigFlag, invalid},
-    resource,
+    config_text::{ConfigFlag, FILE_MODE, apply_command, invalid},
+    resource::Upstream,
+    update::{ChangeKind, Update},
 };
-
-/// The mode of the files that belong in git.
-pub const FILE_MODE: u32 = 0o644;
 
 /// `authrai gateway pin`
 #[derive(Debug, Args)]
@@ -30,96 +27,154 @@ pub struct Pin {
     /// The upstreams to pin [default: all]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// Change nothing, and exit with 1 if an upstream differs from its file; needs no AuthRAI key
+    /// Change nothing, and exit with 1 if an upstream differs from its file
     #[arg(long)]
     check: bool,
     #[command(flatten)]
     file: ConfigFlag,
 }
 
-/// An upstream's tools file as it should be.
-pub struct Plan {
-    /// The current file, in the same format as `new`. Empty if there is none.
-    old: String,
-    new: String,
-    /// The scope of each tool that can be called.
-    pub tools: BTreeMap<String, String>,
-}
-
-impl Plan {
-    /// Fetches an MCP server's tools, or reads an HTTP API's operations.
-    pub async fn new(config: &Config, name: &str) -> Result<Self, Failure> {
-        let path = config.tools_file(name);
-        let file = match std::fs::read_to_string(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            read => Some(read.map_err(|error| output::unreadable(&path.display(), &error))?),
-        };
-        let (old, new) = match config.upstreams[name].protocol {
-            ProtocolName::Http => (file.clone(), file.unwrap_or_else(|| Operations::example(name))),
-            ProtocolName::Mcp => {
-                let old = file.map(|it| Pins::parse(&it, &path)).transpose().map_err(invalid)?;
-                let offer = Offer::fetch(config, name).await.map_err(invalid)?;
-                let (new, warnings) = old.clone().unwrap_or_default().accept(name, offer);
-                warnings.iter().for_each(|it| output::note(&format!("warning: {name}: {it}")));
-                (old.map(|it| it.to_yaml()), new.to_yaml())
-            }
-        };
-        let tools = Protocol::parse(config, name, &new).map_err(invalid)?.scopes();
-        Ok(Self { old: old.unwrap_or_default(), new, tools })
-    }
-
-    /// Writes the file, unless that would change only its comments and layout.
-    pub fn write(&self, config: &Config, name: &str) -> Result<(), Failure> {
-        match self.old == self.new {
-            true => Ok(()),
-            false => output::replace(&config.tools_file(name), FILE_MODE, self.new.as_bytes()),
-        }
-    }
-}
-
 /// Runs `authrai gateway pin`. An upstream that fails does not stop the others.
-pub async fn run(pin: &Pin, flags: &ArgMatches) -> Result<(), Failure> {
+pub async fn run(pin: &Pin) -> Result<(), Failure> {
     let config = Config::load(&pin.file.config).map_err(invalid)?;
     if let Some(unknown) = pin.names.iter().find(|name| !config.upstreams.contains_key(*name)) {
-        let known = Vec::from_iter(config.upstreams.keys().cloned()).join(", ");
-        let message = format!("{} has no upstream {unknown}, only: {known}", config.path.display());
+        let known: Vec<_> = config.upstreams.keys().map(String::as_str).collect();
+        let file = config.path.display();
+        let message = format!("{file} has no upstream {unknown}, only: {}", known.join(", "));
         return Err(Failure::new(Exit::Usage, message));
     }
-    let client = (!pin.check).then(|| Client::new(flags, false)).transpose()?;
-    if let Some(client) = &client {
-        resource::check_tenant(&config, &client.send(&Request::get("/v1/session")).await?)?;
+
+    let mut exits = Vec::new();
+    let mut messages = Vec::new();
+    for (name, upstream) in &config.upstreams {
+        if !pin.names.is_empty() && !pin.names.contains(name) {
+            continue;
+        }
+
+        let pinned = match upstream.protocol {
+            ProtocolName::Mcp => pin_server(&config, name, pin.check).await,
+            ProtocolName::Http => pin_operations(&config, name, pin.check),
+        };
+        if let Err(failure) = pinned {
+            exits.push(failure.exit);
+            messages.push(format!("{name}: {}", failure.message));
+        }
     }
-    let mut failures = Vec::new();
-    for name in config.upstreams.keys().filter(|it| pin.names.is_empty() || pin.names.contains(it))
-    {
-        let pinned = pin_one(&config, name, client.as_ref()).await;
-        failures.extend(pinned.err().map(|it| (it.exit, format!("{name}: {}", it.message))));
+
+    match exits.into_iter().max_by_key(|exit| *exit as u8) {
+        Some(exit) => Err(Failure::new(exit, messages.join("\n"))),
+        None => Ok(()),
     }
-    let (exits, messages): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
-    let exit = exits.into_iter().max_by_key(|exit| *exit as u8);
-    exit.map_or(Ok(()), |exit| Err(Failure::new(exit, messages.join("\n"))))
 }
 
-/// Shows an upstream's changes, and accepts them if there is a `client`.
-async fn pin_one(config: &Config, name: &str, client: Option<&Client>) -> Result<(), Failure> {
-    let (plan, path) =
-        (Plan::new(config, name).await?, config.tools_file(name).display().to_string());
-    print(
-        &TextDiff::from_lines(&plan.old, &plan.new).unified_diff().header(&path, name).to_string(),
-    )?;
-    let (tools, is_current) = (counted(plan.tools.len(), "tool"), plan.old == plan.new);
-    let Some(client) = client else {
-        let message =
-            format!("it differs from {path}. Run `authrai gateway pin {name}` to accept that");
-        return match is_current {
-            true => print(&format!("{name}: {path} is up to date, with {tools}.\n")),
-            false => Err(Failure::new(Exit::Negative, message)),
-        };
+/// Reads a file that may not exist yet.
+pub fn read_if_present(path: &Path) -> Result<Option<String>, Failure> {
+    match std::fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(output::unreadable(&path.display(), &error)),
+    }
+}
+
+/// Returns the pins for what the MCP server `name` offers now, and warns about rejected tools.
+pub async fn fetch(config: &Config, name: &str) -> Result<Pins, Failure> {
+    let offer = Offer::fetch(config, name).await.map_err(invalid)?;
+
+    let (pins, warnings) = Pins::propose(name, offer);
+    for warning in warnings {
+        output::note(&format!("warning: {name}: {warning}"));
+    }
+    Ok(pins)
+}
+
+async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), Failure> {
+    let path = config.tools_file(name);
+    let file = read_if_present(&path)?;
+    let old = match &file {
+        Some(text) => Pins::parse(text, &path).map_err(invalid)?,
+        None => Pins::default(),
     };
-    resource::register(client, config, name, &plan.tools, None).await?;
-    plan.write(config, name)?;
-    let step = if is_current { "Reload" } else { "Review the changes, then reload" };
+
+    let update = Update::new(name, &old, fetch(config, name).await?);
+    if let Some(text) = file.filter(|_| update.is_empty()) {
+        return report_current(config, name, text);
+    }
+
+    let new = update.pins.to_yaml();
+    Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
+
+    let shown = path.display().to_string();
+    let old = old.to_yaml();
+    let diff = TextDiff::from_lines(&old, &new).unified_diff().header(&shown, name).to_string();
+    print(&format!("{name}: {}.\n\n{diff}\n", update.summary()))?;
+    if is_check {
+        return Err(differs(name, &path));
+    }
+
+    output::replace(&path, FILE_MODE, new.as_bytes())?;
     print(&format!(
-        "{name}: the resource matches {path}, with {tools}. {step} the gateway with SIGHUP.\n"
+        "{}Review {shown}. Then run `{}`, and reload the gateway with SIGHUP.\n",
+        describe(&update, &shown),
+        apply_command(config)
     ))
+}
+
+/// An HTTP API offers no list to compare with, so its file is only created or validated.
+fn pin_operations(config: &Config, name: &str, is_check: bool) -> Result<(), Failure> {
+    let path = config.tools_file(name);
+    if let Some(text) = read_if_present(&path)? {
+        return report_current(config, name, text);
+    }
+    if is_check {
+        return Err(differs(name, &path));
+    }
+
+    output::replace(&path, FILE_MODE, Operations::example(name).as_bytes())?;
+    let apply = apply_command(config);
+    print(&format!("{name}: list its operations in {}, then run `{apply}`.\n", path.display()))
+}
+
+fn report_current(config: &Config, name: &str, text: String) -> Result<(), Failure> {
+    let path = config.tools_file(name);
+    let upstream = Upstream::new(config, name, Source::new(path.clone(), text))?;
+
+    let callable = upstream.callable().count();
+    let hidden = match upstream.tools.len() - callable {
+        0 => String::new(),
+        hidden => format!(" and {hidden} hidden"),
+    };
+    let tools = counted(callable, "tool");
+    print(&format!("{name}: {} is up to date, with {tools}{hidden}.\n", path.display()))
+}
+
+fn differs(name: &str, path: &Path) -> Failure {
+    let file = path.display();
+    let message =
+        format!("it differs from {file}. Run `authrai gateway pin {name}` to accept that");
+    Failure::new(Exit::Negative, message)
+}
+
+/// Says what has happened to each tool, and how to unhide it.
+fn describe(update: &Update, file: &str) -> String {
+    let mut text = String::new();
+    for change in &update.changes {
+        let tool = &change.tool;
+        let scope = &update.pins.tools[tool].scope;
+        let unhide = format!(
+            "To unhide it, check its scope ({scope}) and its rules, and remove `hidden: true` from \
+             its line in {file}."
+        );
+
+        let _ = match &change.kind {
+            ChangeKind::New => writeln!(text, "{tool} is hidden, because it is new. {unhide}"),
+            ChangeKind::Unsafe(why) => writeln!(text, "{tool} is hidden, because {why}. {unhide}"),
+            ChangeKind::Removed => writeln!(
+                text,
+                "{tool} is hidden, because the server no longer offers it. Delete its line in \
+                 {file} once no rule names it."
+            ),
+            ChangeKind::Harmless => writeln!(text, "{tool} has changed, and keeps its settings."),
+        };
+    }
+    text
 }

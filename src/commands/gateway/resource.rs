@@ -1,116 +1,175 @@
-//! Keeps an upstream's resource in line with its tools file.
+//! Defines an upstream's resource from `gateway.yaml` and its tools file, its only writers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{collections::BTreeSet, rc::Rc};
 
 use authrai_cli::{
     Exit, Failure,
-    remote::{Client, Request, items, text},
+    remote::{
+        configuration::{Files, Origin, Source},
+        text,
+    },
 };
-use authrai_gateway::config::{Config, ProtocolName};
-use reqwest::Method;
+use authrai_core::{limits::NAME_MAX_CHARS, protected_resource::Signature};
+use authrai_gateway::{
+    DeclaredTool, ToolSettings, ToolsFileError,
+    config::{Config, UpstreamConfig},
+    declared_tools,
+};
+use authrai_sys::untrusted;
 use serde_json::{Value, json};
 
 /// Checks that the key of `session` belongs to the gateway's tenant.
 pub fn check_tenant(config: &Config, session: &Value) -> Result<(), Failure> {
-    let (organization, environment) =
-        (&config.authrai.organization, json!(config.authrai.environment));
+    let organization = &config.authrai.organization;
+    let environment = json!(config.authrai.environment);
     if session["organization_id"] == *organization && session["environment"] == environment {
         return Ok(());
     }
+
     let message = format!(
-        "{} is for the {} environment of {organization}, but the key is not. Use a key from \
-         there, or another file with --config",
+        "{} is for the {} environment of {organization}, but the key is for the {} environment of \
+         {}. Use a key from there, or change the file's `authrai` section",
         config.path.display(),
         text(&environment),
+        text(&session["environment"]),
+        text(&session["organization_id"]),
     );
     Err(Failure::new(Exit::Config, message))
 }
 
-/// Creates or updates the resource of the upstream `name`, and returns it. `tools` has each tool's
-/// scope. Without `allowed_people`, that field stays as it is.
-pub async fn register(
-    client: &Client,
-    config: &Config,
-    name: &str,
-    tools: &BTreeMap<String, String>,
-    allowed_people: Option<Value>,
-) -> Result<Value, Failure> {
-    let url = config.resource_url(name);
-    let all = client.all(Request::get("/v1/resources")).await?;
-    let old = items(&all["data"]).iter().find(|it| it["identifier"] == url);
-    let mut body = fields(name, tools, old.unwrap_or(&Value::Null));
-    if let Some(allowed_people) = allowed_people {
-        body["allowed_people"] = allowed_people;
+/// An upstream with its validated tools file.
+pub struct Upstream<'a> {
+    config: &'a Config,
+    name: &'a str,
+    tools_file: Rc<Source>,
+    /// The resource's tools, including the hidden ones.
+    pub tools: Vec<DeclaredTool>,
+}
+
+impl<'a> Upstream<'a> {
+    /// Validates the tools file of the upstream `name`. An error has the file and the line.
+    pub fn new(config: &'a Config, name: &'a str, tools_file: Source) -> Result<Self, Failure> {
+        let tools = declared_tools(config, name, &tools_file.text).map_err(|error| {
+            let message = match error {
+                ToolsFileError::Malformed(error) => error.to_string(),
+                ToolsFileError::Entry { path, message } => {
+                    format!("{}: {}", tools_file.place(0, &path), untrusted::line(&message))
+                }
+            };
+            Failure::new(Exit::Config, message)
+        })?;
+
+        Ok(Self { config, name, tools_file: Rc::new(tools_file), tools })
     }
-    let Some(old) = old else {
-        // Some MCP hosts request no scope. Their users still see each one when they consent.
-        if config.upstreams[name].protocol == ProtocolName::Mcp {
-            body["default_scope"] = names(&body["scopes"]).into();
+
+    /// Returns the tools that callers can use.
+    pub fn callable(&self) -> impl Iterator<Item = &DeclaredTool> {
+        self.tools.iter().filter(|tool| !tool.settings.hidden)
+    }
+
+    /// Adds the resource to `files`. `gateway_file` is the source of its `gateway.yaml`.
+    pub fn add_to(&self, files: &mut Files, gateway_file: &Rc<Source>) -> Result<(), Failure> {
+        let upstream = format!("upstreams.{}", self.name);
+        let mut origins = vec![
+            Origin::new("", gateway_file, &upstream),
+            Origin::new(".id", gateway_file, format!("{upstream}.resource_id")),
+            Origin::new(".name", gateway_file, format!("{upstream}.resource_name")),
+            Origin::new(".identifier", gateway_file, "public_url"),
+        ];
+        for (index, tool) in self.tools.iter().enumerate() {
+            origins.push(Origin::new(format!(".tools[{index}]"), &self.tools_file, &tool.path));
         }
-        (body["name"], body["identifier"]) = (json!(name), json!(url));
-        return client.send(&Request::post("/v1/resources", body)).await;
-    };
-    let path = format!("/v1/resources/{}", text(&old["id"]));
-    client.send(&Request { body: Some(body), ..Request::new(Method::PATCH, &path) }).await
-}
 
-/// Returns a resource's scopes and tools, keeping what an administrator has added to the `old` ones.
-fn fields(name: &str, tools: &BTreeMap<String, String>, old: &Value) -> Value {
-    let existing =
-        |list: &str, name: &str| items(&old[list]).iter().find(|it| it["name"] == name).cloned();
-    let tool = |(tool, scope): (&String, &String)| {
-        let mut entry = existing("tools", tool).unwrap_or(json!({"name": tool}));
-        entry["scope"] = json!(scope);
-        entry
-    };
-    let mut scopes: BTreeSet<_> = tools.values().cloned().collect();
-    // A resource needs a scope.
-    scopes.extend(tools.is_empty().then(|| format!("{name}.read")));
-    let scope = |scope: &String| {
-        let description = match scope.strip_prefix(name) {
-            Some(".read") => Some(format!("Read from {name}")),
-            Some(".write") => Some(format!("Make changes in {name}")),
-            _ => None,
-        };
-        existing("scopes", scope).unwrap_or(json!({"name": scope, "description": description}))
-    };
-    // A default that had every scope still does. Any other only loses those that are gone.
-    let default = items(&old["default_scope"]);
-    let had_all =
-        !default.is_empty() && names(&old["scopes"]).iter().all(|it| default.contains(it));
-    let default =
-        Vec::from_iter(scopes.iter().filter(|it| had_all || default.contains(&json!(it))));
-    json!({
-        "scopes": scopes.iter().map(scope).collect::<Value>(),
-        "tools": tools.iter().map(tool).collect::<Value>(),
-        "default_scope": (!default.is_empty()).then_some(default),
-    })
-}
-
-fn names(list: &Value) -> Vec<Value> {
-    items(list).iter().map(|it| it["name"].clone()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_update_keeps_summaries_audited_arguments_and_a_narrow_default() {
-        let tools =
-            [("get", "a.read"), ("put", "a.write")].map(|(k, v)| (k.into(), v.into())).into();
-        let kept = json!({"name": "put", "scope": "a.write", "summary": "Put {x}", "audit_arguments": ["x"]});
-        let mut old = json!({
-            "scopes": [{"name": "a.read", "description": "Look"}, {"name": "a.admin"}],
-            "tools": [kept, {"name": "gone", "scope": "a.admin"}],
-            "default_scope": ["a.read"],
-        });
-        old["tools"][0]["scope"] = json!("a.admin");
-        let new = fields("a", &tools, &old);
-        assert_eq!(new["tools"], json!([{"name": "get", "scope": "a.read"}, kept]));
-        assert_eq!(new["scopes"][0]["description"], "Look");
-        assert_eq!(new["default_scope"], json!(["a.read"]));
-        old["default_scope"] = json!(["a.admin", "a.read"]);
-        assert_eq!(fields("a", &tools, &old)["default_scope"], json!(["a.read", "a.write"]));
+        files.add_derived("resources", self.entry(), origins)
     }
+
+    /// Returns the resource as an entry of a configuration's `resources`.
+    fn entry(&self) -> Value {
+        let own = &self.config.upstreams[self.name];
+        let tools: Vec<_> = self.tools.iter().map(tool_entry).collect();
+
+        without_nulls(json!({
+            "id": own.resource_id,
+            "name": own.resource_name.as_deref().unwrap_or(self.name),
+            "identifier": self.config.resource_url(self.name),
+            "scopes": self.scopes(own),
+            "default_scope": own.default_scope,
+            "allowed_people": own.allowed_people,
+            "token_ttl": own.token_ttl,
+            "token_format": own.token_format,
+            "person_claims": own.person_claims,
+            "documentation": own.documentation,
+            "tools": tools,
+        }))
+    }
+
+    /// Returns the scopes that tools need, and those that `gateway.yaml` describes.
+    fn scopes(&self, own: &UpstreamConfig) -> Vec<Value> {
+        let mut names: BTreeSet<_> =
+            self.tools.iter().map(|tool| tool.settings.scope.clone()).collect();
+        names.extend(own.scope_descriptions.keys().cloned());
+
+        // Moving the last tool out of a scope that `add` proposed must not break `default_scope`.
+        let defaults = own.default_scope.iter().flatten();
+        names.extend(defaults.filter(|scope| self.usual_description(scope).is_some()).cloned());
+
+        // A resource needs a scope.
+        if names.is_empty() {
+            names.insert(format!("{}.read", self.name));
+        }
+
+        let mut scopes = Vec::new();
+        for name in names {
+            let description = own.scope_descriptions.get(&name).cloned();
+            let description = description.or_else(|| self.usual_description(&name));
+            scopes.push(without_nulls(json!({"name": name, "description": description})));
+        }
+        scopes
+    }
+
+    /// Describes the two scopes that `add` proposes.
+    fn usual_description(&self, scope: &str) -> Option<String> {
+        match scope.strip_prefix(self.name)? {
+            ".read" => Some(format!("Read from {}", self.name)),
+            ".write" => Some(format!("Make changes in {}", self.name)),
+            _ => None,
+        }
+    }
+}
+
+fn tool_entry(tool: &DeclaredTool) -> Value {
+    let ToolSettings { scope, hidden, summary, units, audit_arguments } = &tool.settings;
+
+    without_nulls(json!({
+        "name": tool.name,
+        "scope": scope,
+        "title": tool.title.as_deref().and_then(storable_title),
+        "input_schema": tool.input_schema.as_ref().and_then(reduced_schema),
+        "summary": summary,
+        "units": (!units.is_empty()).then_some(units),
+        "audit_arguments": (!audit_arguments.is_empty()).then_some(audit_arguments),
+        "hidden": hidden.then_some(true),
+    }))
+}
+
+/// Escapes and visibly shortens a server's title, which must not be able to block an apply.
+pub fn storable_title(title: &str) -> Option<String> {
+    let title = untrusted::line(title.trim());
+    if title.chars().count() <= NAME_MAX_CHARS {
+        return (!title.is_empty()).then_some(title);
+    }
+
+    Some(title.chars().take(NAME_MAX_CHARS - 1).chain(['…']).collect())
+}
+
+/// Returns the part of a schema that a node stores. The whole could exceed the request limits.
+pub fn reduced_schema(schema: &Value) -> Option<Value> {
+    Signature::from_schema(schema).ok().map(|signature| signature.to_schema())
+}
+
+fn without_nulls(mut object: Value) -> Value {
+    if let Some(members) = object.as_object_mut() {
+        members.retain(|_, value| !value.is_null());
+    }
+    object
 }

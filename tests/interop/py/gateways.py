@@ -35,10 +35,18 @@ class Gateway:
         self.env = os.environ | {"UPSTREAM_SECRET": SECRET, "SESSION_KEY": "k" * 32} | env
 
     def command(self, *arguments, status=0, **env):
-        """Runs `authrai gateway` with the node's key, asserts its exit status, and returns all its output."""
+        """Runs `authrai gateway`, like `cli`."""
+        return self.cli("gateway", *arguments, status=status, **env)
+
+    def apply(self):
+        """Makes the resources match the files."""
+        return self.cli("apply", "-f", "gateway.yaml", "--yes")
+
+    def cli(self, *arguments, status=0, **env):
+        """Runs `authrai` with the node's key, asserts its exit status, and returns all its output."""
         env = self.env | {"AUTHRAI_URL": self.node.url, "AUTHRAI_KEY": self.node.api_key} | env
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": TIMEOUT_S}
-        done = subprocess.run([env["AUTHRAI_BIN"], "gateway", *arguments], cwd=self.folder, env=env, **options)
+        done = subprocess.run([env["AUTHRAI_BIN"], *arguments], cwd=self.folder, env=env, **options)
         assert done.returncode == status, done.stdout
         return done.stdout
 

@@ -47,7 +47,7 @@ class Payments:
             pins |= {"resources": {"scope": "docs.resources"}, "prompts": {"scope": "docs.prompts"}}
         with gateway.editing() as config:
             config |= {"session_key_env": "SESSION_KEY", "allowed_origins": ["https://app.example"]}
-        gateway.command("pin")
+        gateway.apply()
         self.node.post("/v1/policies", {"name": "Payments", "rules": RULES}, 201)
 
     def client(self, version=LEGACY, url=None, **token):

@@ -66,4 +66,4 @@ def add_filesystem(gateway, url, *flags):
 def open_resources_and_prompts(gateway, name):
     with gateway.editing(f"{name}.tools.yaml") as pins:
         pins["resources"] = pins["prompts"] = {"scope": f"{name}.read"}
-    gateway.command("pin", name)
+    gateway.apply()

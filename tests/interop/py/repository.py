@@ -22,7 +22,7 @@ GENERATED = {"id", "created_at", "updated_at", "disabled_at", "revision", "envir
 
 def company():
     """Returns a document with all six sections, whose objects refer to each other by name."""
-    rule = {"effect": "require_approval", "agents": ["mailer"], "target_services": ["Mail"]}
+    rule = {"effect": "require_approval", "agents": ["mailer"], "resources": ["Mail"]}
     identity = {"agent": "mailer", "claims": {"repository": "acme/mail"}}
     return {
         "settings": {"default_effect": "deny"},

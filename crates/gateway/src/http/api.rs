@@ -19,6 +19,7 @@ use super::{
     target::Target,
 };
 use crate::{
+    declared::{DeclaredTool, ToolsFileError},
     endpoint::Outgoing,
     exchange::Exchange,
     rejection::{Rejection, quote},
@@ -55,12 +56,22 @@ const DOTS_MAX: usize = 8;
 pub struct Api(Vec<Operation>);
 
 impl Api {
-    pub(crate) fn new(file: Operations) -> Result<Self, String> {
+    pub(crate) fn new(file: Operations) -> Result<Self, ToolsFileError> {
         file.compile().map(Self)
     }
 
     pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
-        self.0.iter().map(|it| (it.name.clone(), it.scope.clone())).collect()
+        let callable = self.0.iter().filter(|operation| !operation.settings.hidden);
+        callable
+            .map(|operation| (operation.name.clone(), operation.settings.scope.clone()))
+            .collect()
+    }
+
+    /// Returns the tools of the upstream's resource, sorted by name.
+    pub(crate) fn declared(&self) -> Vec<DeclaredTool> {
+        let mut tools: Vec<_> = self.0.iter().map(Operation::declared).collect();
+        tools.sort_by(|left, right| left.name.cmp(&right.name));
+        tools
     }
 
     pub(crate) async fn serve(
@@ -75,11 +86,11 @@ impl Api {
         let (operation, values) = self
             .find(&parts.method, &target)
             .ok_or_else(|| unlisted(&exchange.upstream.endpoint.name, &parts.method, path))?;
-        exchange.require(&operation.scope)?;
+        exchange.require(&operation.settings.scope)?;
         let body = exchange.read_json(&parts.headers, body).await?;
         let arguments = exchange.validate(|| operation.arguments(&values, &target, body)).await?;
         let call = Call::new(&operation.name, &arguments);
-        admit(exchange.decide(&operation.name, &operation.scope, call).await?)?;
+        admit(exchange.decide(&operation.name, &operation.settings.scope, call).await?)?;
 
         let url =
             url_of(&exchange.upstream.endpoint.url, &operation.template.render(&values), &target);
@@ -104,7 +115,8 @@ impl Api {
         let matches = |it: &&Operation| {
             it.method == method && paths.iter().any(|path| it.lowercase.capture(path).is_some())
         };
-        let operation = self.0.iter().find(matches)?;
+        // A hidden operation keeps its route, so that its requests cannot reach a broader one.
+        let operation = self.0.iter().find(matches).filter(|found| !found.settings.hidden)?;
         Some((operation, operation.template.capture(&target.segments)?))
     }
 
@@ -169,8 +181,8 @@ fn unlisted(upstream: &str, method: &Method, path: &str) -> Rejection {
         false => "",
     };
     let detail = format!(
-        "{} is not an operation of {upstream}. To allow it, add it to {upstream}.tools.yaml, run \
-         `authrai gateway pin {upstream}` and reload the gateway.{hint}",
+        "{} is not an operation of {upstream}. To allow it, add or unhide it in {upstream}.tools.yaml, run \
+         `authrai apply` and reload the gateway.{hint}",
         quote(&format!("{method} {path}"))
     );
     Rejection::new(StatusCode::FORBIDDEN, "operation_not_listed", detail)

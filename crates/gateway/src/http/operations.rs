@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use super::{target::Target, template::Template};
 use crate::{
     config::{check_scope, or_empty},
+    declared::{DeclaredTool, ToolSettings, ToolsFileError},
     rejection::{Rejection, quote},
     schema::{self, Schema},
 };
@@ -30,6 +31,13 @@ struct Entry {
     #[serde(default)]
     query: Vec<String>,
     body: Option<Value>,
+    #[serde(default)]
+    hidden: bool,
+    summary: Option<String>,
+    #[serde(default)]
+    units: BTreeMap<String, String>,
+    #[serde(default)]
+    audit_arguments: Vec<String>,
 }
 
 impl Operations {
@@ -37,7 +45,7 @@ impl Operations {
     pub fn example(name: &str) -> String {
         format!(
             "# The requests that callers can make to {name}. All others are rejected.\n\
-             # After a change, run `authrai gateway pin {name}` and reload the gateway.\n\
+             # After a change, run `authrai apply` and reload the gateway.\n\
              operations:\n  \
              # list_items: {{route: \"GET /projects/{{project}}/items\", scope: {name}.read, query: [page]}}\n  \
              # create_item: {{route: \"POST /projects/{{project}}/items\", scope: {name}.write, body: any}}\n"
@@ -45,24 +53,32 @@ impl Operations {
     }
 
     /// Validates the operations, and sorts the most specific first.
-    pub(super) fn compile(self) -> Result<Vec<Operation>, String> {
-        let compile = |(name, entry): (String, Entry)| {
-            Operation::new(&name, entry).map_err(|why| format!("operation {name}: {why}"))
-        };
-        let mut all: Vec<_> = self.operations.into_iter().map(compile).collect::<Result<_, _>>()?;
-        let key = |it: &Operation| (it.lowercase.precedence(), it.method.to_string());
-        all.sort_by_cached_key(key);
-        match all.windows(2).find(|pair| key(&pair[0]) == key(&pair[1])) {
-            Some(pair) => Err(format!("{} and {} have the same route", pair[0].name, pair[1].name)),
-            None => Ok(all),
+    pub(super) fn compile(self) -> Result<Vec<Operation>, ToolsFileError> {
+        let mut all = Vec::new();
+        for (name, entry) in self.operations {
+            let operation = Operation::new(&name, entry);
+            all.push(operation.map_err(|why| invalid(&name, format!("operation {name}: {why}")))?);
         }
+
+        all.sort_by_cached_key(Operation::precedence);
+        for (first, second) in all.iter().zip(all.iter().skip(1)) {
+            if first.precedence() == second.precedence() {
+                let message = format!("{} and {} have the same route", first.name, second.name);
+                return Err(invalid(&second.name, message));
+            }
+        }
+        Ok(all)
     }
+}
+
+fn invalid(operation: &str, message: String) -> ToolsFileError {
+    ToolsFileError::Entry { path: format!("operations.{operation}"), message }
 }
 
 /// A request that callers can make.
 pub struct Operation {
     pub name: String,
-    pub scope: String,
+    pub settings: ToolSettings,
     pub method: Method,
     pub template: Template,
     /// The template in lowercase.
@@ -79,7 +95,8 @@ enum Expected {
 }
 
 impl Operation {
-    fn new(name: &str, Entry { route, scope, query, body }: Entry) -> Result<Self, String> {
+    fn new(name: &str, entry: Entry) -> Result<Self, String> {
+        let Entry { route, scope, query, body, hidden, summary, units, audit_arguments } = entry;
         check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
         check_scope(&scope)?;
         let (method, path) = route.split_once(' ').unwrap_or_default();
@@ -89,7 +106,7 @@ impl Operation {
         let method = method.parse().ok().filter(|_| is_method);
         Ok(Self {
             name: name.to_owned(),
-            scope,
+            settings: ToolSettings { scope, hidden, summary, units, audit_arguments },
             method: method.ok_or("its route must be a method and a path, such as GET /items")?,
             template: Template::parse(path)?,
             lowercase: Template::parse(&path.to_ascii_lowercase())?,
@@ -101,6 +118,42 @@ impl Operation {
                 Some(_) => return Err("its body must be a JSON Schema, or `any`".to_owned()),
             },
         })
+    }
+
+    /// Returns a key that sorts more specific routes first, and is equal for the same route.
+    fn precedence(&self) -> (Vec<(usize, String)>, String) {
+        (self.lowercase.precedence(), self.method.to_string())
+    }
+
+    /// Describes the operation as a tool of the upstream's resource.
+    pub fn declared(&self) -> DeclaredTool {
+        DeclaredTool {
+            name: self.name.clone(),
+            path: format!("operations.{}", self.name),
+            settings: self.settings.clone(),
+            title: None,
+            input_schema: Some(self.input_schema()),
+        }
+    }
+
+    /// Returns the JSON Schema of the result of [`Operation::arguments`].
+    fn input_schema(&self) -> Value {
+        let variables: Vec<_> = self.template.variables().collect();
+        let mut path = object_of_strings(variables.iter().copied());
+        path["required"] = json!(variables);
+
+        let mut properties = json!({"path": path, "query": object_of_strings(self.query.iter())});
+        let mut required = vec!["path", "query"];
+        match &self.body {
+            Expected::Nothing => {}
+            Expected::Any => properties["body"] = json!({}),
+            Expected::Matching(schema) => {
+                properties["body"] = schema.nested_at("/properties/body");
+                required.push("body");
+            }
+        }
+
+        json!({"type": "object", "properties": properties, "required": required})
     }
 
     /// Validates a request, and returns the arguments of its call.
@@ -134,4 +187,11 @@ impl Operation {
         }
         Ok(arguments)
     }
+}
+
+/// Returns the schema of an object that can have only these names, each with a string.
+fn object_of_strings<'a>(names: impl Iterator<Item = &'a String>) -> Value {
+    let properties: Map<_, _> =
+        names.map(|name| (name.clone(), json!({"type": "string"}))).collect();
+    json!({"type": "object", "properties": properties, "additionalProperties": false})
 }

@@ -69,6 +69,11 @@ impl Template {
         (segments.len() == self.0.len()).then_some(values)
     }
 
+    /// Returns the names of the variables.
+    pub(super) fn variables(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().filter_map(Segment::name)
+    }
+
     /// Builds an encoded path from the result of [`Template::capture`].
     pub fn render(&self, values: &Map<String, Value>) -> String {
         let value = |name: &String| values.get(name).and_then(Value::as_str).unwrap_or_default();

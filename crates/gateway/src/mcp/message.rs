@@ -41,6 +41,27 @@ impl Feature {
             Self::Prompts => "prompts/get",
         }
     }
+
+    /// Returns the key that opens it in a tools file.
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::Resources => "resources",
+            Self::Prompts => "prompts",
+        }
+    }
+
+    /// Returns the JSON Schema of that call's arguments.
+    pub fn input_schema(self) -> Value {
+        match self {
+            Self::Resources => {
+                json!({"properties": {"uri": {"type": "string"}}, "required": ["uri"]})
+            }
+            Self::Prompts => json!({
+                "properties": {"name": {"type": "string"}, "arguments": {"type": "object"}},
+                "required": ["name"],
+            }),
+        }
+    }
 }
 
 /// How the gateway treats a method.

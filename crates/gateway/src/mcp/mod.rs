@@ -18,6 +18,8 @@ mod session;
 mod tool;
 
 pub use offer::Offer;
-pub use pins::{Access, Pins, scalar};
+pub use pins::{
+    Pins, escape_invisible, flow_list, is_read_only, proposed_scope, scalar, title_of, withheld,
+};
 pub use server::Server;
 pub(crate) use session::Sessions;

@@ -1,4 +1,6 @@
-//! Fetches what an MCP server offers, for `authrai gateway add` and `pin`.
+//! Fetches what an MCP server offers, for `authrai gateway add`, `pin` and `resource tools`.
+
+use std::path::Path;
 
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use serde_json::{Value, json};
@@ -11,7 +13,7 @@ use super::{
     session::SESSION,
 };
 use crate::{
-    config::{Config, ConfigError},
+    config::{Config, ConfigError, UpstreamConfig},
     endpoint::{Endpoint, Outgoing},
     limits,
     rejection::{Rejection, quote},
@@ -32,7 +34,18 @@ impl Offer {
     /// # Errors
     /// If the upstream's secret cannot be read, or it does not respond as an MCP server.
     pub async fn fetch(config: &Config, name: &str) -> Result<Self, ConfigError> {
-        let endpoint = Endpoint::new(config, name)?;
+        Self::fetch_from(Endpoint::new(config, name)?).await
+    }
+
+    /// Like [`Offer::fetch`], for a server that is in no `gateway.yaml`. Errors call it `name`.
+    ///
+    /// # Errors
+    /// As [`Offer::fetch`].
+    pub async fn fetch_unlisted(name: &str, server: &UpstreamConfig) -> Result<Self, ConfigError> {
+        Self::fetch_from(Endpoint::of(name, server, Path::new(""))?).await
+    }
+
+    async fn fetch_from(endpoint: Endpoint) -> Result<Self, ConfigError> {
         let headers = HeaderMap::from_iter([(header::ACCEPT, ACCEPT)]);
         let mut client = Client { endpoint, headers, meta: None, bytes: 0 };
         let offer = client.offer().await;

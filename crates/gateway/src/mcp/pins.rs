@@ -7,46 +7,37 @@ use authrai_sys::untrusted;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{offer::Offer, tool::Tool};
+use super::{message::Feature, offer::Offer, tool::Tool};
 use crate::{
     config::{ConfigError, or_empty, parse_yaml},
+    declared::{DeclaredTool, ToolSettings, ToolsFileError},
     limits::QUOTE_MAX_CHARS,
     rejection::quote,
 };
 
 const HEADER: &str = "\
-# Written by `authrai gateway pin`, which keeps your scopes but not your comments.
-# After a change, run it again and reload the gateway.
+# Written by `authrai gateway pin`, which keeps your settings but not your comments.
+# After a change, run `authrai apply` and reload the gateway.
 
-# The scope that each tool needs. Add `hidden: true` to withhold a tool.";
+# The scope that each tool needs. Add `hidden: true` to withhold a tool.
+# A tool can also have a `summary`, `units` and `audit_arguments`.";
 
 /// The content of an MCP upstream's tools file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pins {
-    /// Who can call each tool.
+    /// Each tool's settings. A tool without any is hidden.
     #[serde(default, deserialize_with = "or_empty")]
-    pub tools: BTreeMap<String, Access>,
+    pub tools: BTreeMap<String, ToolSettings>,
     /// Who can list and read resources. By default, nobody.
-    pub resources: Option<Access>,
+    pub resources: Option<ToolSettings>,
     /// Who can list and get prompts. By default, nobody.
-    pub prompts: Option<Access>,
+    pub prompts: Option<ToolSettings>,
     /// The server's usage instructions.
     pub instructions: Option<String>,
     /// The tools' definitions.
     #[serde(default, deserialize_with = "or_empty")]
     pub definitions: Vec<Value>,
-}
-
-/// Who can use a tool or feature.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Access {
-    /// The scope that a caller needs.
-    pub scope: String,
-    /// Whether nobody can.
-    #[serde(default)]
-    pub hidden: bool,
 }
 
 impl Pins {
@@ -58,103 +49,190 @@ impl Pins {
         parse_yaml(text, path)
     }
 
-    /// Returns the pins for what the upstream `name` offers now, and a warning for each tool that
-    /// is rejected. Known tools keep their scopes, and new ones get `NAME.read` or `NAME.write`.
-    pub fn accept(&self, name: &str, mut offer: Offer) -> (Self, Vec<String>) {
-        let (resources, prompts) = (self.resources.clone(), self.prompts.clone());
-        let mut new =
-            Self { resources, prompts, instructions: offer.instructions, ..Self::default() };
+    /// Returns the first pins for what the upstream `name` offers, and a warning for each tool that
+    /// is rejected. Tools that are marked read-only get `NAME.read`, and the rest `NAME.write`.
+    pub fn propose(name: &str, mut offer: Offer) -> (Self, Vec<String>) {
+        let mut pins = Self { instructions: offer.instructions, ..Self::default() };
         let mut warnings = Vec::new();
+
         offer.tools.sort_by_cached_key(|tool| tool["name"].to_string());
         for definition in offer.tools {
-            let tool = definition["name"].as_str().unwrap_or_default().to_owned();
-            let access = self.access(name, &tool, &definition);
-            let is_repeated = new.tools.keys().any(|other| other.eq_ignore_ascii_case(&tool));
-            match check(&definition, &access.scope) {
-                Ok(()) if !is_repeated => {
-                    new.tools.insert(tool, access);
-                    new.definitions.push(definition);
-                }
-                checked => {
-                    let why = checked.err().unwrap_or("another tool has the same name".to_owned());
-                    let why = untrusted::line(&untrusted::shortened(&why, QUOTE_MAX_CHARS));
-                    warnings.push(format!("rejected the tool {}: {why}", quote(&tool)));
-                }
+            let tool = name_of(&definition);
+            let scope = proposed_scope(name, &definition);
+            if let Err(why) = pins.check_addition(&definition, &scope) {
+                let why = untrusted::line(&untrusted::shortened(&why, QUOTE_MAX_CHARS));
+                warnings.push(format!("rejected the tool {}: {why}", quote(tool)));
+                continue;
+            }
+
+            pins.tools.insert(tool.to_owned(), ToolSettings::new(scope));
+            pins.definitions.push(definition);
+        }
+        (pins, warnings)
+    }
+
+    /// Checks that a definition can be stored and compiled, and is distinct from the others.
+    fn check_addition(&self, definition: &Value, scope: &str) -> Result<(), String> {
+        let alone = Self { definitions: vec![definition.clone()], ..Self::default() };
+        if Self::parse(&alone.to_yaml(), Path::new("")) != Ok(alone) {
+            return Err("its definition is nested too deeply, or has too long a name".to_owned());
+        }
+
+        Tool::new(definition, scope)?;
+        if self.tools.keys().any(|other| other.eq_ignore_ascii_case(name_of(definition))) {
+            return Err("another tool has the same name".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns the definition of `tool` that the gateway serves.
+    pub fn definition(&self, tool: &str) -> Option<&Value> {
+        self.definitions.iter().rfind(|definition| definition["name"] == tool)
+    }
+
+    /// Returns the settings of every tool that has a line or a definition. One whose line has been
+    /// deleted is hidden, and has the write scope of the `upstream`.
+    pub fn settings(&self, upstream: &str) -> BTreeMap<String, ToolSettings> {
+        let mut all = self.tools.clone();
+        for definition in &self.definitions {
+            all.entry(name_of(definition).to_owned()).or_insert_with(|| withheld(upstream));
+        }
+        all
+    }
+
+    /// Returns the tools of the `upstream`'s resource, including the hidden ones.
+    pub(crate) fn declared(&self, upstream: &str) -> Result<Vec<DeclaredTool>, ToolsFileError> {
+        let mut tools = Vec::new();
+        for (name, settings) in self.settings(upstream) {
+            let path = format!("tools.{name}");
+            let definition = self.definition(&name);
+            if definition.is_none() && !settings.hidden {
+                let message = format!(
+                    "tool {name}: it is not among the `definitions`. Correct its name, hide it, or \
+                     delete this line"
+                );
+                return Err(ToolsFileError::Entry { path, message });
+            }
+
+            tools.push(DeclaredTool {
+                name,
+                path,
+                settings,
+                title: definition.and_then(title_of).map(str::to_owned),
+                input_schema: definition.and_then(|known| known.get("inputSchema")).cloned(),
+            });
+        }
+
+        for (feature, settings) in self.features() {
+            if let Some(settings) = settings {
+                tools.push(DeclaredTool {
+                    name: feature.tool().to_owned(),
+                    path: feature.key().to_owned(),
+                    settings: settings.clone(),
+                    title: None,
+                    input_schema: Some(feature.input_schema()),
+                });
             }
         }
-        for (tool, access) in self.restrictions(name) {
-            new.tools.entry(tool).or_insert(access);
-        }
-        (new, warnings)
+        Ok(tools)
     }
 
-    /// Returns what the operator has changed. It must still apply if a tool vanishes and returns.
-    fn restrictions(&self, upstream: &str) -> impl Iterator<Item = (String, Access)> {
-        let defined = self.definitions.iter().filter_map(|it| it["name"].as_str());
-        self.tools.keys().map(String::as_str).chain(defined).filter_map(move |tool| {
-            let proposed = self.definition(tool).map(|it| propose(upstream, it));
-            let access = self.access(upstream, tool, self.definition(tool).unwrap_or(&Value::Null));
-            (access.hidden || proposed.as_ref() != Some(&access.scope))
-                .then(|| (tool.to_owned(), access))
-        })
-    }
-
-    fn definition(&self, tool: &str) -> Option<&Value> {
-        self.definitions.iter().find(|it| it["name"] == tool)
-    }
-
-    fn access(&self, upstream: &str, tool: &str, definition: &Value) -> Access {
-        let (scope, read) = (propose(upstream, definition), format!("{upstream}.read"));
-        match (self.tools.get(tool), self.definition(tool)) {
-            // A tool that is no longer read-only loses the scope that it got for being so.
-            (Some(own), Some(old)) if own.scope == read && propose(upstream, old) == read => {
-                Access { scope, hidden: own.hidden }
-            }
-            (Some(own), _) => own.clone(),
-            // Someone has deleted its line.
-            (None, old) => Access { scope, hidden: old.is_some() },
-        }
+    fn features(&self) -> [(Feature, Option<&ToolSettings>); 2] {
+        [(Feature::Resources, self.resources.as_ref()), (Feature::Prompts, self.prompts.as_ref())]
     }
 
     /// Renders the file. Invisible characters are escaped, so that a review shows all that a model
     /// would read.
     pub fn to_yaml(&self) -> String {
-        let line = |key: &str, Access { scope, hidden }: &Access| {
-            let hidden = if *hidden { ", hidden: true" } else { "" };
-            format!("{key}: {{scope: {}{hidden}}}\n", scalar(scope))
-        };
         let mut text = format!("{HEADER}\ntools:\n");
-        text.extend(self.tools.iter().map(|(name, it)| line(&format!("  {}", scalar(name)), it)));
-        text += "\n# Resources and prompts are closed unless they have a scope.\n";
-        for (key, access) in [("resources", &self.resources), ("prompts", &self.prompts)] {
-            text +=
-                &access.as_ref().map_or(format!("# {key}: {{scope: SCOPE}}\n"), |it| line(key, it));
+        for (name, settings) in &self.tools {
+            let _ = writeln!(text, "  {}: {}", scalar(name), flow_map(settings));
         }
+
+        text += "\n# Resources and prompts are closed unless they have a scope.\n";
+        for (feature, settings) in self.features() {
+            let _ = match settings {
+                Some(settings) => writeln!(text, "{}: {}", feature.key(), flow_map(settings)),
+                None => writeln!(text, "# {}: {{scope: SCOPE}}", feature.key()),
+            };
+        }
+
         let _ = write!(text, "\n# What models see.\ninstructions: {}\n", json!(self.instructions));
         text += "definitions:\n";
         for definition in &self.definitions {
             let _ = writeln!(text, "  - {}", format!("{definition:#}").replace('\n', "\n    "));
         }
-        let escape = |c: char| match c != '\n' && untrusted::is_hidden(c) {
-            true => format!("\\U{:08x}", u32::from(c)),
-            false => c.to_string(),
-        };
-        text.chars().map(escape).collect()
+
+        escape_invisible(&text)
     }
 }
 
-fn propose(upstream: &str, definition: &Value) -> String {
-    let is_read_only = definition["annotations"]["readOnlyHint"] == true;
-    format!("{upstream}.{}", if is_read_only { "read" } else { "write" })
+/// Returns the settings of a tool of `upstream` that nobody has reviewed.
+pub fn withheld(upstream: &str) -> ToolSettings {
+    ToolSettings { hidden: true, ..ToolSettings::new(format!("{upstream}.write")) }
 }
 
-/// Checks that a definition can be stored and compiled.
-fn check(definition: &Value, scope: &str) -> Result<(), String> {
-    let alone = Pins { definitions: vec![definition.clone()], ..Pins::default() };
-    match Pins::parse(&alone.to_yaml(), Path::new("")) == Ok(alone) {
-        true => Tool::new(definition, scope).map(drop),
-        false => Err("its definition is nested too deeply, or has too long a name".to_owned()),
+fn name_of(definition: &Value) -> &str {
+    definition["name"].as_str().unwrap_or_default()
+}
+
+/// Returns a tool's title. Before MCP 2025-06-18, only its annotations had one.
+pub fn title_of(definition: &Value) -> Option<&str> {
+    definition["title"].as_str().or(definition["annotations"]["title"].as_str())
+}
+
+/// Returns whether the server claims that a tool changes nothing.
+pub fn is_read_only(definition: &Value) -> bool {
+    definition["annotations"]["readOnlyHint"] == true
+}
+
+/// Returns `PREFIX.read` for a tool that is marked read-only, and `PREFIX.write` for any other.
+pub fn proposed_scope(prefix: &str, definition: &Value) -> String {
+    format!("{prefix}.{}", if is_read_only(definition) { "read" } else { "write" })
+}
+
+/// Renders a tool's settings on one line.
+fn flow_map(settings: &ToolSettings) -> String {
+    let ToolSettings { scope, hidden, summary, units, audit_arguments } = settings;
+    let mut members = vec![format!("scope: {}", scalar(scope))];
+
+    if *hidden {
+        members.push("hidden: true".to_owned());
     }
+    if let Some(summary) = summary {
+        members.push(format!("summary: {}", scalar(summary)));
+    }
+    if !units.is_empty() {
+        let units: Vec<_> = units
+            .iter()
+            .map(|(path, unit)| format!("{}: {}", scalar(path), scalar(unit)))
+            .collect();
+        members.push(format!("units: {{{}}}", units.join(", ")));
+    }
+    if !audit_arguments.is_empty() {
+        members.push(format!("audit_arguments: {}", flow_list(audit_arguments)));
+    }
+
+    format!("{{{}}}", members.join(", "))
+}
+
+/// Renders strings as a YAML list on one line.
+pub fn flow_list(items: &[String]) -> String {
+    let items: Vec<_> = items.iter().map(|item| scalar(item)).collect();
+    format!("[{}]", items.join(", "))
+}
+
+/// Escapes the invisible characters in YAML that has them only in double-quoted strings.
+pub fn escape_invisible(yaml: &str) -> String {
+    let mut escaped = String::with_capacity(yaml.len());
+    for character in yaml.chars() {
+        if character != '\n' && untrusted::is_hidden(character) {
+            let _ = write!(escaped, "\\U{:08x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 /// Renders a string as a YAML scalar, with quotes only if it needs them.
@@ -176,30 +254,26 @@ mod tests {
         json!({"name": name, "inputSchema": {}, "annotations": {"readOnlyHint": is_read_only}})
     }
 
-    fn accept(old: &Pins, tools: Vec<Value>) -> (Pins, Vec<String>) {
-        old.accept("up", Offer { instructions: None, tools })
+    fn propose(tools: Vec<Value>) -> (Pins, Vec<String>) {
+        Pins::propose("up", Offer { instructions: None, tools })
     }
 
     #[test]
-    fn pinning_again_never_widens_access_to_a_known_tool() {
-        let names = ["changed", "deleted", "hidden", "moved"];
-        let (mut old, _) = accept(&Pins::default(), names.map(|it| tool(it, true)).into());
-        old.tools.remove("deleted");
-        old.tools.get_mut("hidden").unwrap().hidden = true;
-        old.tools.get_mut("moved").unwrap().scope = "up.admin".into();
-        let (old, _) = accept(&old, vec![tool("changed", true)]);
-        let (new, _) = accept(&old, names.map(|it| tool(it, it != "changed")).into());
-        let found = Vec::from_iter(new.tools.values().map(|it| (it.scope.as_str(), it.hidden)));
-        let expected =
-            [("up.write", false), ("up.read", true), ("up.read", true), ("up.admin", false)];
-        assert_eq!(found, expected);
+    fn a_tool_without_a_line_is_declared_hidden_and_a_callable_one_needs_a_definition() {
+        let (mut pins, _) = propose(vec![tool("get", true)]);
+        let settings = pins.tools.remove("get").unwrap();
+        assert_eq!(pins.declared("up").unwrap()[0].settings, withheld("up"));
+
+        pins.tools.insert("gte".into(), settings);
+        let error = pins.declared("up").unwrap_err();
+        assert!(matches!(error, ToolsFileError::Entry { path, .. } if path == "tools.gte"));
     }
 
     #[test]
     fn a_tool_that_could_be_mistaken_for_another_is_rejected() {
         let names =
             ["Get", "get", "authrai_resume", "AuthRAI_Resume", "resources/read", "g\u{435}t"];
-        let (pins, warnings) = accept(&Pins::default(), names.map(|it| tool(it, true)).into());
+        let (pins, warnings) = propose(names.map(|it| tool(it, true)).into());
         assert_eq!(Vec::from_iter(pins.tools.into_keys()), ["Get"]);
         assert_eq!(warnings.len(), 5);
     }
@@ -208,15 +282,22 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn the_file_preserves_any_definition_and_shows_all_of_it(
+        fn the_file_preserves_any_definition_or_setting_and_shows_all_of_it(
             name in "null|on|<<|1e3|-|[a-z./_-]{1,9}",
             text in "(?s).{0,40}|null|~|<<|[ \u{85}\u{2028}\u{feff}\u{e0041}#]{1,5}",
             number in prop::num::f64::NORMAL,
         ) {
             let mut definition = tool(&name, false);
             definition["_meta"] = json!({&text: [text, number, u64::MAX, null, {}, []]});
-            let offer = Offer { instructions: Some(text), tools: vec![definition] };
-            let (pins, _) = Pins::default().accept("up", offer);
+            let offer = Offer { instructions: Some(text.clone()), tools: vec![definition] };
+            let (mut pins, _) = Pins::propose("up", offer);
+            pins.prompts = Some(ToolSettings {
+                summary: Some(text.clone()),
+                units: [(name.clone(), text.clone())].into(),
+                audit_arguments: vec![name, text],
+                ..withheld("up")
+            });
+
             let yaml = pins.to_yaml();
             prop_assert!(!yaml.contains(|c| c != '\n' && untrusted::is_hidden(c)));
             prop_assert_eq!(Pins::parse(&yaml, Path::new("")), Ok(pins));

@@ -65,6 +65,7 @@ fn is_for_model(rejection: &Rejection) -> bool {
             | "call_denied"
             | "call_throttled"
             | "rate_limited"
+            | "resource_not_registered"
     )
 }
 

@@ -15,7 +15,7 @@ use super::{
     handshake::{Handshake, pick},
     headers::{self, Param, VERSION},
     message::{Feature, Incoming, Kind, MODERN, Message, id_of, method_not_found},
-    pins::{Access, Pins},
+    pins::Pins,
     results::{self, Envelope, RESUME},
     resume,
     session::Sessions,
@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     config::check_scope,
+    declared::{ToolSettings, ToolsFileError},
     exchange::Exchange,
     rejection::{Rejection, json_response, quote},
     schema,
@@ -39,19 +40,21 @@ pub struct Server {
 }
 
 impl Server {
-    pub(crate) fn new(pins: &Pins) -> Result<Self, String> {
+    pub(crate) fn new(pins: &Pins) -> Result<Self, ToolsFileError> {
         let mut tools = BTreeMap::new();
         for definition in &pins.definitions {
             let name = definition["name"].as_str().unwrap_or_default();
-            let Some(access) = pins.tools.get(name).filter(|it| !it.hidden) else { continue };
-            let tool = Tool::new(definition, &access.scope);
-            tools.insert(name.to_owned(), tool.map_err(|why| format!("tool {name}: {why}"))?);
+            let Some(settings) = pins.tools.get(name).filter(|tool| !tool.hidden) else { continue };
+
+            let tool = Tool::new(definition, &settings.scope).map_err(|why| {
+                let message = format!("tool {name}: {why}");
+                ToolsFileError::Entry { path: format!("tools.{name}"), message }
+            })?;
+            tools.insert(name.to_owned(), tool);
         }
-        let open = |access: &Option<Access>| {
-            let scope = access.as_ref().filter(|it| !it.hidden).map(|it| it.scope.clone());
-            scope.as_deref().map_or(Ok(()), check_scope).map(|()| scope)
-        };
-        let (resources, prompts) = (open(&pins.resources)?, open(&pins.prompts)?);
+
+        let resources = open_scope(Feature::Resources, pins.resources.as_ref())?;
+        let prompts = open_scope(Feature::Prompts, pins.prompts.as_ref())?;
         let mut capabilities = vec!["logging"];
         capabilities.extend(resources.iter().flat_map(|_| ["resources", "completions"]));
         capabilities.extend(prompts.iter().flat_map(|_| ["prompts", "completions"]));
@@ -245,6 +248,21 @@ impl Server {
         names.extend(can_use(Feature::Prompts).then_some("promptsListChanged"));
         message.params["notifications"] = pick(&message.params["notifications"], &names);
     }
+}
+
+/// Returns the scope that opens a feature, unless it is closed or hidden.
+fn open_scope(
+    feature: Feature,
+    settings: Option<&ToolSettings>,
+) -> Result<Option<String>, ToolsFileError> {
+    let Some(settings) = settings.filter(|settings| !settings.hidden) else { return Ok(None) };
+
+    let key = feature.key();
+    check_scope(&settings.scope).map_err(|why| ToolsFileError::Entry {
+        path: key.to_owned(),
+        message: format!("{key}: {why}"),
+    })?;
+    Ok(Some(settings.scope.clone()))
 }
 
 fn approval_id(arguments: &Value) -> Result<String, Rejection> {

@@ -15,7 +15,7 @@ use serde_json::json;
 use sha2::Sha256;
 
 use crate::{
-    config::{Config, ConfigError},
+    config::{Config, ConfigError, read_secret},
     credential::Credential,
     limits::SESSION_KEY_MIN_BYTES,
     rejection::Rejection,
@@ -37,7 +37,7 @@ impl Sessions {
     pub fn new(config: &Config) -> Result<Self, ConfigError> {
         let (variable, file) =
             (config.session_key_env.as_deref(), config.session_key_file.as_deref());
-        let key = match config.secret("session_key", variable, file)? {
+        let key = match read_secret(config.folder(), "session_key", variable, file)? {
             Some(key) => key.expose_secret().as_bytes().to_vec(),
             None => [mint::salt(), mint::salt()].concat(),
         };

@@ -24,7 +24,7 @@ def assert_has_company(repo):
     assert (mailer["owner"], mailer["allowed_scope"]) == ("sales", ["mail.send"])
     assert repo.get("settings")["default_effect"] == "deny"
     assert repo.one("resources", "Mail")["agent_id"] == postmaster["id"]
-    assert repo.one("policies", "Mail needs a person")["rules"][0]["target_services"] == [MAIL]
+    assert repo.one("policies", "Mail needs a person")["rules"][0]["resources"] == ["Mail"]
     assert repo.one("webhooks", "approvals")["format"] == "slack"
     [identity] = repo.identities(mailer)
     assert identity["trusted_issuer_id"] == repo.one("trusted-issuers", "GitHub")["id"]
@@ -137,7 +137,7 @@ def test_rules_follow_a_resource_to_its_new_identifier(repo):
     document["resources"][0]["identifier"] = f"{MAIL}/v2"
     repo.write(document).apply("--prune", "--yes")
     assert repo.one("resources", "Mail")["identifier"] == f"{MAIL}/v2"
-    assert repo.one("policies", "Mail needs a person")["rules"][0]["target_services"] == [f"{MAIL}/v2"]
+    assert repo.decision(repo.one("agents", "mailer"), "mail.send", f"{MAIL}/v2") == 202
 
 
 def test_only_a_file_that_says_so_resumes_what_someone_has_paused(repo):

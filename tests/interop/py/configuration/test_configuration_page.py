@@ -2,12 +2,9 @@
 
 import re
 
-import pytest
-
 from conftest import assert_shows, run_shell
-from gateways import Gateway
 from programs import DOCS, blocks
-from repository import Repository, load, schema_errors
+from repository import load, schema_errors
 
 PAGE = "configuration-as-code.md"
 STEPS = re.findall(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```)?", (DOCS / PAGE).read_text(), re.MULTILINE | re.DOTALL)
@@ -30,20 +27,3 @@ def test_the_commands_print_what_the_page_shows_and_the_workflow_runs_with_their
     assert passes("apply") and len(node.get("/v1/webhooks")["data"]) == 1
     (tmp_path / "triage.yaml").rename(tmp_path / "authrai/triage.yaml")
     assert not passes("plan")
-
-
-@pytest.mark.nightly
-def test_exporting_after_a_pin_keeps_the_next_apply_from_reverting_it(node, tmp_path):
-    node = node.organization("Acme")
-    gateway, repo = Gateway(node, tmp_path), Repository(node, tmp_path / "exported")
-    operation = {"route": "GET /a", "scope": "api.read"}
-    gateway.add("api", node.url, operations={"first": operation})
-    repo.folder.mkdir()
-    refresh, _ = STEPS[-1]
-    assert_shows("", run_shell(node, refresh, tmp_path))
-    with gateway.editing("api.tools.yaml") as tools:
-        tools["operations"]["second"] = operation | {"route": "GET /b"}
-    gateway.command("pin")
-    assert "second" in repo.plan(code=1)
-    assert_shows("", run_shell(node, refresh, tmp_path))
-    repo.plan("--prune")

@@ -76,9 +76,9 @@ def add_every_field(repo):
     budget = {"name": "1_000", "limit": 5, "window_seconds": 60, "per": "owner", "cost": "call.arguments.n"}
     rules = [
         {"effect": "allow", "max_ttl": 60, "condition": 'agent.owner != "a: b" &&\n  request.ttl > 1', **match},
-        {"effect": "deny", "tools": ["*"], "except_tools": ["send"], "target_services": [MAIL], "message": "# no"},
+        {"effect": "deny", "tools": ["*"], "except_tools": ["send"], "resources": ["On"], "message": "# no"},
         {"effect": "require_approval", "single_use": True, **approval},
-        {"effect": "throttle", "tools": ["send"], "target_services": [MAIL], **budget},
+        {"effect": "throttle", "tools": ["send"], "resources": ["On"], **budget},
     ]
     post("/v1/policies", {"name": "~", "description": "- a", "priority": 0, "is_active": False, "rules": rules}, 201)
 
@@ -103,7 +103,7 @@ def add_ambiguous_names(repo):
     issuer = post("/v1/trusted-issuers", {"name": "null", "kind": "workload", "issuer": GITHUB}, 201)
     revoked = repo.node.agent(name="no")
     for n, agent in enumerate([repo.node.agent(name="twin"), repo.node.agent(name="twin"), revoked]):
-        resource = {"name": "twin", "identifier": f"https://{n}.example", "scopes": [{"name": "a"}]}
+        resource = {"name": f"twin {n}", "identifier": f"https://{n}.example", "scopes": [{"name": "a"}]}
         post("/v1/resources", resource | {"agent_id": agent["id"]}, 201)
         rule = {"effect": "deny", "agents": [agent["id"], "twin"], "target_services": [resource["identifier"]]}
         post("/v1/policies", {"name": "twin", "rules": [rule]}, 201)

@@ -59,7 +59,8 @@ NIGHTLY = {
     "ambiguous agent of a resource": (RESOURCE + "    agent: twin #!\n", "twin"),
     "unknown agent of an identity": (ISSUER + "      - {agent: nobody, claims: {project_id: '1'}} #!\n", "nobody"),
     "ambiguous agent of an identity": (ISSUER + "      - {agent: twin, claims: {project_id: '1'}} #!\n", "twin"),
-    "ambiguous target": (RULE + "        target_services: [twin] #!\n", "twin"),
+    "unknown resource": (RULE + "        resources: [Mial] #!\n", "Mail"),
+    "name as a target": (RULE + "        target_services: [Mail] #!\n", "resources"),
     "ambiguous policy": ("policies:\n  - {name: twin, rules: [{effect: deny}]} #!\n", "twin"),
     "ambiguous webhook": ("webhooks:\n  - {name: twin, url: 'https://w.example', events: ['*']} #!\n", "twin"),
     "identity too wide": (ISSUER + "      - {agent: mailer, claims: {ref: main}} #!\n", "project_id"),
@@ -74,13 +75,10 @@ NIGHTLY = {
 
 @pytest.fixture(scope="module")
 def twins(node):
-    """An environment with two objects of each kind that are named `twin`."""
+    """An environment with two agents, policies and webhooks that are named `twin`."""
     for n in (1, 2):
         node.agent(name="twin")
         node.post("/v1/policies", {"name": "twin", "rules": [{"effect": "deny"}]}, 201)
-        node.post(
-            "/v1/resources", {"name": "twin", "identifier": f"https://{n}.example", "scopes": [{"name": "a"}]}, 201
-        )
         node.post("/v1/webhooks", {"name": "twin", "url": f"https://{n}.example", "events": ["token.revoked"]}, 201)
     return node
 

@@ -63,7 +63,8 @@ def run_suite(url, version, folder):
 
 @pytest.mark.parametrize(("upstream", "version"), ON_PURPOSE)
 def test_the_gateway_passes_every_check_that_its_upstream_passes(node, upstream, version, tmp_path_factory):
-    gateway, results = Gateway(node, tmp_path_factory.mktemp("gateway")), tmp_path_factory.mktemp("results")
+    gateway = Gateway(node.organization("Acme"), tmp_path_factory.mktemp("gateway"))
+    results = tmp_path_factory.mktemp("results")
     with getattr(real_upstreams, upstream)(gateway.folder) as direct:
         url = gateway.add("tools", direct)
         real_upstreams.open_resources_and_prompts(gateway, "tools")

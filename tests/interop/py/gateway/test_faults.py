@@ -43,9 +43,11 @@ class Deployment:
         self.resource = self._files.add("shop", upstream.url + "/mcp")
         with self._files.editing() as config:
             config["authrai"]["urls"], config["session_key_env"] = list(cluster.pids), "SESSION_KEY"
-        tools = [{"name": it["name"], "scope": "shop.write", "audit_arguments": ["id"]} for it in TOOLS]
-        self.api("PATCH", f"/v1/resources/{self._files.resource(self.resource)['id']}", tools=tools)
-        budget = {"effect": "throttle", "tools": ["pay"], "name": "pay", "target_services": [self.resource]}
+        with self._files.editing("shop.tools.yaml") as pins:
+            for settings in pins["tools"].values():
+                settings["audit_arguments"] = ["id"]
+        self._files.apply()
+        budget = {"effect": "throttle", "tools": ["pay"], "name": "pay", "resources": ["shop"]}
         budget |= {"per": "agent", "cost": "call.arguments.cents", "limit": LIMIT, "window_seconds": 86_400}
         self.api(
             "POST", "/v1/policies", name="shop", rules=[budget, {"effect": "require_approval", "tools": ["refund"]}]

@@ -36,14 +36,14 @@ def test_the_mcp_guide_leads_to_a_protected_call_and_an_approval(node, page, tmp
         guide.run(approval)
 
         guide.run()
-        guide.run()
-        hidden, file = guide.take("yaml")[0], tmp_path / "files.tools.yaml"
-        file.write_text(file.read_text().replace(hidden.replace(", hidden: true", ""), hidden))
+        file = tmp_path / "files.tools.yaml"
+        for line in guide.take("yaml")[0].splitlines():
+            file.write_text(file.read_text().replace(line.partition(",")[0] + "}", line))
         guide.run()
         guide.run()
         assert not guide.steps
         tools = {it["name"]: it for it in json.loads(guide.shell("authrai resource get files -o json").stdout)["tools"]}
-    assert "move_file" not in tools and tools["write_file"]["audit_arguments"] == ["path"]
+    assert tools["move_file"]["hidden"] and tools["write_file"]["audit_arguments"] == ["path"]
 
 
 def complete(request):

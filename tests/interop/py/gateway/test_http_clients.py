@@ -29,7 +29,10 @@ VAULT = {
 RULES = [
     {"effect": "deny", "tools": ["chat"], "condition": "call.arguments.body.model == 'huge'", "message": "Too costly."},
     {"effect": "require_approval", "tools": ["chat"], "condition": "call.arguments.body.model == 'large'"},
-    {"effect": "require_approval", "tools": ["create_issue", "write_secret"]},
+    {"effect": "require_approval", "tools": ["create_issue"]},
+]
+VAULT_RULES = [
+    {"effect": "require_approval", "tools": ["write_secret"]},
     {"effect": "deny", "tools": ["read_secret"], "condition": "call.arguments.path.path.startsWith('prod/')"},
 ]
 QUESTION = [{"role": "user", "content": "Hello?"}]
@@ -55,11 +58,11 @@ def serve_github(request):
 
 @pytest.fixture(scope="module")
 def gateway(node, tmp_path_factory):
-    node.post("/v1/policies", {"name": "rules", "rules": RULES}, 201)
     gateway = Gateway(node, tmp_path_factory.mktemp("gateway"))
     with RecordingUpstream(handler=serve_openai) as models, RecordingUpstream(handler=serve_github) as hub:
         gateway.add("openai", f"{models.url}/v1", *WITH_SECRET, operations=OPENAI)
         gateway.add("github", hub.url, *WITH_SECRET, operations=GITHUB)
+        node.post("/v1/policies", {"name": "rules", "rules": RULES}, 201)
         with gateway.running():
             yield gateway, {"openai": models, "github": hub}
 
@@ -157,12 +160,12 @@ def vault(tmp_path):
 
 
 @pytest.mark.nightly
-@pytest.mark.usefixtures("gateway")
 def test_hvac_uses_a_real_vault_without_its_token(node, vault, tmp_path):
     direct = hvac.Client(vault, SECRET).secrets.kv.v2
     direct.create_or_update_secret("prod/db", {"password": "hunter2"})
     gateway = Gateway(node, tmp_path)
     url = gateway.add("vault", vault, *WITH_SECRET, "--secret-header", "X-Vault-Token", operations=VAULT)
+    node.post("/v1/policies", {"name": "vault", "rules": VAULT_RULES}, 201)
     client = hvac.Client(url, gateway.token(url))
     secrets, latest = client.secrets.kv.v2, {"raise_on_deleted_version": True}
     with gateway.running():

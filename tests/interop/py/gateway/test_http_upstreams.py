@@ -82,7 +82,7 @@ def running(node, tmp_path_factory):
     gateway = Gateway(node, tmp_path_factory.mktemp("gateway"))
     with RecordingUpstream(handler=lambda request: request.reply({"ran": True})) as upstream:
         secret, one = ("--secret-env", "UPSTREAM_SECRET"), {"get_user": OPERATIONS["get_user"]}
-        url = gateway.add("api", f"{upstream.url}/v3", *secret, operations=OPERATIONS)
+        gateway.add("api", f"{upstream.url}/v3", *secret, operations=OPERATIONS)
         gateway.add("keyed", upstream.url, *secret, "--secret-header", "X-Api-Key", operations=one)
         gateway.add("impatient", upstream.url, operations=one)
         gateway.add("down", upstream.url, operations=one)
@@ -91,7 +91,7 @@ def running(node, tmp_path_factory):
             config["upstreams"]["keyed"]["headers"] = {"Accept": "application/vnd.v2+json"}
             config["upstreams"]["impatient"]["timeout_seconds"] = 1
             config["upstreams"]["down"]["url"] = f"http://127.0.0.1:{free_port()}"
-        budget = BUDGET | {"target_services": [url], "cost": "call.arguments.body.cents", "limit": 1000}
+        budget = BUDGET | {"resources": ["api"], "cost": "call.arguments.body.cents", "limit": 1000}
         node.post("/v1/policies", {"name": "rules", "rules": [*RULES, budget]}, 201)
         with gateway.running():
             yield gateway, upstream
@@ -160,7 +160,7 @@ def test_an_unlisted_request_is_a_403_that_says_how_to_add_it(api):
         ("DELETE", "/users/ada:purge"),
     ):
         detail = problem(api.send(method, path), 403, "operation_not_listed")["detail"]
-        assert "api.tools.yaml" in detail and "authrai gateway pin api" in detail
+        assert "api.tools.yaml" in detail and "authrai apply" in detail
     assert api.send("HEAD", ISSUES).status_code == 403 and api.raw(f"get /api{ISSUES}")[0] == 403
     assert api.received() == []
 

@@ -167,7 +167,7 @@ def test_padding_does_not_hide_an_argument_from_a_rule(client, upstream):
 
 def test_concurrent_calls_cannot_exceed_a_budget(pay, client, upstream, rule):
     budget = {"name": "daily", "per": "agent", "cost": "call.arguments.cents", "limit": 1000, "window_seconds": 86400}
-    rule(effect="throttle", tools=["refund"], target_services=[pay.url], **budget)
+    rule(effect="throttle", tools=["refund"], resources=["pay"], **budget)
     with ThreadPoolExecutor(6) as pool:
         responses = list(pool.map(lambda _: client.call("refund", {"cents": 300}), range(6)))
     assert sum("exceeds a limit and has not run" in it.text for it in responses) == 3

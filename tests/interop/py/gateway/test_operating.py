@@ -46,7 +46,7 @@ def upstream():
 
 @pytest.fixture
 def gateway(node, tmp_path):
-    return Gateway(node, tmp_path)
+    return Gateway(node.organization("Acme"), tmp_path)
 
 
 class Both:
@@ -107,6 +107,29 @@ def test_a_broken_upstream_does_not_affect_the_others(gateway, upstream, both):
     upstream.tools.append(tool("added"))
     assert "a-file: " in gateway.command("pin", "a-file", "tools", status=78)
     assert "added" in (gateway.folder / "tools.tools.yaml").read_text()
+
+
+def test_a_gateway_whose_resource_is_not_registered_says_to_apply(gateway, upstream, both):
+    with gateway.running():
+        for name in ("api", "tools"):
+            gateway.cli("resource", "delete", name, "--yes")
+        both.token = gateway.token(both.url, ["api.read"])
+        both.mcp.token = gateway.token(both.mcp.url, ["tools.write"])
+        rejected = both.get()
+        assert failure(rejected) == (503, "resource_not_registered") and "authrai apply" in rejected.text
+        assert "authrai apply" in tool_text(both.mcp.call("echo"), is_error=True)
+        assert upstream.requests == []
+        gateway.apply()
+        both.token = gateway.token(both.url)
+        assert both.get().status_code == 202
+
+
+def test_a_hidden_operation_is_rejected_and_no_broader_route_serves_it(gateway, upstream):
+    hidden = {"route": "GET /items/secret", "scope": "api.read", "hidden": True}
+    url = gateway.add("api", upstream.url, operations=OPERATIONS | {"get_secret": hidden})
+    with gateway.running():
+        assert failure(get(f"{url}/items/secret", gateway.token(url))) == (403, "operation_not_listed")
+        assert get(f"{url}/items/1", gateway.token(url)).status_code == 202
 
 
 def test_a_caller_at_its_limit_does_not_affect_the_others(gateway, upstream, both):
@@ -196,10 +219,10 @@ def test_without_a_node_the_gateway_is_alive_but_not_ready_and_forwards_nothing(
         assert upstream.requests == []
 
 
-def test_metrics_count_decisions_under_labels_that_callers_cannot_choose(gateway, both, node):
+def test_metrics_count_decisions_under_labels_that_callers_cannot_choose(gateway, both):
     condition = "call.arguments.path.id == 'denied'"
-    rule = {"effect": "deny", "tools": ["get_item"], "target_services": [both.url], "condition": condition}
-    node.post("/v1/policies", {"name": "rules", "rules": [rule]}, 201)
+    rule = {"effect": "deny", "tools": ["get_item"], "resources": ["api"], "condition": condition}
+    gateway.node.post("/v1/policies", {"name": "rules", "rules": [rule]}, 201)
     address = f"127.0.0.1:{free_port()}"
     with gateway.running("--metrics-listen", address) as process:
         assert [both.get(it).status_code for it in ("1", "chosen", "denied", "1/chosen")] == [202, 202, 403, 403]

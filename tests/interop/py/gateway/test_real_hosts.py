@@ -14,9 +14,9 @@ def files(node, tmp_path_factory):
     gateway, folder = Gateway(node, tmp_path_factory.mktemp("gateway")), tmp_path_factory.mktemp("files")
     pin_hosts(node, gateway.folder)
     rule = {"effect": "require_approval", "tools": ["write_file"], "approvers": {"subject": True}}
-    node.post("/v1/policies", {"name": "Writes", "rules": [rule]}, 201)
     with filesystem(folder) as direct:
         url = add_filesystem(gateway, direct, "--allow-everyone")
+        node.post("/v1/policies", {"name": "Writes", "rules": [rule]}, 201)
         with gateway.running():
             yield url, folder
 

@@ -28,7 +28,6 @@ def world(node, tmp_path_factory):
     """One gateway in front of all the servers, their own URLs, and the folder that `files` serves."""
     gateway, folders = Gateway(node, tmp_path_factory.mktemp("gateway")), map(tmp_path_factory.mktemp, NAMES)
     folders = dict(zip(NAMES, folders, strict=True))
-    node.post("/v1/policies", {"name": "Upstreams", "rules": RULES}, 201)
     with contextlib.ExitStack() as stack:
         grafana = stack.enter_context(RecordingUpstream(handler=serve_dashboard))
         direct = {
@@ -42,6 +41,7 @@ def world(node, tmp_path_factory):
         gateway.add("python", direct["python"])
         real_upstreams.add_filesystem(gateway, direct["files"])
         real_upstreams.open_resources_and_prompts(gateway, "everything")
+        node.post("/v1/policies", {"name": "Upstreams", "rules": RULES}, 201)
         stack.enter_context(gateway.running())
         yield SimpleNamespace(gateway=gateway, direct=direct, grafana=grafana, folder=folders["files"])
 

@@ -27,13 +27,17 @@ CLIENTS = {
 }
 
 
-@pytest.fixture(scope="module", autouse=True)
-def policy(node):
+def protect(node, name):
     rules = [
-        {"effect": effect, "tools": ["echo"], "condition": f"call.arguments.message == '{message}'"}
+        {
+            "effect": effect,
+            "resources": [name],
+            "tools": ["echo"],
+            "condition": f"call.arguments.message == '{message}'",
+        }
         for effect, message in {"require_approval": "held", "deny": "denied"}.items()
     ]
-    node.post("/v1/policies", {"name": "Echoes", "rules": rules}, 201)
+    node.post("/v1/policies", {"name": name, "rules": rules}, 201)
 
 
 @pytest.fixture(scope="module", params=["python_sdk", pytest.param("everything", marks=pytest.mark.nightly)])
@@ -41,7 +45,8 @@ def upstream(request, node, tmp_path_factory):
     """Variables with the URL of this upstream behind a gateway and a token for it, and its newest version."""
     gateway = Gateway(node, tmp_path_factory.mktemp("gateway"))
     with getattr(real_upstreams, request.param)(gateway.folder) as direct:
-        url = gateway.add("tools", direct)
+        url = gateway.add(request.param, direct)
+        protect(node, request.param)
         with gateway.running():
             yield {"MCP_URL": url, "TOKEN": gateway.token(url)}, UPSTREAMS[request.param]
 

@@ -146,10 +146,14 @@ def test_pin_and_run_explain_a_wrong_file_or_secret(added, command):
         file.write_text(good)
 
 
-def test_pin_explains_a_rejected_secret_or_a_key_of_another_organization(added, upstream, node):
+def test_pin_explains_a_rejected_secret(added, upstream):
     upstream.next(lambda request: request.reply(SECRET, 401))
     assert_fails(added, ("pin",), "tools: ", "Check the secret in UPSTREAM_SECRET")
-    assert_fails(added, ("pin",), "but the key is not", "Use a key", AUTHRAI_KEY=node.organization("other").api_key)
+
+
+def test_add_explains_a_key_of_another_organization(added, upstream, node):
+    key = node.organization("other").api_key
+    assert_fails(added, ("add", "more", upstream.url), "but the key is for", "Use a key", AUTHRAI_KEY=key)
 
 
 def test_run_explains_a_wrong_address_certificate_or_session_key(added):

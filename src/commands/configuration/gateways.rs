@@ -1,0 +1,113 @@
+//! Tells gateway files from other configuration, and adds the resources that they define.
+
+use std::{path::Path, rc::Rc};
+
+use authrai_cli::{
+    Exit, Failure,
+    remote::{
+        configuration::{Files, Source},
+        items,
+    },
+};
+use authrai_gateway::config::Config;
+use authrai_sys::untrusted::{self, quoted};
+use authrai_token::target;
+use serde_json::Value;
+
+use crate::commands::gateway::resource::Upstream;
+
+/// What a file under `--file` holds.
+pub enum FileKind {
+    /// Sections such as `policies`.
+    Configuration,
+    /// A `gateway.yaml`, under any name.
+    Gateway,
+    /// An upstream's tools, which are read through its `gateway.yaml`.
+    Tools,
+}
+
+impl FileKind {
+    /// Classifies a file by keys that no configuration has.
+    pub fn of(path: &Path, documents: &[Value]) -> Self {
+        if has_any_key(documents, &["public_url", "upstreams"]) {
+            return Self::Gateway;
+        }
+
+        let has_tools_name = path.to_string_lossy().ends_with(".tools.yaml");
+        if has_tools_name && has_any_key(documents, &["tools", "definitions", "operations"]) {
+            return Self::Tools;
+        }
+        Self::Configuration
+    }
+}
+
+fn has_any_key(documents: &[Value], keys: &[&str]) -> bool {
+    documents.iter().any(|document| keys.iter().any(|key| document.get(key).is_some()))
+}
+
+/// Adds the resource of each of a gateway's upstreams to `files`, after those that other files define.
+pub fn add(files: &mut Files, source: Source) -> Result<Config, Failure> {
+    let config = Config::parse(&source.text, &source.path).map_err(|error| invalid(&error.0))?;
+    let source = Rc::new(source);
+
+    for name in config.upstreams.keys() {
+        let tools_file = Source::read(config.tools_file(name)).map_err(|failure| {
+            let place = source.place(0, &format!("upstreams.{name}"));
+            let fix = format!("To create it, run `authrai gateway pin {name}`");
+            Failure::new(failure.exit, format!("{place}: {}\n{fix}", failure.message))
+        })?;
+
+        let upstream = Upstream::new(&config, name, tools_file);
+        upstream.map_err(|failure| invalid(&failure.message))?.add_to(files, &source)?;
+        reject_second_definition(files)?;
+    }
+    Ok(config)
+}
+
+/// Fails if the last resource in `files` is also an earlier one. Each would revert the other.
+fn reject_second_definition(files: &Files) -> Result<(), Failure> {
+    let resources = items(&files.configuration["resources"]);
+    let Some((last, earlier)) = resources.split_last() else { return Ok(()) };
+    let Some(index) = earlier.iter().position(|other| is_same_resource(other, last)) else {
+        return Ok(());
+    };
+
+    let first = files.place(&format!("resources[{index}]"));
+    let second = files.place(&format!("resources[{}]", earlier.len()));
+    Err(invalid(&format!(
+        "{first}: the resource {} is defined twice: here, and by the upstream at {second}. An \
+         upstream's resource belongs only in its gateway's files, so delete this entry",
+        quoted(last["name"].as_str().unwrap_or_default())
+    )))
+}
+
+fn is_same_resource(left: &Value, right: &Value) -> bool {
+    let names = left["name"].as_str().zip(right["name"].as_str());
+    let urls = left["identifier"].as_str().zip(right["identifier"].as_str());
+
+    names.is_some_and(|(left, right)| left.to_lowercase() == right.to_lowercase())
+        || urls.is_some_and(|(left, right)| target::is_same(left, right))
+        || (!left["id"].is_null() && left["id"] == right["id"])
+}
+
+/// Fails unless `tools_file` belongs to an upstream of `gateways`, since it would have no effect.
+pub fn require_owner(tools_file: &Path, gateways: &[Config]) -> Result<(), Failure> {
+    let wanted = tools_file.canonicalize().ok();
+    for config in gateways {
+        for name in config.upstreams.keys() {
+            if config.tools_file(name).canonicalize().ok() == wanted {
+                return Ok(());
+            }
+        }
+    }
+
+    Err(invalid(&format!(
+        "{}: no gateway in these files has an upstream of this name. Pass its gateway.yaml too, or \
+         delete this file",
+        tools_file.display()
+    )))
+}
+
+fn invalid(message: &str) -> Failure {
+    Failure::new(Exit::Data, untrusted::line(message))
+}

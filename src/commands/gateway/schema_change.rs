@@ -1,0 +1,71 @@
+//! Finds the changes to a tool's arguments that its rules were not written for.
+
+use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
+use authrai_sys::untrusted::quoted;
+use serde_json::Value;
+
+/// Describes the first change between two JSON Schemas after which a tool needs another review.
+/// Requiring an argument, or removing a value from an enum, only narrows what callers can send.
+pub fn between(old: &Value, new: &Value) -> Option<String> {
+    match (Signature::from_schema(old), Signature::from_schema(new)) {
+        (Ok(old), Ok(new)) => of_type("", old.root(), new.root()),
+        _ => Some("its pinned schema was invalid".to_owned()),
+    }
+}
+
+/// Recursion is bounded by the depth of a signature.
+fn of_type(path: &str, old: Type<'_>, new: Type<'_>) -> Option<String> {
+    match (old, new) {
+        (Type::Object(old), Type::Object(new)) => of_object(path, old, new),
+        (Type::Array(old), Type::Array(new)) => {
+            of_property(&format!("{path}[]"), old.item(), new.item())
+        }
+        _ if std::mem::discriminant(&old) == std::mem::discriminant(&new) => None,
+        _ => Some(format!("the type of {} changed from {old} to {new}", quoted(path))),
+    }
+}
+
+fn of_object(path: &str, old: ObjectType<'_>, new: ObjectType<'_>) -> Option<String> {
+    if old.is_open() != new.is_open() {
+        let subject = if path.is_empty() { "it".to_owned() } else { quoted(path) };
+        let verb = if new.is_open() { "now accepts" } else { "no longer accepts" };
+        return Some(format!("{subject} {verb} unlisted names"));
+    }
+
+    if let Some((name, _)) = old.properties().find(|(name, _)| new.get(name).is_none()) {
+        return Some(format!("it lost the argument {}", quoted(&join(path, name))));
+    }
+
+    new.properties().find_map(|(name, property)| {
+        let path = join(path, name);
+        match old.get(name) {
+            Some(previous) => of_property(&path, previous, property),
+            None => Some(format!("it has the new argument {}", quoted(&path))),
+        }
+    })
+}
+
+fn of_property(path: &str, old: Property<'_>, new: Property<'_>) -> Option<String> {
+    if let Some(change) = of_type(path, old.ty(), new.ty()) {
+        return Some(change);
+    }
+
+    let allows_more = match (old.allowed(), new.allowed()) {
+        (Some(old), Some(new)) => new.iter().any(|value| !old.contains(value)),
+        (Some(_), None) => true,
+        (None, _) => false,
+    };
+    if old.default() != new.default() {
+        Some(format!("the default of {} changed", quoted(path)))
+    } else if allows_more {
+        Some(format!("{} allows more values", quoted(path)))
+    } else if old.is_required() && !new.is_required() {
+        Some(format!("{} is no longer required", quoted(path)))
+    } else {
+        None
+    }
+}
+
+fn join(path: &str, name: &str) -> String {
+    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
+}
