@@ -18,7 +18,7 @@ use super::{
     cluster::Restoration,
     dns_domain::DnsDomain,
     grant::Grant,
-    id::{AgentId, PolicyId, TokenId},
+    id::{AgentId, TokenId},
     idempotency::StoredReply,
     identity_provider::IdentityProvider,
     key_file::KeyVersions,

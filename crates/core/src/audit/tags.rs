@@ -239,7 +239,9 @@ fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {
         ProtectedResourceEvent::Created(it)
         | ProtectedResourceEvent::Updated(it, ..)
         | ProtectedResourceEvent::Deleted(it) => access_tags(&it.identifier, &[]),
-        ProtectedResourceEvent::Forgotten(_) => Vec::new(),
+        ProtectedResourceEvent::Forgotten(_) | ProtectedResourceEvent::RevocationForgotten(..) => {
+            Vec::new()
+        }
     }
 }
 

@@ -269,17 +269,17 @@ fn faulty_field(answer: Answered) -> String {
     field
 }
 
-fn with_scope(scope: &'static str) -> impl Fn(&mut TokenRequest) {
+fn with_scope(scope: &'static str) -> impl Fn(&mut CallRequest) {
     move |request| request.scope = texts(&[scope])
 }
 
-/// Calls `tool` instead, with the same arguments as [`Node::prepare`] for 5 cents.
-fn with_tool(tool: &'static str, call_id: Option<&'static str>) -> impl Fn(&mut TokenRequest) {
+/// Calls `tool` instead, with the same arguments as [`Node::refund`] for 5 cents.
+fn with_tool(tool: &'static str, call_id: Option<&'static str>) -> impl Fn(&mut CallRequest) {
     move |request| {
         let (arguments, call_id) =
             (json!({ "cents": 5, "iban": "private" }), call_id.map(Into::into));
         let call = authrai_token::call::ToolCall::new(tool.into(), arguments, call_id);
-        request.call = Some(Arc::new(Call::new(call.expect("valid"), [0; 16])));
+        request.call = Arc::new(Call::new(call.expect("valid"), [0; 16]));
     }
 }
 
@@ -362,8 +362,10 @@ fn a_call_names_one_target_and_specific_scopes_that_its_token_covers() {
     }
     assert_eq!(faulty_field(node.call_with(DELEGATED, 5, with_scope("db.write"))), "scope");
     assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.scope.clear())), "scope");
-    assert_eq!(faulty_field(node.call_with(OWN, 5, |it| it.source = source())), "token");
-    assert_eq!(faulty_field(node.request_token(5, with_scope("db.*"))), "scope");
+    assert_eq!(
+        faulty_field(node.request_token(5, |request| request.scope = texts(&["db.*"]))),
+        "scope"
+    );
     let anywhere = node.request_token(5, |it| it.target_service = ANY_TARGET.into());
     assert_eq!(faulty_field(anywhere), "target_service");
 }

@@ -117,7 +117,11 @@ fn each_change_needs_the_same_permissions_as_on_its_own() {
             assert!(matches!(expected, None | Some(Rejection::Forbidden(_))), "{expected:?}");
             let in_set = command(ALICE, planned(&world, vec![change.clone()]));
             assert_eq!(world.rejection(&in_set), expected, "{change:?} without {lacking:?}");
-            let missing = Draft::new(&world.state, T0).missing(ALICE_TENANT, &change, permissions);
+            let missing = Draft::new(&world.state, T0).missing(
+                ALICE_TENANT,
+                &change.to_action(),
+                permissions,
+            );
             assert_eq!(missing, Vec::from_iter(expected.map(|_| lacking)), "{change:?}");
             needed += missing.len();
         }
@@ -203,7 +207,7 @@ fn a_revocation_cancels_an_approval_exactly_once() {
     let exchange =
         TokenSource { grant: GrantType::TokenExchange, basis: Basis::Exchange(tok(1)), ..source() };
     for from in [source(), exchange] {
-        let (mut world, has_parent) = (World::new(), from.parent.is_some());
+        let (mut world, has_parent) = (World::new(), from.basis.parent().is_some());
         ask(&mut world, ALICE, from);
         let (token, all) =
             (Suspension::RevokeToken(tok(1)), Suspension::RevokeAgentTokens(agent(1)));

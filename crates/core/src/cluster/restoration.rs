@@ -199,6 +199,7 @@ impl State {
             policies: _,
             denials: _,
             attempts: _,
+            revoked_targets: _,
             scim_users: _,
             recent_operations: _,
         } = self;

@@ -122,7 +122,7 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
 fn denied_for_old_agent(n: u128) -> Arc<Approval> {
     Arc::new(Approval {
         scope: new_token(9, 1, S0, 300).request.scope,
-        ttl_s: 300,
+        ttl_s: Some(300),
         target_service: "any".into(),
         intent: None,
         agent_digest: hash_of(n),

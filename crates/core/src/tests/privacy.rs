@@ -50,7 +50,13 @@ fn lives() -> Vec<Step> {
         |_| by_person(1, new_consent(2)),
         |_| by_person(1, EndGrant(grt(2))),
         |world| by_holder(world.grant_token(2, 1, Presented::Code(()))),
-        |world| by_caller(world.call(9, 2).with(with_call)),
+        |world| {
+            by_caller(
+                world
+                    .call(9, 2)
+                    .with(|request| request.call = Arc::new(refund(json!({ "to": PERSONAL }), 1))),
+            )
+        },
         |_| command(Actor::Agent(agent(1)), ReportReuse(use_of(1, Presented::Code(()))).into()),
         |world| by_holder(world.asserted_token(3, 1).with(with_call)),
         |world| {

@@ -30,7 +30,11 @@ fn effective_status(world: &World, n: u128) -> EffectiveStatus {
 /// `next`.
 fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
     let parent = parent.map(tok);
-    let source = TokenSource { parent, may_act: Some(agent(next)), ..source() };
+    let source = TokenSource {
+        basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+        may_act: Some(agent(next)),
+        ..source()
+    };
     world.events(ALICE, new_token(n, of, S0, 300).with(|it| it.source = source).into());
 }
 

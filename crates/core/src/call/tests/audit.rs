@@ -92,7 +92,7 @@ fn only_the_command_that_opens_an_approval_has_unaudited_arguments_and_no_event_
             node.approved(OWN, cents);
         }
         let call = node.propose(OWN, cents, |_| {});
-        let digest = hex::encode(call.request.call.as_ref().expect("a call").digest);
+        let digest = hex::encode(call.request.call.digest);
         let logged = String::from_utf8_lossy(&codec::encode(&call)).into_owned();
         assert_eq!(logged.contains("private"), answer == PENDING, "{answer}");
         assert_eq!(kind(node.run(&by_caller(call))), answer);

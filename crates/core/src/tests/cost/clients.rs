@@ -9,7 +9,8 @@ const CHAIN: std::ops::RangeInclusive<u128> = 20..=26;
 pub(super) fn add_chain(world: &mut World) {
     let mut parent = None;
     for n in CHAIN {
-        let source = TokenSource { parent, ..source() };
+        let source =
+            TokenSource { basis: parent.map_or(Basis::Own(()), Basis::Exchange), ..source() };
         parent = Some(issue(world, n, source));
     }
 }
@@ -56,7 +57,11 @@ pub(super) fn fill(state: &mut State) {
 pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let evaluation = |decision| world.evaluate(4, Vec::new(), decision);
     let parent = Some(tok(*CHAIN.end()));
-    let source = TokenSource { parent, workload: Some(proof(1, 1, 9)), ..source() };
+    let source = TokenSource {
+        basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+        workload: Some(proof(1, 1, 9)),
+        ..source()
+    };
     let allowed = evaluation(PolicyDecision::Allow(None));
     let token = hashed(IssueToken { evaluation: allowed, ..new_token(9, 4, S0, 300) });
     let request = deny_token(9, 4, evaluation(PolicyDecision::Deny(None)));

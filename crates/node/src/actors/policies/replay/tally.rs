@@ -1,6 +1,6 @@
 //! Counts replayed requests and groups those whose outcome changes, in bounded memory.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use authrai_core::{Millis, id::AgentId, token::Request};
 
