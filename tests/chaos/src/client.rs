@@ -59,13 +59,15 @@ pub struct Api {
     client: Client,
     pub operator_key: String,
     pub api_key: String,
+    /// The ID of the main organization, which `api_key` belongs to.
+    pub organization: String,
 }
 
 impl Api {
     pub fn new(operator_key: String) -> reqwest::Result<Self> {
         let client = Client::builder().pool_max_idle_per_host(64).no_proxy();
         let client = client.redirect(Policy::none()).build()?;
-        Ok(Self { client, operator_key, api_key: String::new() })
+        Ok(Self { client, operator_key, api_key: String::new(), organization: String::new() })
     }
 
     pub async fn write(

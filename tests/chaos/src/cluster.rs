@@ -68,6 +68,8 @@ impl Cluster {
         }
         let organization;
         (organization, api.api_key) = create_organization(&api, &network).await?;
+        api.organization.clone_from(&organization);
+        create(&api, &network, &api.api_key, "/resources", calls::resource()).await?;
         create_policy(&api, &network).await?;
         let receiver = Receiver::start(network.receiver()).await?;
         let url = format!("http://{}/", network.receiver());

@@ -73,7 +73,7 @@ async fn register(world: &World) -> io::Result<()> {
     });
     create(api, network, &api.api_key, "/resources", body).await?;
     let rule = json!({
-        "effect": "deny", "target_services": [resource()], "tools": [TOOL],
+        "effect": "deny", "resources": [UPSTREAM], "tools": [TOOL],
         "condition": "call.arguments.body.forbidden == true",
     });
     let body = json!({"name": UPSTREAM, "rules": [rule]});

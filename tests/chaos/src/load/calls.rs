@@ -20,6 +20,7 @@ use crate::{
 };
 
 const TARGET: &str = "https://pay.chaos.test";
+const RESOURCE_NAME: &str = "Payments";
 /// The tool, and the scope that it needs.
 const TOOL: &str = "refund";
 /// The number of clients that share a caller's token.
@@ -32,13 +33,25 @@ const SENT_MAX: usize = 3;
 const PAUSE_MS: std::ops::Range<u64> = 10..60;
 const REST_MS: std::ops::Range<u64> = 1_000..3_000;
 
+/// Returns the resource for the calls. Register it first, because that revokes its earlier tokens.
+pub fn resource() -> Value {
+    let schema = json!({"properties": {"cents": {"type": "integer"}}, "required": ["cents"]});
+    json!({
+        "identifier": TARGET, "name": RESOURCE_NAME, "scopes": [{"name": TOOL}],
+        "tools": [{"name": TOOL, "scope": TOOL, "input_schema": schema}],
+    })
+}
+
 /// Returns the call rules that the checker assumes.
 pub fn rules() -> [Value; 2] {
     let condition = format!("call.arguments.cents > {UNREVIEWED_MAX_CENTS}");
     [
-        json!({"effect": "require_approval", "tools": [TOOL], "condition": condition}),
         json!({
-            "effect": "throttle", "name": "refunds", "target_services": [TARGET], "tools": [TOOL],
+            "effect": "require_approval", "resources": [RESOURCE_NAME], "tools": [TOOL],
+            "condition": condition,
+        }),
+        json!({
+            "effect": "throttle", "name": "refunds", "resources": [RESOURCE_NAME], "tools": [TOOL],
             "per": "agent", "cost": "call.arguments.cents", "limit": BUDGET_CENTS, "window_seconds": 86_400,
         }),
     ]
@@ -166,6 +179,7 @@ impl<'a> Caller<'a> {
         let body = json!({
             "tool": TOOL, "arguments": {"cents": cents}, "target_service": TARGET,
             "required_scope": [TOOL], "attempt_id": format!("{id:016x}"), "approval_id": approval,
+            "organization_id": self.world.api().organization, "environment": "live",
         });
         let from = self.world.recorder().now();
         let written = self.world.post(&self.token, node, "/calls", &body, &Extra::default()).await;

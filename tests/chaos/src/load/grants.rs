@@ -57,10 +57,12 @@ impl World {
     async fn resource(&self, agent: &str, rng: &mut fastrand::Rng) -> Option<(String, String)> {
         let key = &self.api().api_key;
         while !self.stopped() {
-            // An earlier attempt with an unknown outcome may have taken its URL.
-            let url = format!("https://mcp-{}.chaos.test/mcp", self.pool().new_number());
+            // An earlier attempt with an unknown outcome may have taken its URL and name.
+            let number = self.pool().new_number();
+            let url = format!("https://mcp-{number}.chaos.test/mcp");
             let body = json!({
-                "identifier": url, "name": "Tools", "agent_id": agent, "token_ttl": TTL_S,
+                "identifier": url, "name": format!("Tools {number}"),
+                "agent_id": agent, "token_ttl": TTL_S,
                 "scopes": [{"name": SCOPE}], "default_scope": [SCOPE], "allowed_people": "everyone",
             });
             let node = self.any_node(rng);

@@ -64,8 +64,10 @@ async fn race_single_use(world: &World, host: &Host, rng: &mut fastrand::Rng) {
     };
     let send = |world: World, node| {
         let attempt = format!("{:032x}", fastrand::u128(..));
-        let body =
-            json!({"token": issued.body["token"], "target_service": target, "attempt_id": attempt});
+        let body = json!({
+            "token": issued.body["token"], "target_service": target, "attempt_id": attempt,
+            "organization_id": world.api().organization, "environment": "live",
+        });
         async move {
             world
                 .post(&world.api().api_key, node, "/tokens/consume", &body, &Extra::default())
