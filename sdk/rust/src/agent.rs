@@ -246,7 +246,7 @@ pub struct TokenRequest {
 }
 
 impl TokenRequest {
-    /// Restricts the token to one resource, by URL or name. Without this, any resource that
+    /// Restricts the token to one resource, by identifier. Without this, any resource that
     /// receives the token can replay it at any other.
     pub fn resource(self, resource: &str) -> Self {
         self.with("resource", resource)
@@ -269,7 +269,8 @@ impl TokenRequest {
     }
 
     /// Binds the token to one call (RFC 9396): `[{"type": TOOL, "arguments": {…}}]`. Such a token is
-    /// single-use, lasts at most five minutes, and is never cached. It needs a [`Self::resource`].
+    /// single-use, lasts at most five minutes, and is never cached. It needs a [`Self::resource`]
+    /// that is registered, or the request fails with the code `unknown_resource`.
     pub fn details(self, details: &Value) -> Self {
         self.with("authorization_details", details.to_string())
     }

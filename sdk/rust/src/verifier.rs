@@ -42,7 +42,7 @@ pub struct Verifier {
 
 impl Verifier {
     /// Creates a verifier that accepts live tokens from `organization` (`org_…`) for `service`, the
-    /// URL or name that agents request as their resource.
+    /// identifier that agents request as their resource. A resource's name is never resolved.
     ///
     /// # Errors
     /// If `service` or `organization` is not a single valid identifier.
@@ -53,7 +53,7 @@ impl Verifier {
             || ["any", "*"].contains(&service.to_lowercase().as_str())
         {
             return Err(Error::configuration(
-                "a verifier needs its own resource URL or name, at most 200 characters long. \
+                "a verifier needs its own resource identifier, at most 200 characters long. \
                  Otherwise other resources could replay their tokens to it",
             ));
         }
@@ -136,8 +136,8 @@ impl Verifier {
     }
 
     /// Verifies and consumes a single-use token. Only one call succeeds across the cluster. Build
-    /// `details` from the request you are about to execute; `None` accepts only a token without
-    /// details.
+    /// `details` from the request you are about to execute, as `[{"type": TOOL, "arguments": {…}}]`.
+    /// `None` accepts only a token without details.
     ///
     /// # Errors
     /// As [`Verifier::verify`]. After `Unavailable` or cancellation, the token may have been
@@ -170,8 +170,9 @@ impl Verifier {
     ///
     /// # Errors
     /// As [`Verifier::verify`], or of kind `InvalidRequest` if the node rejects the tool's name or
-    /// arguments. After `Unavailable` or cancellation, the call may have been charged, but you must
-    /// not run it.
+    /// arguments, or with the [code](Error::code) `unknown_resource` if the service is not a
+    /// registered resource. After `Unavailable` or cancellation, the call may have been charged, but
+    /// you must not run it.
     pub async fn decide(
         &self,
         token: &str,
