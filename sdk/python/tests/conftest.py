@@ -5,7 +5,13 @@ from collections.abc import Iterator
 import pytest
 from authrai._pytest_plugin import authrai as authrai
 from authrai.testing import DevNode
-from relay import Relay, serving
+from relay import SERVICE, Relay, serving
+
+
+@pytest.fixture(scope="session", autouse=True)
+def service(authrai: DevNode) -> None:
+    """Registers the shared service before any test gets a token for it, which registering would revoke."""
+    authrai.resource(SERVICE, "a b calls.run db.read db.write pay", name="Reports")
 
 
 @pytest.fixture

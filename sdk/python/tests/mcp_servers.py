@@ -3,6 +3,7 @@
 import json
 import socket
 import threading
+import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -23,9 +24,15 @@ class Server:
     node: DevNode
     url: str
     ran: list[Any]
+    mcp: Any = None
+    resource_id: str | None = None
 
     def token(self, scope: str, **options: Any) -> str:
-        return self.node.agent("mcp.*").token(scope, **{"resource": self.url, **options}).text
+        return (
+            self.node.agent("mcp.*", name=f"mcp-{uuid.uuid4().hex}")
+            .token(scope, **{"resource": self.url, **options})
+            .text
+        )
 
     def post(self, token: str | None, body: Any, **headers: str) -> httpx2.Response:
         bearer = {"Authorization": f"Bearer {token}"} if token else {}
@@ -51,11 +58,17 @@ def protected(framework: str, verifier: Verifier, **rules: Any) -> Any:
 def serving(
     build: Callable[[Verifier, list[Any]], Any], node: DevNode, stateless: bool = True, **options: Any
 ) -> Iterator[Server]:
-    """`build` gets a verifier with these options, and a list in which its tools record that they ran."""
+    """`build` gets a verifier with these options, and a list in which its tools record that they ran.
+
+    The server's URL is registered as a resource, unless the options name another service.
+    """
     with socket.create_server(("127.0.0.1", 0)) as listener:
         served = Server(node, f"http://127.0.0.1:{listener.getsockname()[1]}/mcp", [])
         defaults: Any = {"url": node.url, "service": served.url, "organization": node.organization}
         built = build(Verifier(**defaults | options), served.ran)
+        served.mcp = built
+        if "service" not in options:
+            served.resource_id = node.resource(served.url, "mcp.read mcp.write")
         application = built.streamable_http_app if isinstance(built, mcp.ProtectedServer) else built.http_app
         server = uvicorn.Server(
             uvicorn.Config(application(stateless_http=stateless, json_response=True), log_config=None)
@@ -68,3 +81,6 @@ def serving(
         finally:
             server.should_exit = True
             thread.join()
+            if served.resource_id:
+                # A later server may get the same port.
+                node.request("DELETE", f"/v1/resources/{served.resource_id}")

@@ -113,7 +113,8 @@ class Relay:
     def agent(self, scope: str, **options: Any) -> Agent:
         env = self.node.agent_env(scope)
         id, secret = env["AUTHRAI_CLIENT_ID"], env["AUTHRAI_CLIENT_SECRET"]
-        return Agent(self.url, issuer=self.node.url, client_id=id, client_secret=secret, **options)
+        options = {"issuer": self.node.url, "organization": self.node.organization, **options}
+        return Agent(self.url, client_id=id, client_secret=secret, **options)
 
     def verifier(self, **options: Any) -> Verifier:
         options = {"timeout": 4 * PATIENCE, **options}

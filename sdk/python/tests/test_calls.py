@@ -30,7 +30,7 @@ def policy(authrai: DevNode) -> None:
     rules = [
         {"effect": "deny", "tools": ["calls.drop"], "message": "Nothing is dropped here."},
         {"effect": "require_approval", "tools": ["calls.send"]},
-        {"effect": "throttle", "tools": ["calls.spend"], "target_services": [SERVICE], **budget},
+        {"effect": "throttle", "tools": ["calls.spend"], "resources": ["Reports"], **budget},
     ]
     authrai.request("POST", "/v1/policies", {"name": "Calls", "rules": rules})
 

@@ -26,15 +26,22 @@ from pydantic import BaseModel, Field, PlainSerializer, SecretStr
 from relay import Relay
 
 BANK = "https://bank.guard.example"
+VAULT = "https://vault.guard.example"
+"""Every call here needs approval."""
+
+
+@pytest.fixture(scope="module", autouse=True)
+def resources(authrai: DevNode) -> None:
+    authrai.resource(BANK, "guard.fee guard.mail guard.pay guard.spend other.pay", name="Guard bank")
+    authrai.resource(VAULT, "guard.ask guard.twice", name="Guard vault")
 
 
 @pytest.fixture(scope="module")
 def agent(authrai: DevNode) -> Agent:
     rules = [
-        {"effect": "require_approval", "scopes": ["guard.ask"], "tools": ["*"]},
+        {"effect": "require_approval", "resources": ["Guard vault"], "tools": ["*"]},
         {"effect": "require_approval", "scopes": ["guard.twice"]},
-        {"effect": "require_approval", "scopes": ["guard.twice"], "tools": ["*"]},
-        {"effect": "deny", "scopes": ["guard.fee"], "tools": ["charge"], "condition": "call.arguments.fee > 0.5"},
+        {"effect": "deny", "resources": ["Guard bank"], "tools": ["charge"], "condition": "call.arguments.fee > 0.5"},
     ]
     authrai.request("POST", "/v1/policies", {"name": "Guards", "rules": rules})
     return authrai.agent("guard.*")
@@ -139,7 +146,7 @@ def test_a_denied_function_does_not_run(agent: Agent) -> None:
 
 
 def test_an_approval_counts_only_for_the_same_id_and_arguments(agent: Agent, authrai: DevNode) -> None:
-    guarded = agent.guard("guard.ask", resource=BANK)(pay)
+    guarded = agent.guard("guard.ask", resource=VAULT)(pay)
     with pytest.raises(ApprovalRequired) as pending, GuardedCall("order-8", wait=False):
         guarded(5)
     authrai.approve(pending.value.approval_id)
@@ -211,7 +218,7 @@ def test_one_approval_runs_a_function_once(agent: Agent, authrai: DevNode, name:
         local()
         raise OSError(token.headers)
 
-    guarded = agent.guard("guard.ask", resource=BANK)(locals()[name])
+    guarded = agent.guard("guard.ask", resource=VAULT)(locals()[name])
 
     def attempt(_: int) -> str | None:
         with suppress(ApprovalRequired, OSError), GuardedCall("once", wait=False) as call:
@@ -262,14 +269,14 @@ def test_a_waiting_call_asks_for_each_approval_once(agent: Agent, authrai: DevNo
         authrai.approve(approval.approval_id)
 
     waiting = relay.agent("guard.twice", on_approval=approve)
-    assert waiting.guard("guard.twice", resource=BANK, tool="wipe")(lambda: "ran")() == "ran"
+    assert waiting.guard("guard.twice", resource=VAULT, tool="wipe")(lambda: "ran")() == "ran"
     assert [it.json.get("approval_id") for it in relay.seen if it.path == "/v1/calls"] == [None, announced[1]]
     assert len(set(announced)) == len(announced) == 2
 
 
 @pytest.mark.parametrize("function", [pay, lambda cents: None], ids=["token", "no token"])
 def test_a_denial_has_the_reviewers_reason_and_no_advice(agent: Agent, authrai: DevNode, function: Any) -> None:
-    guarded, call = agent.guard("guard.ask", resource=BANK, tool="pay")(function), GuardedCall(wait=False)
+    guarded, call = agent.guard("guard.ask", resource=VAULT, tool="pay")(function), GuardedCall(wait=False)
     with pytest.raises(ApprovalRequired) as pending, call:
         guarded(5)
     authrai.deny(pending.value.approval_id, "Schon zurückgezahlt")
@@ -284,7 +291,7 @@ def test_a_waiting_call_fails_if_its_budget_is_spent_meanwhile(authrai: DevNode,
         authrai.approve(approval.approval_id)
 
     agent = relay.agent("guard.spend", on_approval=spend_and_approve)
-    own = {"agents": [agent.id], "tools": ["spend"], "target_services": [BANK]}
+    own = {"agents": [agent.id], "tools": ["spend"], "resources": ["Guard bank"]}
     rules = [
         {**own, "effect": "require_approval", "condition": "call.arguments.cents > 1"},
         {**own, "effect": "throttle", "name": "once", "per": "agent", "limit": 1, "window_seconds": 86400},

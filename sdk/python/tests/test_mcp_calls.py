@@ -48,8 +48,8 @@ def post_office(framework: str, verifier: Verifier, ran: list[Any]) -> Any:
 @pytest.fixture(scope="module", autouse=True)
 def policy(authrai: DevNode) -> None:
     rules = [
-        {"effect": "require_approval", "scopes": ["mcp.*"], "tools": ["mail", "other_mail"]},
-        {"effect": "deny", "scopes": ["mcp.*"], "tools": ["stream"], "condition": "call.arguments.count > 2"},
+        {"effect": "require_approval", "agents": ["mcp-*"], "tools": ["mail", "other_mail"]},
+        {"effect": "deny", "agents": ["mcp-*"], "tools": ["stream"], "condition": "call.arguments.count > 2"},
     ]
     authrai.request("POST", "/v1/policies", {"name": "Mail", "rules": rules})
 
@@ -79,6 +79,30 @@ def test_the_reviewer_sees_the_arguments_after_validation_and_with_defaults(serv
     assert server.told(token, "mail", **sent) == "Sent."
     assert held(server, server.told(token, "mail", **sent))["id"] != approval["id"]
     assert server.ran == [("eve", 2, 0.5, True)]
+
+
+def test_the_tool_list_describes_the_arguments_that_the_server_sends(server: Server) -> None:
+    tools = asyncio.run(server.mcp.tool_list())
+    scopes = {tool["name"]: tool["scope"] for tool in tools}
+    assert scopes == {"mail": "mcp.write", "nested": "mcp.read", "ping": "mcp.read"}
+    assert tools[0]["input_schema"]["properties"] == {
+        "from": {"type": "string"},
+        "copies": {"type": "integer"},
+        "rate": {"type": "number", "default": 0.5},
+    }
+
+    server.node.request("PATCH", f"/v1/resources/{server.resource_id}", {"tools": tools})
+    told = server.told(server.token("mcp.read mcp.write"), "mail", **{"from": "eve", "copies": 2})
+    assert held(server, told)["status"] == "pending"
+
+
+def test_an_unregistered_server_runs_no_tool_and_says_why(server: Server, caplog: pytest.LogCaptureFixture) -> None:
+    server.node.request("DELETE", f"/v1/resources/{server.resource_id}")
+    server.resource_id = None
+
+    told = server.told(server.token("mcp.read"), "ping")
+    assert told.startswith("The call has not run.") and server.url in told
+    assert "unknown_resource" in caplog.text and server.ran == []
 
 
 def test_a_call_that_fails_validation_is_not_sent_to_a_reviewer(server: Server) -> None:

@@ -8,7 +8,7 @@ import agents
 import pydantic_ai
 import pytest
 from agents.testing import ScriptedModel, assistant_message, function_call
-from authrai import ConfigurationError, Guard, openai_agents
+from authrai import ConfigurationError, Guard, openai_agents, tool_list
 from authrai.langchain import GuardMiddleware, guarded_tool
 from authrai.pydantic_ai import GuardCapability, GuardedToolset
 from authrai.testing import DevNode
@@ -29,7 +29,8 @@ SCHEMA = {"type": "object", "properties": {"cents": {"type": "integer"}, "token"
 def guard(authrai: DevNode) -> Guard:
     """Allows only the converted arguments with their default, and nothing else beside them."""
     exact = "size(call.arguments) == 2 && call.arguments.cents == 5 && call.arguments.token == 'EUR'"
-    rule = {"effect": "deny", "target_services": [SHOP], "tools": ["refund"], "message": "Only five cents."}
+    authrai.resource(SHOP, "ready.refund", name="Ready shop")
+    rule = {"effect": "deny", "resources": ["Ready shop"], "tools": ["refund"], "message": "Only five cents."}
     authrai.request("POST", "/v1/policies", {"name": "Five cents", "rules": [{**rule, "condition": f"!({exact})"}]})
     return authrai.agent("ready.refund").guard("ready.refund", resource=SHOP)
 
@@ -137,10 +138,63 @@ def with_model(request: Small) -> str:
     return refund(request.cents)
 
 
+# How to guard each kind of tool and run it, and the names under which rules see its arguments.
+LISTED: dict[str, tuple[Callable[[Guard], Any], Callable[..., str], list[str]]] = {
+    "structured": (lambda guard: guarded_tool(STRUCTURED, guard), in_langchain, ["cents", "token"]),
+    "subclass": (lambda guard: guarded_tool(Subclass(), guard), in_langchain, ["cents", "token"]),
+    "json-schema": (lambda guard: guarded_tool(UNVALIDATED, guard), in_langchain, ["cents", "token"]),
+    "langchain-function": (
+        lambda guard: StructuredTool.from_function(guard(aliased), name="refund"),
+        in_langchain,
+        ["amount"],
+    ),
+    "openai": (
+        lambda guard: openai_agents.guarded_tool(agents.function_tool(aliased, name_override="refund"), guard),
+        in_openai,
+        ["amount"],
+    ),
+    "openai-function": (
+        lambda guard: openai_agents.guarded_tool(guard(aliased), name_override="refund"),
+        in_openai,
+        ["amount"],
+    ),
+    "openai-raw": (lambda guard: openai_agents.guarded_tool(RAW, guard), in_openai, ["cents", "token"]),
+    "pydantic": (lambda guard: GuardedToolset(toolset_of(aliased), guard), in_pydantic, ["amount"]),
+    "pydantic-model": (lambda guard: GuardedToolset(toolset_of(with_model), guard), in_pydantic, ["request"]),
+    "pydantic-raw": (lambda guard: GuardedToolset(RAW_TOOLSET, guard), in_pydantic, ["cents", "token"]),
+}
+
+
+def toolset_of(function: Any) -> Any:
+    return pydantic_ai.FunctionToolset[Any]([pydantic_ai.Tool(function, name="refund")])
+
+
+@pytest.mark.parametrize("kind", LISTED)
+def test_the_listed_schema_has_exactly_the_names_that_the_adapter_sends(authrai: DevNode, kind: str) -> None:
+    guarded_with, run, names = LISTED[kind]
+    resource = f"https://{kind}.listed.example"
+    tool = guarded_with(authrai.agent("ready.refund").guard("ready.refund", resource=resource))
+
+    listed: Any = tool_list([tool])
+    assert list(listed[0]["input_schema"]["properties"]) == names
+
+    authrai.resource(resource, "ready.refund", tools=listed)
+    assert run(tool, {"cents": 5}) == "Paid 5."
+
+
+@pytest.mark.parametrize("kind", LISTED)
+def test_an_unregistered_resource_fails_the_run(authrai: DevNode, kind: str) -> None:
+    guarded_with, run, _ = LISTED[kind]
+    tool = guarded_with(authrai.agent("ready.refund").guard("ready.refund", resource="https://unregistered.example"))
+    with pytest.raises(Exception, match=r"unknown_resource"):
+        run(tool, {"cents": 5})
+
+
 @pytest.mark.parametrize("kind", ["openai", "pydantic", "pydantic with a model"])
 def test_rules_never_see_a_default_in_place_of_a_renamed_argument(authrai: DevNode, kind: str) -> None:
     resource = f"https://{kind.replace(' ', '-')}.example"
-    rule = {"effect": "deny", "target_services": [resource], "tools": ["*"], "condition": "call.arguments.cents > 5"}
+    id = authrai.resource(resource, "ready.refund")
+    rule = {"effect": "deny", "resources": [id], "tools": ["*"], "condition": "call.arguments.cents > 5"}
     authrai.request("POST", "/v1/policies", {"name": kind, "rules": [rule]})
     guard = authrai.agent("ready.refund").guard("ready.refund", resource=resource)
     if kind == "openai":
@@ -148,8 +202,7 @@ def test_rules_never_see_a_default_in_place_of_a_renamed_argument(authrai: DevNo
         told = in_openai(openai_agents.guarded_tool(tool, guard), {"cents": 6})
     else:
         function: Any = with_model if "model" in kind else aliased
-        toolset = pydantic_ai.FunctionToolset[Any]([pydantic_ai.Tool(function, name="refund")])
-        told = in_pydantic(GuardedToolset(toolset, guard), {"cents": 6})
+        told = in_pydantic(GuardedToolset(toolset_of(function), guard), {"cents": 6})
     assert "call_denied" in told
 
 
@@ -170,10 +223,11 @@ def test_a_langchain_tool_that_could_skip_its_guard_is_rejected(guard: Guard) ->
 
 
 def test_a_single_input_is_shown_under_its_name(authrai: DevNode) -> None:
-    rule = {"effect": "deny", "tools": ["shout"], "condition": "call.arguments.tool_input != 'hello'"}
-    authrai.request("POST", "/v1/policies", {"name": "Polite", "rules": [rule]})
-    guard = authrai.agent("ready.shout").guard("ready.shout", resource=SHOP, tool="shout")
+    guard = authrai.agent("ready.shout").guard("ready.shout", resource="https://shout.example", tool="shout")
     tool = guarded_tool(Tool("refund", lambda text: text.upper(), "Shouts."), guard)
+    id = authrai.resource("https://shout.example", "ready.shout", tools=tool_list([tool]))
+    rule = {"effect": "deny", "resources": [id], "tools": ["*"], "condition": "call.arguments.tool_input != 'hello'"}
+    authrai.request("POST", "/v1/policies", {"name": "Polite", "rules": [rule]})
     assert in_langchain(tool, {"__arg1": "hello"}) == "HELLO"
     assert "denies" in in_langchain(tool, {"__arg1": "go away"})
 

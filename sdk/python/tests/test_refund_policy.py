@@ -35,6 +35,8 @@ Refund = Callable[[Any], str]
 def node() -> Iterator[DevNode]:
     """The first rule applies to every agent, so it needs its own node."""
     with DevNode() as node:
+        schema = {"properties": {"order": {"type": "integer"}, "cents": {"type": "integer"}}, "required": ["cents"]}
+        node.resource(PAY, SCOPE, name="Pay", tools=[{"name": "refund", "scope": SCOPE, "input_schema": schema}])
         AuthRAI(node.url, node.api_key).policies.create(**POLICY)
         yield node
 

@@ -38,8 +38,9 @@ THREAD: Any = {"configurable": {"thread_id": "1"}}
 
 @pytest.fixture(scope="module", autouse=True)
 def policy(authrai: DevNode) -> None:
+    authrai.resource(BANK, SCOPE, name="Bank")
     rules = [
-        {"effect": effect, "scopes": [SCOPE], "tools": ["refund"], "condition": f"call.arguments.cents > {cents}"}
+        {"effect": effect, "resources": ["Bank"], "tools": ["refund"], "condition": f"call.arguments.cents > {cents}"}
         for effect, cents in [("deny", 100_000), ("require_approval", 100)]
     ]
     authrai.request("POST", "/v1/policies", {"name": "Limits of refunds", "rules": rules})
@@ -153,7 +154,7 @@ def test_an_agent_that_is_revoked_while_it_waits_tells_the_model(
 def test_an_expired_approval_and_a_throttle_reach_the_model(
     tool: str, tmp_path: Path, authrai: DevNode, env: dict[str, str]
 ) -> None:
-    own = {"agents": [env["AUTHRAI_CLIENT_ID"]], "target_services": [BANK], "tools": ["refund"]}
+    own = {"agents": [env["AUTHRAI_CLIENT_ID"]], "resources": ["Bank"], "tools": ["refund"]}
     rules = [
         {**own, "effect": "require_approval", "approval_ttl": 1, "condition": "call.arguments.order == 9"},
         {**own, "effect": "throttle", "name": "few", "per": "agent", "limit": 1, "window_seconds": 3600},

@@ -21,8 +21,9 @@ from authrai.testing import DevNode
 from langchain_core.tools import StructuredTool
 
 PAGE = (Path(__file__).parents[3] / "docs" / "tools.md").read_text()
-GUARD, PLAIN, LANGCHAIN, RESUME, LANGGRAPH, OPENAI, WAKE, PYDANTIC, WOKEN, READY_MADE, WITH_TOKEN, SERVICE = re.findall(
-    r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL
+BLOCKS = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+GUARD, PLAIN, LIST, LANGCHAIN, RESUME, LANGGRAPH, OPENAI, WAKE, PYDANTIC, WOKEN, READY_MADE, WITH_TOKEN, SERVICE = (
+    BLOCKS
 )
 CALLS = {"call_1": {"order": 8, "cents": 14900}}
 
@@ -87,6 +88,11 @@ def test_a_plain_call_is_paid_immediately_or_after_approval_or_not_at_all(reader
     assert reader.printed[-1] == "Order 8 is refunded."
     with pytest.raises(RateLimited):
         reader.names["refund"](9, 60000)
+
+
+def test_the_tool_list_is_printed_as_shown(reader: Reader) -> None:
+    reader.run(LIST)
+    assert f"```text\n{reader.printed[-1]}\n```" in PAGE
 
 
 def test_the_service_pays_only_what_the_token_is_for_and_only_once(reader: Reader) -> None:

@@ -31,6 +31,7 @@ from .errors import (
 )
 from .guard import Guard, GuardedCall
 from .token import Token
+from .tools import tool_list
 
 # The clients depend on libraries that are slow to import, so their modules are loaded lazily.
 _MODULES = {
@@ -91,5 +92,6 @@ __all__ = [
     "Unavailable",
     "Verifier",
     "tool_details",
+    "tool_list",
     "verify_webhook",
 ]

@@ -6,7 +6,7 @@ import functools
 import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from inspect import Parameter
-from types import NoneType, SimpleNamespace, UnionType
+from types import GenericAlias, NoneType, SimpleNamespace, UnionType
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 from .errors import ConfigurationError, InvalidRequest
@@ -75,6 +75,10 @@ class Parameters:
             arguments.update(more)
         return arguments
 
+    def schema(self) -> dict[str, Any]:
+        """Returns the JSON schema of what `arguments` returns."""
+        return _schema_of(self._function, [self._signature.parameters[name] for name in self._shown])
+
     def _reject_data(self, name: str, value: object) -> None:
         """An omitted parameter stays in the tool's schema, so a model could fill it in without review."""
         from ._json_form import is_data
@@ -96,15 +100,48 @@ class Parameters:
     def _shown(self) -> list[str]:
         # Deferred to the first call, because an annotation may name a class that is defined after the function.
         parameters = [it for it in self._signature.parameters.values() if it.name not in self._omit]
-        return [it.name for it in parameters if not _is_injected(self._type_of(it))]
+        return [it.name for it in parameters if not _is_injected(_type_of(self._function, it))]
 
-    def _type_of(self, parameter: Parameter) -> object:
-        alone = SimpleNamespace(__annotations__={"it": parameter.annotation})
-        names = getattr(inspect.unwrap(self._function), "__globals__", {})
-        try:
-            return get_type_hints(alone, names, include_extras=True)["it"]
-        except (AttributeError, NameError, TypeError):
-            return None
+
+def schema_of_function(function: Callable[..., Any]) -> dict[str, Any]:
+    """Returns the JSON schema of an unguarded function's parameters, except those that a framework injects."""
+    parameters = inspect.signature(function).parameters.values()
+    shown = [parameter for parameter in parameters if not _is_injected(_type_of(function, parameter))]
+    return _schema_of(function, shown)
+
+
+def _schema_of(function: Callable[..., Any], parameters: Sequence[Parameter]) -> dict[str, Any]:
+    from ._schemas import Argument, schema_of
+
+    arguments = []
+    is_open = False
+    for parameter in parameters:
+        annotation = _type_of(function, parameter)
+        if parameter.kind is Parameter.VAR_KEYWORD:
+            is_open = True
+        elif parameter.kind is Parameter.VAR_POSITIONAL:
+            arguments.append(Argument(parameter.name, GenericAlias(list, annotation)))
+        elif not _is_declared_receiver(function, parameter):
+            arguments.append(Argument(parameter.name, annotation, parameter.default))
+    return schema_of(arguments, is_open=is_open)
+
+
+def _is_declared_receiver(function: Callable[..., Any], parameter: Parameter) -> bool:
+    owner = getattr(function, "__qualname__", "").rpartition(".")[0]
+    is_in_class = bool(owner) and not owner.endswith("<locals>")
+    return is_in_class and parameter.name in ("self", "cls")
+
+
+def _type_of(function: Callable[..., Any], parameter: Parameter) -> object:
+    """Returns `Any` if the annotation is missing or cannot be resolved."""
+    if parameter.annotation is Parameter.empty:
+        return Any
+    alone = SimpleNamespace(__annotations__={"it": parameter.annotation})
+    names = getattr(inspect.unwrap(function), "__globals__", {})
+    try:
+        return get_type_hints(alone, names, include_extras=True)["it"]
+    except (AttributeError, NameError, TypeError):
+        return Any
 
 
 def _is_injected(hint: object) -> bool:

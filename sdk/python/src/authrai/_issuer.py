@@ -6,7 +6,7 @@ import json
 import time
 import uuid
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 from urllib.parse import urlsplit
@@ -15,6 +15,7 @@ from ._decisions import decide
 from ._identity import Identity
 from ._scope import covers
 from ._settings import node_urls, web_url
+from ._tenant import Tenant, tenant_of
 from ._transport import Call, Transport, json_of
 from .calls import Attempt, Decision
 from .details import Details
@@ -69,6 +70,7 @@ class Issuer:
         client_id: str | None,
         identity: Identity,
         *,
+        organization: str | None,
         timeout: float,
         ca_file: str | None,
         allow_http: bool,
@@ -78,8 +80,13 @@ class Issuer:
         self.client_id = client_id
         self._path = web_url(self.url, "The issuer").path
         self._identity = identity
+        self._organization = organization
         origins = [urlsplit(node)._replace(path="").geturl() for node in nodes]
         self._transport = Transport(origins, timeout=timeout, ca_file=ca_file, allow_http=allow_http)
+
+    def tenant(self) -> Tenant:
+        """Returns the agent's tenant. It comes from the configuration, and never from a token."""
+        return tenant_of(self._path, self._organization)
 
     async def token(self, request: TokenRequest, approval_id: str | None) -> Token:
         """Requests a token once. Raises `Denied` if a requested scope was not granted."""
@@ -99,7 +106,7 @@ class Issuer:
 
     async def decide(self, token: Token, attempt: Attempt) -> Decision:
         """Decides a call that the agent is about to run itself."""
-        conditions = {"target_service": str(token.resource)}
+        conditions = {"target_service": str(token.resource), **asdict(self.tenant())}
         return await decide(self._transport, token.text, attempt, conditions, self._transport.timeout)
 
     async def consume(self, token: Token) -> None:
@@ -109,8 +116,11 @@ class Issuer:
             "target_service": token.resource,
             "authorization_details": token.details,
             "attempt_id": str(uuid.uuid4()),
+            **asdict(self.tenant()),
         }
         verdict = json_of(await self._transport.request(Call("POST", "/v1/tokens/consume", json=body)))
+        if verdict.get("reason") in ("wrong_organization", "wrong_environment"):
+            raise ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.")
         if verdict.get("valid") is not True:
             raise Denied(f"This call's token is no longer valid ({verdict.get('reason')}).", code="invalid_token")
 

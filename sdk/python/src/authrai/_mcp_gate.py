@@ -29,7 +29,8 @@ from ._json_form import as_declared, distinct
 from ._scope import MAX_SCOPES, NO_SCOPE, NoScope, Scope, covers, scopes_of
 from ._settings import variable, web_url
 from .caller import Caller
-from .errors import AuthRAIError, ConfigurationError, InsufficientScope, InvalidRequest, InvalidToken
+from .errors import UNKNOWN_RESOURCE, AuthRAIError, ConfigurationError, InsufficientScope, InvalidRequest, InvalidToken
+from .tools import Declaration
 from .verifier import Verifier
 
 # The MCP SDK's default limit.
@@ -75,6 +76,10 @@ class Rules:
             "claims": to_jsonable_python(dataclasses.asdict(caller)),
         }
 
+    def declaration(self, tool: str, description: str | None, schema: Mapping[str, Any]) -> Declaration:
+        """Describes a tool that is listed in `tool_scopes`."""
+        return Declaration(self.verifier.service, tool, self.tool_scopes[tool], description, schema)
+
     async def rejection(self, tool: str, arguments: Mapping[str, Any], schema: Mapping[str, Any]) -> str | None:
         """Decides a call. Returns `None` if the tool may run, and otherwise the text of the error result.
 
@@ -93,8 +98,10 @@ class Rules:
         except (InsufficientScope, InvalidRequest, InvalidToken) as error:
             return f"The call has not run. {error.message}"
         except AuthRAIError as error:
-            # The cause includes node URLs, so it goes only to the log.
             log.error("Did not run %s, because the call could not be decided: %s", tool, error)
+            if error.code == UNKNOWN_RESOURCE:
+                return f"The call has not run. {error.message}"
+            # Other causes include node URLs, so they go only to the log.
             return "The call has not run, because it cannot be authorized right now. Try again later."
         return None if decision.decision == "allowed" else decision.text
 

@@ -16,7 +16,7 @@ class TokenOptions(TypedDict, total=False):
     """Keyword arguments accepted by every method that requests a token."""
 
     resource: str | None
-    """The URL or name of the resource that the token is for. If omitted, every resource accepts the token."""
+    """The identifier of the token's resource, never its name. If omitted, every resource accepts the token."""
     ttl: int | None
     """The token's lifetime in seconds. Defaults to 300."""
     intent: str | None

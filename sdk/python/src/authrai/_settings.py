@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import os
+import re
 from collections.abc import Sequence
 from urllib.parse import SplitResult, urlsplit
 
@@ -41,6 +42,16 @@ def web_url(text: str, name: str) -> SplitResult:
     except (AttributeError, TypeError, ValueError):
         pass
     raise ConfigurationError(f"{name} must be a URL such as https://host.example, without credentials or a query.")
+
+
+def resource_identifier(text: object) -> str:
+    """Rejects anything but an absolute URI, because only a registered identifier can be the target of a call."""
+    if isinstance(text, str) and re.fullmatch(r"[A-Za-z][A-Za-z0-9+.-]*:[!-~]+", text):
+        return text
+    raise ConfigurationError(
+        'A guard\'s `resource` must be the identifier of a registered resource, such as "https://store.example", '
+        "not its name or id. `authrai resource list` shows the identifiers."
+    )
 
 
 def require_encryption(url: SplitResult, allow_http: bool) -> None:

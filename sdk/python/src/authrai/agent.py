@@ -17,7 +17,7 @@ from ._issuer import Issuer, TokenRequest
 from ._options import OnApproval, TokenOptions
 from ._runtime import PerProcess, arun, run
 from ._scope import Scope, scopes_of
-from ._settings import require_encryption, required_variable, variable, web_url
+from ._settings import require_encryption, required_variable, resource_identifier, variable, web_url
 from ._tokens import Request, Tokens
 from ._transport import DEFAULT_TIMEOUT
 from .calls import Attempt
@@ -48,6 +48,8 @@ class Agent:
         client_secret: The agent's secret key (`sk_…`), which signs assertions and is never sent.
         assertion_file: A file containing a workload token. With no file and no key, GitHub Actions supplies one.
         issuer: The authorization server shown by `authrai login`. Defaults to the first URL.
+        organization: The agent's organization id (`org_…`). Guards need it if the issuer does not contain it, as with
+            `authrai dev`. Defaults to AUTHRAI_ORGANIZATION.
         on_approval: Called once per approval that a call waits for. By default, the approval URL is logged.
         timeout: The deadline in seconds for a request, including retries. Does not limit the wait for approval.
         ca_file: A PEM file with the CAs to trust. Defaults to AUTHRAI_CA_FILE.
@@ -65,13 +67,23 @@ class Agent:
         client_secret: str | None = None,
         assertion_file: str | os.PathLike[str] | None = None,
         issuer: str | None = None,
+        organization: str | None = None,
         on_approval: OnApproval | None = None,
         timeout: float = DEFAULT_TIMEOUT,
         ca_file: str | None = None,
         allow_http: bool = False,
     ) -> None:
         identity = identity_of(client_id, client_secret, assertion_file)
-        server = Issuer(url, issuer, client_id, identity, timeout=timeout, ca_file=ca_file, allow_http=allow_http)
+        server = Issuer(
+            url,
+            issuer,
+            client_id,
+            identity,
+            organization=organization or variable("AUTHRAI_ORGANIZATION"),
+            timeout=timeout,
+            ca_file=ca_file,
+            allow_http=allow_http,
+        )
         self._issuer = server
         self._tokens = PerProcess(lambda: Tokens(server))
         self._announced = PerProcess(_Announced)
@@ -138,7 +150,7 @@ class Agent:
         unless the body was a stream. Requests may raise the same errors as `token`.
 
         Args:
-            base_url: The URL that you call, if `resource` is a name or a different URL.
+            base_url: The URL that you call, if it differs from `resource`.
         """
         from .auth import Auth
 
@@ -171,11 +183,18 @@ class Agent:
         decided with the agent's cached token, which restrains the model but not a compromised process.
 
         Args:
+            resource: The identifier of a registered resource, never its name. If it is not registered, every call
+                raises `ConfigurationError` with the code `unknown_resource`. See `tool_list`.
             tool: The name that rules match. Defaults to the function's name.
             omit: Parameters that hold a handle, such as a client. Passing data in one is an error. `self` and
                 framework contexts are omitted automatically.
+
+        Raises:
+            ConfigurationError: `resource` is not a URL, or the agent's organization is unknown.
         """
-        options: TokenOptions = {"resource": _named(resource, "resource"), "ttl": ttl, "intent": intent}
+        options: TokenOptions = {"resource": resource_identifier(resource), "ttl": ttl, "intent": intent}
+        # Fails now instead of at the first call.
+        self._issuer.tenant()
         return Guard(self, self._issuer, scopes_of(scope), options, tool, omit)
 
     def delegate(self, scope: Scope, *, to: str, **options: Unpack[TokenOptions]) -> Token:

@@ -6,6 +6,9 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
+UNKNOWN_RESOURCE = "unknown_resource"
+"""The code of the `ConfigurationError` for a call whose resource is not registered."""
+
 
 class AuthRAIError(Exception):
     """Base class for all AuthRAI errors raised by the SDK.
@@ -49,7 +52,7 @@ class AuthRAIError(Exception):
 
 
 class ConfigurationError(AuthRAIError, ValueError):
-    """An argument or environment variable is missing, invalid or unsafe. Retrying will not help."""
+    """A setting is missing, invalid or unsafe, or a call's resource is not registered. Retrying will not help."""
 
     code = "configuration"
 
@@ -208,5 +211,8 @@ def _kind_of(status: int, body: Mapping[str, Any]) -> type[AuthRAIError]:
     # OAuth reports a plan's limit as `access_denied`.
     if body.get("code") == "plan_limit_reached":
         return PlanLimitReached
+    # Only the developer can register the resource, so this must not reach a model as an ordinary denial.
+    if body.get("code") == UNKNOWN_RESOURCE:
+        return ConfigurationError
     is_denial = body.get("code") in _DENYING_CODES or body.get("error") in _DENYING_OAUTH_ERRORS
     return Denied if is_denial else _BY_STATUS.get(status, AuthRAIError)

@@ -6,7 +6,7 @@ import functools
 import inspect
 import logging
 from collections.abc import Callable, Mapping
-from typing import Any, cast, get_type_hints
+from typing import TYPE_CHECKING, Any, cast, get_type_hints
 from weakref import WeakValueDictionary
 
 from fastmcp import FastMCP
@@ -24,8 +24,13 @@ from starlette.middleware import Middleware
 from starlette.routing import Route
 
 from ._mcp_gate import Gate, Rules
+from ._schemas import Argument, schema_of
 from ._scope import NoScope, Scope
+from .tools import entries_of
 from .verifier import Verifier
+
+if TYPE_CHECKING:
+    from . import params
 
 __all__ = ["ProtectedServer"]
 
@@ -65,6 +70,15 @@ class ProtectedServer(FastMCP[Any]):
         self._copies[id(copy)] = copy
         return copy
 
+    async def tool_list(self) -> list[params.Tool]:
+        """Returns the resource's `tools`, like `authrai.tool_list`, for the latest version of each in `tool_scopes`."""
+        declarations = []
+        for name in self._rules.tool_scopes:
+            if tool := await self.get_tool(name):
+                schema = _received_schema(tool)
+                declarations.append(self._rules.declaration(name, tool.title or tool.description, schema))
+        return entries_of(declarations)
+
     def _copy_of(self, name: str, tool: Tool) -> Tool:
         # A background task would run the original function, without a decision.
         inline: dict[str, Any] = {"task_config": TaskConfig(mode="forbidden")}
@@ -92,12 +106,24 @@ def _decided(rules: Rules, name: str, function: Callable[..., Any], run_in_threa
         result = await call_sync_fn_in_threadpool(call, arguments) if is_blocking else call(arguments)
         return await result if inspect.isawaitable(result) else result
 
-    hints = get_type_hints(decided, include_extras=True)
-    aliases = {
-        it.name: FieldInfo.from_annotated_attribute(hints.get(it.name, Any), it.default).alias or it.name
-        for it in inspect.signature(body).parameters.values()
-    }
+    aliases = {name: field.alias or name for name, field in _fields_of(decided).items()}
     return decided
+
+
+def _fields_of(function: Callable[..., Any]) -> dict[str, FieldInfo]:
+    hints = get_type_hints(function, include_extras=True)
+    return {
+        name: FieldInfo.from_annotated_attribute(hints.get(name, Any), parameter.default)
+        for name, parameter in inspect.signature(function).parameters.items()
+    }
+
+
+def _received_schema(tool: Tool) -> Mapping[str, Any]:
+    """Describes the arguments that rules see for a tool from `get_tool`."""
+    if not isinstance(tool, FunctionTool):
+        return tool.parameters
+    fields = _fields_of(tool.fn).items()
+    return schema_of(Argument(field.alias or name, field.annotation, field) for name, field in fields)
 
 
 class _Forwarder(Tool):

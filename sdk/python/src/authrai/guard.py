@@ -30,6 +30,7 @@ from .calls import Attempt
 from .details import Details, tool_details
 from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, Denied, InvalidRequest, ServerError, Unavailable
 from .token import Token
+from .tools import DECLARE, Declaration
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -148,7 +149,11 @@ class Guard:
         guarded: Callable[..., Any] = functools.wraps(action)(arun if inspect.iscoroutinefunction(function) else run)
         parameters.hide_token(guarded)
         vars(guarded)[MARK] = invocation
+        vars(guarded)[DECLARE] = lambda: [self._declaration(action.__name__, action.__doc__, parameters.schema())]
         return guarded
+
+    def _declaration(self, name: str, description: str | None, schema: Mapping[str, Any]) -> Declaration:
+        return Declaration(str(self._options["resource"]), self._tool or name, self._scope, description, schema)
 
     def __deepcopy__(self, memo: object) -> Guard:
         return self

@@ -20,10 +20,13 @@ from langchain_core.tools.base import FILTERED_ARGS, _get_runnable_config_param
 from langgraph.checkpoint.base import BaseCheckpointSaver, CheckpointTuple
 from langgraph.graph import END
 from langgraph.types import Command, Send, interrupt
+from pydantic import BaseModel
 
 from ._json_form import as_declared, is_data
+from ._schemas import Argument, schema_of
 from .errors import ConfigurationError
 from .guard import MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
+from .tools import DECLARE
 
 __all__ = ["GuardMiddleware", "each_tool_call", "guarded_tool"]
 
@@ -117,7 +120,20 @@ def guarded_tool(tool: BaseTool, guard: Guard) -> BaseTool:
     vars(run)[MARK] = invocation
     guarded = tool.model_copy()
     vars(guarded).update(_run=run, _arun=arun)
+    vars(guarded)[DECLARE] = lambda: [guard._declaration(tool.name, tool.description, _received_schema(tool))]
     return guarded
+
+
+def _received_schema(tool: BaseTool) -> Mapping[str, Any]:
+    """Describes the arguments that `_run` receives. LangChain passes a Pydantic schema's fields by name."""
+    if tool.args_schema is None or isinstance(tool.args_schema, dict):
+        return _unapplied_schema(tool)
+    if not issubclass(tool.args_schema, BaseModel):
+        raise ConfigurationError(f"The tool {tool.name} has a Pydantic 1 schema. Upgrade it, or list the tool by hand.")
+
+    fields = tool._filter_injected_args(tool.args_schema.model_fields)
+    arguments = [Argument(name, field.annotation, field) for name, field in fields.items()]
+    return schema_of(arguments, is_open=tool.args_schema.model_config.get("extra") == "allow")
 
 
 def _unapplied_schema(tool: BaseTool) -> Mapping[str, Any]:

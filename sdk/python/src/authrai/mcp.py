@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from mcp.server.auth.provider import AccessToken
 from mcp.server.auth.settings import AuthSettings
@@ -14,8 +14,13 @@ from pydantic import Field
 from starlette.applications import Starlette
 
 from ._mcp_gate import Gate, Rules
+from ._schemas import Argument, schema_of
 from ._scope import NoScope, Scope
+from .tools import entries_of
 from .verifier import Verifier
+
+if TYPE_CHECKING:
+    from .params import Tool
 
 __all__ = ["ProtectedServer"]
 
@@ -31,7 +36,8 @@ class ProtectedServer(MCPServer[Any]):
     says why. The stdio transport has no tokens, so no tool runs there, and nothing else is protected.
 
     Args:
-        verifier: A verifier whose `service` is the public URL of the MCP endpoint.
+        verifier: A verifier whose `service` is the public URL of the MCP endpoint. Register that URL as a
+            resource, or no tool runs. `tool_list` returns its `tools`.
         scope: The scopes required for every request. Resources, prompts and the tool list need only these.
         tool_scopes: The additional scopes for each tool, by name. **Unlisted tools cannot be called.** Hosts
             request all of these scopes at the first consent.
@@ -86,6 +92,16 @@ class ProtectedServer(MCPServer[Any]):
 
         context = context or Context(mcp_server=self, subscriptions=self._subscriptions)
         return await tool.model_copy(update={"fn": decided, "is_async": True}).run(arguments, context, True)
+
+    async def tool_list(self) -> list[Tool]:
+        """Returns the resource's `tools`, like `authrai.tool_list`, for the tools in `tool_scopes`."""
+        declarations = []
+        for tool in self._tool_manager.list_tools():
+            if tool.name in self._rules.tool_scopes:
+                fields = tool.fn_metadata.arg_model.model_fields.items()
+                schema = schema_of(Argument(field.alias or name, field.annotation, field) for name, field in fields)
+                declarations.append(self._rules.declaration(tool.name, tool.title or tool.description, schema))
+        return entries_of(declarations)
 
     def _gated(self, app: Starlette) -> Starlette:
         app.add_middleware(Gate, self._rules)

@@ -22,8 +22,10 @@ from agents.tool import default_tool_error_function
 from agents.tool_context import ToolContext
 
 from ._json_form import as_declared, distinct
+from ._schemas import Argument, schema_of
 from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, InvalidRequest
 from .guard import MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
+from .tools import DECLARE
 
 __all__ = ["GuardedAgent", "approval_of", "guarded_tool", "wake"]
 
@@ -103,6 +105,7 @@ def _of_function(function: Callable[..., Any], options: dict[str, Any]) -> Funct
         return getattr(function, MARK)([None, *args] if schema.takes_context else args, kwargs)
 
     tool: FunctionTool = function_tool(function, failure_error_function=explain_others, **options)
+    vars(tool)[DECLARE] = getattr(function, DECLARE)
     return _Invoker(invocation, tool.on_invoke_tool).installed_in(tool)
 
 
@@ -123,7 +126,19 @@ def _of_tool(tool: FunctionTool, guard: Guard) -> FunctionTool:
         async with call.aadmitted():
             return await tool.on_invoke_tool(context, arguments)
 
-    return _Invoker(invocation, invoke).installed_in(copy.copy(tool))
+    guarded = copy.copy(tool)
+    vars(guarded)[DECLARE] = lambda: [guard._declaration(tool.name, tool.description, _received_schema(tool))]
+    return _Invoker(invocation, invoke).installed_in(guarded)
+
+
+def _received_schema(tool: FunctionTool) -> dict[str, Any]:
+    """Describes the arguments that rules see: a function's parameters by name, or else the model's JSON."""
+    function = getattr(tool, "__wrapped__", None)
+    if function is None:
+        return tool.params_json_schema
+
+    fields = function_schema(function, strict_json_schema=False).params_pydantic_model.model_fields
+    return schema_of(Argument(name, field.annotation, field) for name, field in fields.items())
 
 
 def approval_of(interruption: ToolApprovalItem) -> ApprovalRequired | None:

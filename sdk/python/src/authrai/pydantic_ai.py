@@ -13,12 +13,15 @@ from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from pydantic_ai import ApprovalRequired, RunContext, ToolCallPart, ToolDefinition, ToolFailed
+from pydantic_ai import ApprovalRequired, FunctionToolset, RunContext, Tool, ToolCallPart, ToolDefinition, ToolFailed
 from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.toolsets import ToolsetTool, WrapperToolset
 
+from ._arguments import schema_of_function
 from ._json_form import as_declared
+from .errors import ConfigurationError
 from .guard import MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
+from .tools import Declaration
 
 __all__ = ["GuardCapability", "GuardedToolset"]
 
@@ -79,11 +82,29 @@ class GuardedToolset(WrapperToolset[Any]):
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:
         """Runs one tool call."""
-        # MCP tools and those from `Tool.from_schema` accept anything. All others have applied their own defaults.
-        is_raw = getattr(tool.args_validator, "title", None) in ("any", "dict[str,any]")
-        schema = tool.tool_def.parameters_json_schema if is_raw else {}
+        schema = tool.tool_def.parameters_json_schema if _is_raw(tool.args_validator) else {}
         async with Invocation(self.guard, name, lambda: as_declared(schema, tool_args)).aadmitted():
             return await super().call_tool(name, tool_args, ctx, tool)
+
+    def _authrai_declare(self) -> list[Declaration]:
+        """Describes the tools for `tool_list`. Other toolsets know their tools only during a run."""
+        if not isinstance(self.wrapped, FunctionToolset):
+            raise ConfigurationError(
+                "Only a FunctionToolset can be listed. For an MCP server, run `authrai resource tools URL`."
+            )
+        tools = self.wrapped.tools.items()
+        return [self.guard._declaration(name, tool.description, _received_schema(tool)) for name, tool in tools]
+
+
+def _is_raw(validator: object) -> bool:
+    """MCP tools and those from `Tool.from_schema` accept anything. All others apply their own defaults."""
+    return getattr(validator, "title", None) in ("any", "dict[str,any]")
+
+
+def _received_schema(tool: Tool[Any]) -> dict[str, Any]:
+    if _is_raw(tool.function_schema.validator):
+        return tool.function_schema.json_schema
+    return schema_of_function(tool.function)
 
 
 def _is_guarded(ctx: RunContext[Any], tool_def: ToolDefinition) -> bool:

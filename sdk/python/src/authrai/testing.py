@@ -62,7 +62,7 @@ class DevNode:
     @property
     def env(self) -> dict[str, str]:
         """The environment variables printed by `authrai dev`, for `from_env` and child processes."""
-        return {**self._address(), "AUTHRAI_KEY": self.api_key, "AUTHRAI_ORGANIZATION": self.organization}
+        return {**self._address(), "AUTHRAI_KEY": self.api_key}
 
     def request(self, method: str, path: str, json: Any = None) -> dict[str, Any]:
         """Calls any route with the API key, and returns the JSON response."""
@@ -81,7 +81,16 @@ class DevNode:
         """Registers an agent as `agent_env` does, and returns its client."""
         env = self.agent_env(scope, **fields)
         id, secret = env["AUTHRAI_CLIENT_ID"], env["AUTHRAI_CLIENT_SECRET"]
-        return Agent(self.url, client_id=id, client_secret=secret, ca_file=self.ca_file)
+        return Agent(self.url, client_id=id, client_secret=secret, organization=self.organization, ca_file=self.ca_file)
+
+    def resource(self, identifier: str, scope: Scope, **fields: Any) -> str:
+        """Registers a resource with these scopes, and returns its id. This revokes earlier tokens for `identifier`.
+
+        `fields`, such as `name` and `tools`, are added to the body of `POST /v1/resources`.
+        """
+        scopes = [{"name": name} for name in scopes_of(scope)]
+        body = {"identifier": identifier, "name": f"test-{uuid.uuid4().hex[:12]}", "scopes": scopes, **fields}
+        return str(self.request("POST", "/v1/resources", body)["id"])
 
     def verifier(self, service: str) -> Verifier:
         """Returns a verifier for a service that this node's agents call."""
@@ -114,7 +123,8 @@ class DevNode:
         self.stop()
 
     def _address(self) -> dict[str, str]:
-        return {"AUTHRAI_URL": self.url, **({"AUTHRAI_CA_FILE": self.ca_file} if self.ca_file else {})}
+        ca_file = {"AUTHRAI_CA_FILE": self.ca_file} if self.ca_file else {}
+        return {"AUTHRAI_URL": self.url, "AUTHRAI_ORGANIZATION": self.organization, **ca_file}
 
     def _review(self, approval_id: str, decision: str, body: dict[str, str]) -> None:
         if self._approver is None:

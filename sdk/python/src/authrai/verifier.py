@@ -15,11 +15,13 @@ from ._decisions import decide, held_call
 from ._runtime import PerProcess, arun, run
 from ._scope import NoScope, Scope, scopes_of
 from ._settings import required_variable
+from ._tenant import ORGANIZATION
 from ._transport import DEFAULT_TIMEOUT, Call, Transport, json_of
 from .caller import Caller, caller_of
 from .calls import AllowedCall, Attempt, Decision, HeldCall
 from .details import CALL_ID_HEADER, Details, json_arguments, tool_details
 from .errors import (
+    UNKNOWN_RESOURCE,
     AuthRAIError,
     ConfigurationError,
     InsufficientScope,
@@ -37,7 +39,6 @@ Environment = Literal["live", "test"]
 
 VERIFICATION_TIMEOUT = 5.0
 _TOKEN = re.compile(r"[\w.~+/=-]{1,8192}", re.ASCII)
-_ORGANIZATION = re.compile(r"org_[0-7][0-9a-hjkmnp-tv-z]{25}")
 _APPROVAL = re.compile(r"apr_[0-7][0-9a-hjkmnp-tv-z]{25}")
 _REASON = re.compile(r"[a-z_]+")
 _REMEDIES = {
@@ -58,8 +59,8 @@ class Verifier:
 
     Args:
         url: The node URLs, as a list or a comma-separated string.
-        service: This service's URL or name, which agents pass as `resource`. Tokens for other resources are
-            rejected; tokens that name no resource are accepted.
+        service: This service's identifier, which agents pass as `resource`. A resource's name is never resolved.
+            Tokens for other resources are rejected; tokens that name no resource are accepted.
         organization: The id (`org_…`) of the organization whose agents may call.
         environment: Anyone trying out AuthRAI can issue `test` tokens, so accept them only in test setups.
         max_staleness: How many seconds (at most 3,600) a node may keep responding without a quorum. **Its
@@ -177,6 +178,7 @@ class Verifier:
             InvalidToken: The token is missing or not valid for this service. Respond with 401.
             InsufficientScope: The token lacks a scope. Respond with 403.
             InvalidRequest: The call is malformed or too large. The message names the field.
+            ConfigurationError: The service is not a registered resource. The code is `unknown_resource`.
             Unavailable: No node could decide. Respond with 503.
         """
         attempt = Attempt(tool, json_arguments(tool, arguments), scopes_of(scope), call_id, approval_id)
@@ -327,6 +329,8 @@ class Verifier:
         try:
             with _unavailable_unless(InvalidRequest):
                 return json_of(await self._transport.request(request))
+        except ConfigurationError:
+            raise
         except (InvalidRequest, ValueError) as error:
             if body.get("authorization_details") is None:
                 raise Unavailable(f"The node rejected the verification request: {error}") from None
@@ -337,9 +341,9 @@ def _check(service: object, organization: object, environment: object, max_stale
     is_name = isinstance(service, str) and 0 < len(service) <= 200 and service.isprintable()
     if not is_name or str(service) != str(service).strip() or str(service).lower() in ("any", "*", "none"):
         raise ConfigurationError(
-            "service must be this service's URL or name, so that tokens for other services are rejected."
+            "service must be this service's identifier, so that tokens for other services are rejected."
         )
-    if not isinstance(organization, str) or not _ORGANIZATION.fullmatch(organization):
+    if not isinstance(organization, str) or not ORGANIZATION.fullmatch(organization):
         raise ConfigurationError("organization must be your organization id (org_…). `authrai login` shows it.")
     if environment not in ("live", "test"):
         raise ConfigurationError('environment must be "live" or "test".')
@@ -362,7 +366,7 @@ def _unavailable_unless(*expected: type[AuthRAIError]) -> Iterator[None]:
     try:
         yield
     except AuthRAIError as error:
-        if isinstance(error, (Unavailable, *expected)):
+        if isinstance(error, (Unavailable, *expected)) or error.code == UNKNOWN_RESOURCE:
             raise
         raise Unavailable(
             error.message, code=error.code, request_id=error.request_id, retry_after=error.retry_after
