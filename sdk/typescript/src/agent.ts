@@ -23,9 +23,9 @@ export interface AgentOptions extends IssuerOptions {
 
 /** Options for `Agent.fetch`. */
 export interface FetchOptions extends Omit<TokenOptions, keyof CallOptions | "singleUse" | "details" | "approvalId"> {
-  /** The resource's URL or name. */
+  /** The resource's identifier, never its name. */
   resource: string;
-  /** The URL that you call, if `resource` is a name or a different URL. */
+  /** The URL that you call, if it differs from `resource`. */
   baseUrl?: string | URL | undefined;
 }
 
@@ -141,6 +141,7 @@ export class Agent {
    * If `action` declares a second parameter, it gets a single-use token for the call, which the service must consume.
    * Otherwise, a node decides the call and nothing else checks it. That restrains a model, not a compromised process.
    *
+   * @throws {ConfigurationError} If `resource` is not a URL, or the agent's organization is unknown.
    * @example
    * const refund = agent.guard("refunds.create", { resource, tool: "refund" }, (args: Refund) => shop.refund(args));
    * const pay = agent.guard("pay.send", { resource: bank, tool: "pay" }, (args: Payment, token) =>
@@ -201,7 +202,7 @@ export class Agent {
     }
     const { resource, ttl, intent, details, singleUse } = options;
     if (resource !== undefined && (typeof resource !== "string" || !resource.trim())) {
-      throw new ConfigurationError("resource must be a non-empty string: the resource's URL or name.");
+      throw new ConfigurationError("resource must be a non-empty string: the resource's identifier.");
     }
     const subject = this.#subject;
     return { scope: scopesOf(scope).sort(), resource, ttl, intent, details, singleUse, subject, mayAct: undefined };

@@ -2,6 +2,7 @@
 
 import { Caller, isValidVerdict } from "./caller.ts";
 import { AuthRAIError, InsufficientScope, InvalidToken, NotFound, unexpectedResponse } from "./errors.ts";
+import type { Tenant } from "./tenant.ts";
 import type { Call, CallOptions, Transport } from "./transport.ts";
 
 /** The decision on a call. Run the tool only if `decision` is `allowed`. */
@@ -66,7 +67,7 @@ export interface HeldCall {
 }
 
 /** The body of `POST /v1/calls`. */
-export interface CallRequest {
+export interface CallRequest extends Tenant {
   tool: string;
   arguments: object;
   target_service: string;
@@ -75,8 +76,6 @@ export interface CallRequest {
   attempt_id: string;
   call_id: string | undefined;
   approval_id: string | undefined;
-  organization_id?: string;
-  environment?: string;
 }
 
 /** How long a node remembers an attempt. A later retry could be charged again. */

@@ -3,7 +3,7 @@
 import { ConfigurationError, InvalidRequest } from "./errors.ts";
 
 /** The one call that a token allows. Its `type` is the tool. */
-export type Details = readonly [{ readonly type: string; readonly [member: string]: unknown }];
+export type Details = readonly [{ readonly type: string; readonly arguments: object; readonly call_id?: string }];
 
 /** The header that carries a tool call's id to the service. */
 export const CALL_ID_HEADER = "AuthRAI-Call-Id";

@@ -4,6 +4,9 @@
  * No error has a `cause`, because HTTP library errors may quote a header or a body that contains a secret.
  */
 
+/** The code of the `ConfigurationError` for a call whose resource is not registered. */
+export const UNKNOWN_RESOURCE = "unknown_resource";
+
 /** An invalid request field, such as `scope[2]`, with the problem and the allowed values. */
 export interface FieldError {
   field: string;
@@ -47,7 +50,7 @@ export class AuthRAIError extends Error {
   }
 }
 
-/** The application or its environment is misconfigured. Retrying will not help. */
+/** The application or its environment is misconfigured, or a call's resource is not registered. Retrying will not help. */
 export class ConfigurationError extends AuthRAIError {
   override readonly name = "ConfigurationError";
 
@@ -238,6 +241,8 @@ export function unexpectedResponse(expected: string, requestId?: string): Unavai
 
 function kindOf(status: number, body: Record<string, unknown>): typeof AuthRAIError {
   if (body.code === "plan_limit_reached") return PlanLimitReached;
+  // Only the developer can register the resource, so this must not reach a model as an ordinary denial.
+  if (body.code === UNKNOWN_RESOURCE) return ConfigurationError;
   if (DENIALS.has(body.code) || DENIALS.has(body.error)) return Denied;
   return BY_STATUS[status] ?? (status >= 500 ? ServerError : InvalidRequest);
 }

@@ -8,14 +8,23 @@ import { SHARES_IO } from "./platform.ts";
 import { type Scope, scopesOf } from "./scope.ts";
 import type { Token } from "./token.ts";
 import type { TokenOptions, WaitOptions } from "./token-options.ts";
+import { DECLARATION, type Declaration } from "./tool-list.ts";
+import { resourceIdentifier } from "./urls.ts";
 import { abortable } from "./waiting.ts";
 
 /** Options for `Agent.guard`. */
 export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
-  /** The resource's URL or name. */
+  /**
+   * The identifier of a registered resource, never its name. If it is not registered, every call throws
+   * `ConfigurationError` with the code `unknown_resource`.
+   */
   resource: string;
   /** The name that rules and reviewers see. Defaults to the function's name, so set it if your code is minified. */
   tool?: string | undefined;
+  /** The tool's title in `toolList`. */
+  title?: string | undefined;
+  /** The arguments' Zod 4 schema or JSON Schema, for `toolList`. The guard does not validate with it. */
+  inputSchema?: object | undefined;
 }
 
 /** One call of a guarded function. */
@@ -67,9 +76,11 @@ const running = new Map<string, Promise<unknown>>();
 
 /** See `Agent.guard`. */
 export function guard(authority: Authority, wanted: Scope, options: GuardOptions): Guard {
-  if (!options?.resource) throw new ConfigurationError("Set resource to the service that runs the tool.");
-  const { resource, ttl, intent } = options;
-  const [scope, access] = [scopesOf(wanted), { resource, ttl, intent }];
+  const resource = resourceIdentifier(options?.resource);
+  const scope = scopesOf(wanted);
+  const access = { resource, ttl: options.ttl, intent: options.intent };
+  // Fails now instead of at the first call.
+  authority.issuer.tenant();
 
   return (action, tool = options.tool ?? action?.name) => {
     if (typeof action !== "function" || !tool) {
@@ -99,11 +110,13 @@ export function guard(authority: Authority, wanted: Scope, options: GuardOptions
       };
     }
 
-    return inOnePhase({ tool, prepare });
+    const { title: description, inputSchema: schema } = options;
+    const declaration: Declaration = { resource, name: tool, scope, description, schema };
+    return inOnePhase({ tool, prepare }, declaration);
   };
 }
 
-function inOnePhase<Args, Result, Context>(of: Phases): Guarded<Args, Result, Context> {
+function inOnePhase<Args, Result, Context>(of: Phases, declaration: Declaration): Guarded<Args, Result, Context> {
   const guarded: Guarded<Args, Result, Context> = async (args, call = {}) => {
     const { id, signal } = call;
     if (!id && (call.wait === false || call.approvalId)) {
@@ -116,7 +129,7 @@ function inOnePhase<Args, Result, Context>(of: Phases): Guarded<Args, Result, Co
     return id && SHARES_IO ? inTurn(canonical([id, of.tool, toolArguments(args)]), run, signal) : run();
   };
   phases.set(guarded, of);
-  return guarded;
+  return Object.assign(guarded, { [DECLARATION]: declaration });
 }
 
 /** Returns the phases of a guarded function, or throws `ConfigurationError`. */

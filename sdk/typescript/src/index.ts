@@ -40,6 +40,7 @@ export type { Fetch } from "./platform.ts";
 export { NO_SCOPE, type RequiredScope, type Scope } from "./scope.ts";
 export { Token } from "./token.ts";
 export type { OnApproval, TokenOptions, WaitOptions } from "./token-options.ts";
+export { toolList } from "./tool-list.ts";
 export type { CallOptions, TransportOptions } from "./transport.ts";
 export { type DecideOptions, type Presented, Verifier, type VerifierOptions } from "./verifier.ts";
 export { verifyWebhook } from "./webhooks.ts";

@@ -4,8 +4,9 @@ import { Calls } from "./calls.ts";
 import type { Details } from "./details.ts";
 import { AuthenticationError, ConfigurationError, Denied, NotFound, unexpectedResponse } from "./errors.ts";
 import { type Identity, type IdentityOptions, identityOf } from "./identity.ts";
-import type { Fetch } from "./platform.ts";
+import { type Fetch, variable } from "./platform.ts";
 import { covers } from "./scope.ts";
+import { type Tenant, tenantOf } from "./tenant.ts";
 import { Token } from "./token.ts";
 import { type CallOptions, TIMEOUT_MS, Transport, type TransportOptions } from "./transport.ts";
 import { listOf, safeUrl } from "./urls.ts";
@@ -14,6 +15,11 @@ import { listOf, safeUrl } from "./urls.ts";
 export interface IssuerOptions extends Partial<TransportOptions>, IdentityOptions {
   /** The issuer shown by `authrai login`. Defaults to the first `url`, which is correct for `authrai dev`. */
   issuer?: string | undefined;
+  /**
+   * The agent's organization id (`org_…`). Guards need it if the issuer does not contain it, as with `authrai dev`.
+   * Defaults to `AUTHRAI_ORGANIZATION`.
+   */
+  organization?: string | undefined;
 }
 
 /** Everything that distinguishes one token request from another. */
@@ -40,6 +46,7 @@ export class Issuer {
   readonly #path: string;
   readonly #clientId: string | undefined;
   readonly #identity: Identity;
+  readonly #organization: string | undefined;
 
   constructor(options: IssuerOptions, send: Fetch) {
     const urls = listOf(options.url);
@@ -53,6 +60,12 @@ export class Issuer {
     this.#path = safeUrl(issuer, "The issuer", true).pathname.replace(/\/$/, "");
     this.#clientId = options.clientId || undefined;
     this.#identity = identityOf(options, issuer, send);
+    this.#organization = options.organization ?? variable("AUTHRAI_ORGANIZATION");
+  }
+
+  /** Returns the agent's tenant. It comes from the configuration, and never from a token. */
+  tenant(): Tenant {
+    return tenantOf(this.#path, this.#organization);
   }
 
   /** Requests a token once. A node omits scopes that the agent may not have; this method treats that as a denial. */
@@ -93,9 +106,13 @@ export class Issuer {
       target_service: token.resource,
       authorization_details: token.details,
       attempt_id: crypto.randomUUID(),
+      ...this.tenant(),
     };
     const call = { method: "POST", path: "/v1/tokens/consume", json, signal, traceparent };
     const { valid, reason } = Object((await this.#transport.request(call)).body);
+    if (reason === "wrong_organization" || reason === "wrong_environment") {
+      throw new ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.");
+    }
     if (valid !== true)
       throw new Denied(`This call's token is no longer valid (${reason}).`, { code: "invalid_token" });
   }

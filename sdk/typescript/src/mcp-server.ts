@@ -8,6 +8,7 @@
 
 import { ConfigurationError } from "./errors.ts";
 import type { Message } from "./mcp-messages.ts";
+import { isConvertible } from "./tool-list.ts";
 
 /** The parts of `ctx` (version 2 of the MCP SDK) and `extra` (version 1) that a check needs. */
 export interface ToolContext {
@@ -17,6 +18,13 @@ export interface ToolContext {
 
 /** Resolves if the tool may run. Otherwise, the server returns the error's message as a result with `isError`. */
 export type Check = (tool: string, args: unknown, context: ToolContext) => Promise<void>;
+
+/** A tool of a server, and the schema of the arguments that it receives. */
+export interface ServerTool {
+  name: string;
+  description: string | undefined;
+  schema: object;
+}
 
 interface Tool {
   inputSchema?: unknown;
@@ -72,6 +80,19 @@ export function hook(mcpServer: object, check: Check): void {
   };
   hookTaskPolling(server);
   unsealCalls(server);
+}
+
+/** Returns the enabled tools of a server. Version 1 hides its Zod schemas' converter, so they are read as it lists them. */
+export async function toolsOf(mcpServer: object): Promise<ServerTool[]> {
+  const { server, _registeredTools: registered } = Object(mcpServer);
+  const list = server?._requestHandlers?.get("tools/list");
+  if (!list || !registered) throw new ConfigurationError("Pass an McpServer that has its tools.");
+
+  const { tools } = await list({ method: "tools/list", params: {} }, { mcpReq: {} });
+  return tools.map(({ name, title, description, inputSchema }: Record<string, string>) => {
+    const own = registered[`${name}`]?.inputSchema;
+    return { name, description: title ?? description, schema: isConvertible(own) ? own : inputSchema };
+  });
 }
 
 function internalsOf(mcpServer: object): Internals {

@@ -9,11 +9,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { bearerToken, hasBody, headerOf, type RequestHeaders, rejectionOf } from "./bearer.ts";
 import type { Caller } from "./caller.ts";
-import { ConfigurationError, InsufficientScope, InvalidRequest, InvalidToken } from "./errors.ts";
+import { ConfigurationError, InsufficientScope, InvalidRequest, InvalidToken, UNKNOWN_RESOURCE } from "./errors.ts";
+import type { Tool } from "./generated/models.ts";
 import { type Message, messagesIn, RpcError, readJson } from "./mcp-messages.ts";
-import { hook, seal, type ToolContext } from "./mcp-server.ts";
+import { hook, seal, type ToolContext, toolsOf } from "./mcp-server.ts";
 import { variable } from "./platform.ts";
 import { NO_SCOPE, type RequiredScope, SCOPES_MAX, scopesOf } from "./scope.ts";
+import { entriesOf } from "./tool-list.ts";
 import { safeUrl } from "./urls.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -77,7 +79,8 @@ export class McpAuth {
   readonly #metadataUrl: URL;
 
   /**
-   * @param verifier A verifier whose `service` is the public URL of the MCP endpoint.
+   * @param verifier A verifier whose `service` is the public URL of the MCP endpoint. Register that URL as a resource,
+   * or no tool runs. `toolList` returns its `tools`.
    * @throws {ConfigurationError} If the service is not a URL, or a scope is missing or malformed.
    */
   constructor(verifier: Verifier, options: McpAuthOptions) {
@@ -109,6 +112,17 @@ export class McpAuth {
       if (refusal !== undefined) throw new Error(refusal);
     });
     return server;
+  }
+
+  /**
+   * Returns the resource's `tools`, like the package's `toolList`, for the server's tools that are in `toolScopes`.
+   *
+   * @throws {ConfigurationError} If a tool does not have exactly one scope.
+   */
+  async toolList(server: { registerTool: unknown }): Promise<Tool[]> {
+    const listed = (await toolsOf(server)).filter(({ name }) => this.#toolScopes.has(name));
+    const resource = this.#verifier.service;
+    return entriesOf(listed.map((tool) => ({ ...tool, resource, scope: this.#callScopeOf(tool.name) })));
   }
 
   /**
@@ -184,13 +198,19 @@ export class McpAuth {
 
   /** Returns what to tell the model, or `undefined` if the call is allowed. */
   async #refusalOf(tool: string, args: unknown, { authInfo, signal }: ToolContext) {
-    const own = this.#toolScopes.get(tool);
-    if (!own) throw new ConfigurationError(`The tool ${tool} is not listed in toolScopes.`);
+    const scopes = this.#callScopeOf(tool);
+    const scope = scopes.length > 0 ? scopes : NO_SCOPE;
     const { token } = callerOf(authInfo);
-    const scope = [own, this.#scope].find((it) => it.length > 0) ?? NO_SCOPE;
     const traceparent = authInfo?.extra?.traceparent as string | undefined;
     const outcome = await this.#verifier.decide(token, scope, tool, args as object, { signal, traceparent });
     return outcome.decision === "allowed" ? undefined : outcome.text;
+  }
+
+  /** A tool without scopes of its own is called with the server's. */
+  #callScopeOf(tool: string): string[] {
+    const own = this.#toolScopes.get(tool);
+    if (!own) throw new ConfigurationError(`The tool ${tool} is not listed in toolScopes.`);
+    return own.length > 0 ? own : this.#scope;
   }
 
   #scopeOf({ id, params }: Message): string[] {
@@ -246,6 +266,8 @@ function explain(error: unknown, signal: AbortSignal | undefined): string {
     return `The call has not run. ${error.message}`;
   }
   if (!signal?.aborted) console.error(`AuthRAI: did not run a tool because its call could not be decided. ${error}`);
+  if (error instanceof ConfigurationError && error.code === UNKNOWN_RESOURCE)
+    return `The call has not run. ${error.message}`;
   return UNAVAILABLE;
 }
 

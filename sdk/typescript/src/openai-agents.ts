@@ -29,6 +29,7 @@ import {
 } from "./errors.ts";
 import { type Execution, type Guard, type Guarded, type GuardedCall, type Phases, phasesOf } from "./guard.ts";
 import { trim } from "./token-cache.ts";
+import { DECLARATION, type Declaration, declarationOf, isConvertible } from "./tool-list.ts";
 
 type Without<T, Names extends string> = T extends unknown ? Omit<T, Names> : never;
 
@@ -71,25 +72,36 @@ export function guardedTool<
  * tool's schema has applied defaults and transforms. With a JSON schema or a custom `invoke`, they see the raw JSON.
  *
  * @example
- * const tools = [guardedTool(deleteFile, agent.guard("files.write", { resource: "files" }))];
+ * const tools = [guardedTool(deleteFile, agent.guard("files.write", { resource: "https://files.example" }))];
  */
 export function guardedTool<ReadyMade extends Tool<never>>(tool: ReadyMade, guard: Guard): ReadyMade;
 export function guardedTool(first: object, second: object): object {
   if (typeof second === "function") return fromTool(first as FunctionTool, second as Guard);
-  return fromFunction(phasesOf(first), second as ToolOptions<undefined>);
+  return fromFunction(first, second as ToolOptions<undefined>);
 }
 
-function fromFunction(phases: Phases, options: ToolOptions<undefined>): FunctionTool {
+function fromFunction(guarded: object, options: ToolOptions<undefined>): FunctionTool {
+  const phases = phasesOf(guarded);
   if ("needsApproval" in options) throw new ConfigurationError(OWN_APPROVAL);
   const toolWith = (execute: () => unknown) => tool({ name: phases.tool, ...options, execute });
   const inert = toolWith(() => Promise.reject(new ConfigurationError("A guarded tool does not run undecided.")));
-  return withCalls(inert, phases, (run, invocation) => toolWith(run).invoke(...invocation));
+  const schema = isConvertible(options.parameters) ? options.parameters : inert.parameters;
+  const base = declared(inert, guarded, schema);
+  return withCalls(base, phases, (run, invocation) => toolWith(run).invoke(...invocation));
+}
+
+/** Returns a copy of the tool for `toolList`. The guard's own `title` and `inputSchema` take precedence. */
+function declared(base: FunctionTool, guarded: object, schema: object): FunctionTool & { [DECLARATION]: Declaration } {
+  const own = declarationOf(guarded);
+  const declaration = { ...own, description: own.description ?? base.description, schema: own.schema ?? schema };
+  return { ...base, [DECLARATION]: declaration };
 }
 
 function fromTool(ready: FunctionTool, guard: Guard): FunctionTool {
   if (ready?.type !== "function") throw new ConfigurationError("Only a function tool can be guarded.");
-  const phases = phasesOf(guard((args) => args, ready.name));
-  return withCalls(ready, phases, async (run, [context, input, details = {}]) => {
+  const guarded = guard((args) => args, ready.name);
+  const base = declared(ready, guarded, ready.parameters);
+  return withCalls(base, phasesOf(guarded), async (run, [context, input, details = {}]) => {
     const args = (await run()) as never;
     if (await ready.needsApproval(context, args, details.toolCall?.callId)) throw new ConfigurationError(OWN_APPROVAL);
     // The call was decided on this form, in which `1e999` is null.

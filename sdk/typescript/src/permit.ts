@@ -101,7 +101,8 @@ export class DecisionPermit implements Permit {
     const { tool, arguments: args, callId, scope, access } = this.#call;
     const call = { tool, arguments: args, target_service: access.resource, required_scope: scope };
     const ids = { attempt_id: this.#attemptId, call_id: callId, approval_id: this.#approvalId };
-    const outcome = await this.#authority.issuer.calls.decide(token, { ...call, ...ids }, options);
+    const { issuer } = this.#authority;
+    const outcome = await issuer.calls.decide(token, { ...call, ...ids, ...issuer.tenant() }, options);
     if (outcome.decision === "pending") throw new ApprovalRequired(outcome, { retryAfter: POLL_S });
     return outcome;
   }

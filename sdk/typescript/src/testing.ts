@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Agent, type AgentOptions } from "./agent.ts";
 import { ConfigurationError } from "./errors.ts";
+import type { CreateResourceParams } from "./generated/models.ts";
 import { AuthRAI } from "./management/client.ts";
 import { variable } from "./platform.ts";
 import { type Scope, scopesOf } from "./scope.ts";
@@ -27,6 +28,8 @@ interface Exported {
   apiKey: string;
   caFile: string | undefined;
 }
+
+type AgentVariable = "AUTHRAI_URL" | "AUTHRAI_ORGANIZATION" | "AUTHRAI_CLIENT_ID" | "AUTHRAI_CLIENT_SECRET";
 
 const START_TIMEOUT_MS = 60_000;
 const LOG_MAX_CHARS = 4000;
@@ -94,18 +97,34 @@ export class DevNode {
   }
 
   /** Registers an agent with these allowed scopes, and returns the environment variables for `Agent.fromEnv`. */
-  async agentEnv(allowedScope: Scope): Promise<Record<"AUTHRAI_URL" | `AUTHRAI_CLIENT_${"ID" | "SECRET"}`, string>> {
+  async agentEnv(allowedScope: Scope): Promise<Record<AgentVariable, string>> {
     const params = { name: `test-${crypto.randomUUID()}`, owner: "tests", allowed_scope: scopesOf(allowedScope) };
     const { id, secret_key } = await this.api.agents.create(params);
-    return { AUTHRAI_URL: this.url, AUTHRAI_CLIENT_ID: id, AUTHRAI_CLIENT_SECRET: `${secret_key}` };
+    return {
+      AUTHRAI_URL: this.url,
+      AUTHRAI_ORGANIZATION: this.organization,
+      AUTHRAI_CLIENT_ID: id,
+      AUTHRAI_CLIENT_SECRET: `${secret_key}`,
+    };
   }
 
   /** Registers an agent with these allowed scopes, and returns its client. */
   async agent(allowedScope: Scope, options: AgentOptions = {}): Promise<Agent & { id: string }> {
     const { AUTHRAI_CLIENT_ID: clientId, AUTHRAI_CLIENT_SECRET: clientSecret } = await this.agentEnv(allowedScope);
-    return new Agent({ ...this.#nodes, issuer: this.url, clientId, clientSecret, ...options }) as Agent & {
-      id: string;
-    };
+    const server = { ...this.#nodes, issuer: this.url, organization: this.organization };
+    return new Agent({ ...server, clientId, clientSecret, ...options }) as Agent & { id: string };
+  }
+
+  /** Registers a resource with these scopes, and returns its id. This revokes earlier tokens for `identifier`. */
+  async resource(identifier: string, scope: Scope, fields: Partial<CreateResourceParams> = {}): Promise<string> {
+    const scopes = scopesOf(scope).map((name) => ({ name }));
+    const { id } = await this.api.resources.create({
+      identifier,
+      name: `test-${crypto.randomUUID()}`,
+      scopes,
+      ...fields,
+    });
+    return id;
   }
 
   /** Returns a verifier for a service that this node's agents call. */

@@ -19,7 +19,7 @@ export interface WaitOptions extends CallOptions {
 
 /** What a token is for. */
 export interface TokenOptions extends WaitOptions {
-  /** The URL or name of the resource that the token is for. If omitted, every resource accepts the token. */
+  /** The identifier of the token's resource, never its name. If omitted, every resource accepts the token. */
   resource?: string | undefined;
   /** The token's lifetime in seconds. Defaults to 300. */
   ttl?: number | undefined;

@@ -18,6 +18,15 @@ export function safeUrl(text: unknown, what: string, allowHttp: boolean | undefi
   return url;
 }
 
+/** Rejects anything but an absolute URI, because only a registered identifier can be the target of a call. */
+export function resourceIdentifier(text: unknown): string {
+  if (typeof text === "string" && /^[a-z][a-z\d+.-]*:[!-~]+$/i.test(text)) return text;
+  throw new ConfigurationError(
+    'A guard\'s `resource` must be the identifier of a registered resource, such as "https://store.example", ' +
+      "not its name or id. `authrai resource list` shows the identifiers.",
+  );
+}
+
 /** Normalizes an array or a comma-separated string of URLs to an array. */
 export function listOf(urls: string | URL | readonly (string | URL)[] | undefined): string[] {
   return [urls ?? []]

@@ -12,11 +12,13 @@ import {
   InvalidRequest,
   InvalidToken,
   NotFound,
+  UNKNOWN_RESOURCE,
   Unavailable,
   unexpectedResponse,
 } from "./errors.ts";
 import { variable } from "./platform.ts";
 import { NO_SCOPE, type RequiredScope, scopesOf } from "./scope.ts";
+import { ORGANIZATION } from "./tenant.ts";
 import { Token } from "./token.ts";
 import {
   type Call,
@@ -29,7 +31,7 @@ import { abortable } from "./waiting.ts";
 
 /** Which tokens a service accepts. */
 export interface VerifierOptions extends TransportOptions {
-  /** This service's URL or name, which agents pass as `resource`. */
+  /** This service's identifier, which agents pass as `resource`. A resource's name is never resolved. */
   service: string;
   /** The id (`org_…`) of the organization whose agents may call. */
   organization: string;
@@ -62,7 +64,6 @@ const STALENESS_MAX_S = 3600;
 const TOKEN_MAX_CHARS = 8192;
 /** Matches a character that cannot appear in a token (RFC 6750, section 2.1). */
 const FOREIGN = /[^\w.~+/=-]/;
-const ORGANIZATION = /^org_[0-7][0-9a-hjkmnp-tv-z]{25}$/;
 const SERVICE = /^(?!\s)\P{Cc}{1,200}(?<!\s)$/u;
 
 /**
@@ -103,7 +104,7 @@ export class Verifier {
     return this.#transport.urls;
   }
 
-  /** The service's URL or name. */
+  /** The service's identifier. */
   get service(): string {
     return this.#conditions.target_service;
   }
@@ -135,6 +136,7 @@ export class Verifier {
    * write, it has a deadline of 30 to 60 seconds.
    *
    * @param args The arguments exactly as the tool will receive them.
+   * @throws {ConfigurationError} With the code `unknown_resource`, if the service is not a registered resource.
    * @throws {InvalidRequest} If the tool's name or its arguments are invalid. Otherwise, it throws like `verify`.
    * @example
    * const outcome = await verifier.decide(token, "refunds.create", "refund", args);
@@ -282,7 +284,7 @@ export class Verifier {
 function conditionsOf({ service, organization, environment = "live", maxStaleness }: VerifierOptions) {
   if (typeof service !== "string" || !SERVICE.test(service) || /^(any|\*|undefined|null)$/i.test(service)) {
     throw new ConfigurationError(
-      "service must be this service's URL or name, so that tokens for other services are rejected.",
+      "service must be this service's identifier, so that tokens for other services are rejected.",
     );
   }
   if (typeof organization !== "string" || !ORGANIZATION.test(organization)) {
@@ -324,5 +326,6 @@ function checked(details: Details): Details {
 function asUnavailable(error: unknown, except: (new (...args: never[]) => AuthRAIError)[] = []): unknown {
   if (!(error instanceof AuthRAIError) || [Unavailable, ...except].some((Kind) => error instanceof Kind)) return error;
   const { code, requestId, retryAfter } = error;
+  if (code === UNKNOWN_RESOURCE) return error;
   return new Unavailable(error.message, { code, requestId, retryAfter });
 }

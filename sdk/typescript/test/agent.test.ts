@@ -12,6 +12,7 @@ import { DEAD, failureOf, gate, SERVICE, serve, tap, travel, until } from "./wir
 
 const node = await DevNode.start();
 after(() => node.stop());
+await node.resource(SERVICE, "a.read a.write a.one a.two a.revoked");
 const verifier = node.verifier(SERVICE);
 const resource = SERVICE;
 

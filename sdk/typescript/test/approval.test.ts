@@ -8,6 +8,7 @@ import { failureOf, SERVICE, tap, travel, until } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
+await node.resource(SERVICE, "pay.send");
 await node.api.policies.create({
   name: "payments",
   rules: [

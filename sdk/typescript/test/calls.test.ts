@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { InsufficientScope, InvalidRequest, InvalidToken, NotFound, Unavailable } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
-import { PAY, REFUNDS, spentBy } from "./refunds.ts";
+import { PAY, registerRefunds, spentBy } from "./refunds.ts";
 import { failureOf, tap } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
-const policy = await node.api.policies.create(REFUNDS);
+const policy = await registerRefunds(node, "refunds.create");
 await node.api.policies.create({
   name: "others",
   rules: [

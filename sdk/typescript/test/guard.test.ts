@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Agent, ApprovalRequired, CALL_ID_HEADER, ConfigurationError, Denied, type Token } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
-import { BUDGET, PAY as resource, REFUNDS, spentBy } from "./refunds.ts";
+import { BUDGET, PAY as resource, registerRefunds, spentBy } from "./refunds.ts";
 import { failureOf, SERVICE, tap } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
 await node.requireApproval("pay.large");
-const policy = await node.api.policies.create(REFUNDS);
+const policy = await registerRefunds(node, "pay.small pay.large pay.once");
 await node.api.policies.create({ name: "mail", rules: [{ effect: "require_approval", tools: ["mail"] }] });
 const verifier = node.verifier(resource);
 
@@ -120,7 +120,7 @@ test("a waiting function runs once it is approved, or fails with the reviewer's 
 });
 
 test("a wait ends at once if the budget outlasts the approval", async () => {
-  const rules = [{ ...BUDGET, tools: ["mail", "print"], target_services: [SERVICE] }];
+  const rules = [{ ...BUDGET, tools: ["mail", "print"], resources: [await node.resource(SERVICE, "pay.small")] }];
   await node.api.policies.create({ name: "postage", rules });
   const waits = [() => "sent", (_: object, _token: Token) => "sent"].map(async (action) => {
     const guard = (await node.agent("pay.*")).guard("pay.small", { resource: SERVICE });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { after, type TestContext, test } from "node:test";
-import { Verifier } from "@authrai/sdk";
+import { NO_SCOPE, Verifier } from "@authrai/sdk";
 import { McpAuth } from "@authrai/sdk/mcp";
 import { DevNode } from "@authrai/sdk/testing";
 import { getRequestListener } from "@hono/node-server";
@@ -17,14 +17,12 @@ import { createMcpHandler, InMemoryTransport, McpServer } from "@modelcontextpro
 import express from "express";
 import { z } from "zod";
 import { signIn } from "./person.ts";
-import { PAY, REFUNDS } from "./refunds.ts";
+import { PAY, registerRefunds } from "./refunds.ts";
 import { serve } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
-await node.api.policies.create(REFUNDS);
-const scopes = ["shop.use", "refunds.create", "orders.cancel"].map((name) => ({ name }));
-await node.api.resources.create({ identifier: PAY, name: "Pay", scopes, allowed_people: "everyone" });
+await registerRefunds(node, "shop.use refunds.create orders.cancel");
 await node.api.policies.create({ name: "cancel", rules: [{ effect: "require_approval", scopes: ["orders.cancel"] }] });
 
 const RULES = { scope: "shop.use", toolScopes: { refund: "refunds.create", cancel: "orders.cancel" } };
@@ -182,6 +180,32 @@ for (const [kind, listenerOf, mode] of [
     }
   });
 }
+
+test("the tool list describes the validated arguments of the tools in toolScopes", async () => {
+  const auth = new McpAuth(node.verifier(PAY), { ...RULES, toolScopes: { refund: "refunds.create", ping: NO_SCOPE } });
+  for (const server of [new McpServer(INFO), new McpServer1(INFO) as never]) {
+    auth.guard(server).registerTool("refund", { title: "Refund", inputSchema }, () => DONE);
+    for (const name of ["ping", "unlisted"]) server.registerTool(name, {}, () => DONE);
+
+    const tools = await auth.toolList(server);
+    assert.deepEqual(
+      tools.map(({ name, scope, title, input_schema }) => [name, scope, title, Object(input_schema).properties]),
+      [
+        ["refund", "refunds.create", "Refund", { cents: { type: "number", default: 12_000 } }],
+        ["ping", "shop.use", undefined, {}],
+      ],
+    );
+  }
+});
+
+test("an unregistered server runs no tool, and says why", async (t) => {
+  const log = t.mock.method(console, "error", () => {});
+  const resource = "https://unregistered.example";
+  const { text: token } = await (await node.agent("*")).token("shop.use refunds.create", { resource });
+  const { call } = await connect(t, version2, "auto", { verifier: node.verifier(resource), token });
+  assert.match(await call({ cents: 1 }), /^The call has not run.*unregistered\.example/);
+  assert.match(`${log.mock.calls[0]?.arguments}`, /unregistered\.example/);
+});
 
 test("version 1: a tool that starts a task is decided too", async (t) => {
   const build: Build = (server, auth, ran) => {

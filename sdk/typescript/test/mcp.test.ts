@@ -58,6 +58,9 @@ for (const [kind, listenerOf] of Object.entries(SERVERS)) {
       ran.push(name);
       return { content: [{ type: "text", text: `${callerOf(authInfo).agentId} ${inspect(authInfo)}` }] };
     });
+    const id = await node.resource(url, "files.read files.write");
+    // A later server may get the same port.
+    t.after(() => node.api.resources.delete(id));
     const agent = await node.agent("files.*");
     const reader = await agent.token("files.read", { resource: url });
     const post = (body: unknown, headers = reader.headers, to = url) =>

@@ -14,6 +14,7 @@ import { DEAD, SERVICE, serve } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
+await node.resource(SERVICE, "a.read a.pay a.write");
 const agent = await node.agent("a.*");
 const resource = SERVICE;
 

@@ -9,7 +9,7 @@ import { approvalOf, guardedTool, requireGuards, wake } from "@authrai/sdk/opena
 import { DevNode } from "@authrai/sdk/testing";
 import { RunState, type RunToolApprovalItem, run, tool, webSearchTool } from "@openai/agents";
 import { z } from "zod";
-import { PAY, REFUNDS, spentBy } from "./refunds.ts";
+import { PAY, registerRefunds, spentBy } from "./refunds.ts";
 import { botWith, parameters, refundTool, spans } from "./support-bot.ts";
 import { DEAD, SERVICE as resource } from "./wire.ts";
 
@@ -17,14 +17,21 @@ const node = await DevNode.start();
 after(() => node.stop());
 await node.requireApproval("refunds.large");
 await node.api.policies.create({ name: "No gifts", rules: [{ effect: "deny", scopes: ["refunds.gift"] }] });
-const policy = await node.api.policies.create(REFUNDS);
+const SCOPES = "refunds.small refunds.large refunds.gift";
+const policy = await registerRefunds(node, SCOPES);
+await node.resource(resource, SCOPES);
 await node.api.policies.create({ name: "mail", rules: [{ effect: "require_approval", tools: ["mail"] }] });
 const verifier = node.verifier(resource);
 const ORDER = { order: 8, cents: 450 };
 
 async function start(scope: string, ...calls: Parameters<typeof botWith>[1][]) {
   const env = await node.agentEnv("refunds.*");
-  const agent = new Agent({ url: node.url, clientId: env.AUTHRAI_CLIENT_ID, clientSecret: env.AUTHRAI_CLIENT_SECRET });
+  const agent = new Agent({
+    url: node.url,
+    organization: node.organization,
+    clientId: env.AUTHRAI_CLIENT_ID,
+    clientSecret: env.AUTHRAI_CLIENT_SECRET,
+  });
   const { tool, tokens } = refundTool(agent, scope, verifier);
   const bot = botWith(tool, ...calls);
   return { env, bot, tokens, result: await run(bot, "Refund") };

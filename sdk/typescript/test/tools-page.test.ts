@@ -31,9 +31,9 @@ test("a small refund is paid immediately, and a large one after approval", async
   const { port } = probe.address() as AddressInfo;
   await once(probe.close(), "close");
 
-  const [guard, start, resume, withToken, service, ...others] = blocks("typescript");
+  const [guard, start, resume, list, withToken, service, ...others] = blocks("typescript");
   assert.deepEqual(others, []);
-  const program = [service, guard, MODEL, start, APPROVE, resume, withToken, "process.exit();"].join("\n");
+  const program = [service, guard, MODEL, start, APPROVE, resume, list, withToken, "process.exit();"].join("\n");
   const script = `
     authrai() { command "\${AUTHRAI_BIN:-authrai}" "$@"; }
     pushd "$1" >&2; { ${blocks("sh")[0]?.replaceAll("8000", `${port}`)} } >&2; popd >&2
@@ -46,6 +46,6 @@ test("a small refund is paid immediately, and a large one after approval", async
   });
   assert.match(
     `${printed}`,
-    /^Order 7 is refunded.\nApprove at http\S+\nOrder 8 is refunded.\nOrder 9 is refunded.\n$/,
+    /^Order 7 is refunded.\nApprove at http\S+\nOrder 8 is refunded.\n\[{"name":"refund".*"cents".*\]\nOrder 9 is refunded.\n$/,
   );
 });

@@ -16,6 +16,7 @@ import { DEAD, gate, SERVICE, type Sent, tap } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
+await node.resource(SERVICE, "a.read a.pay a.write a.revoked");
 const verifier = node.verifier(SERVICE);
 const agent = await node.agent("a.*");
 const resource = SERVICE;
