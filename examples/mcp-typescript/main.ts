@@ -1,4 +1,4 @@
-/** Starts the server on a free port, registers an agent and a policy, and lets the agent call the tools. */
+/** Starts the server on a free port, registers it with an agent and a policy, and lets the agent call the tools. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -11,15 +11,18 @@ import { filesAt } from "./server.ts";
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
 const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/mcp`;
-server.on("request", getRequestListener(filesAt(url)));
+const { fetch, tools } = await filesAt(url);
+server.on("request", getRequestListener(fetch));
 
 const admin = AuthRAI.fromEnv();
 const name = `janitor-${crypto.randomUUID()}`;
+const scopes = [{ name: "files.read" }, { name: "files.write" }];
+const resource = await admin.resources.create({ identifier: url, name: `Files of ${name}`, scopes, tools });
 const janitor = await admin.agents.create({ name, owner: "search", allowed_scope: ["files.read", "files.write"] });
 const condition = '!call.arguments.name.endsWith(".tmp")';
 const policy = await admin.policies.create({
   name,
-  rules: [{ effect: "require_approval", target_services: [url], tools: ["delete_file"], condition }],
+  rules: [{ effect: "require_approval", resources: [resource.name], tools: ["delete_file"], condition }],
 });
 const client = await connect(Agent.fromEnv({ clientId: janitor.id, clientSecret: `${janitor.secret_key}` }), url);
 
@@ -34,5 +37,6 @@ await show("delete_file", { name: "report.txt" });
 
 await admin.agents.revoke(janitor.id);
 await admin.policies.delete(policy.id);
+await admin.resources.delete(resource.id);
 await client.close();
 server.close().closeAllConnections();

@@ -21,9 +21,10 @@ function newServer(auth: McpAuth): McpServer {
   return server;
 }
 
-/** Returns the `fetch` handler for the server at `url`. */
-export function filesAt(url: string) {
+/** Returns the `fetch` handler for the server at `url`, and the tools to register. */
+export async function filesAt(url: string) {
   const toolScopes = { list_files: NO_SCOPE, delete_file: "files.write" } as const;
   const auth = new McpAuth(Verifier.fromEnv({ service: url }), { scope: "files.read", toolScopes });
-  return auth.protect(createMcpHandler(() => newServer(auth)).fetch);
+  const fetch = auth.protect(createMcpHandler(() => newServer(auth)).fetch);
+  return { fetch, tools: await auth.toolList(newServer(auth)) };
 }

@@ -1,6 +1,7 @@
 """A support agent whose refunds are governed by a policy."""
 
 import time
+from collections.abc import Callable
 from typing import Any
 
 import httpx2
@@ -11,14 +12,19 @@ from langchain_core.language_models import BaseChatModel
 from langgraph.checkpoint.memory import InMemorySaver
 
 
-def support(agent: Agent, shop: str, model: BaseChatModel | str, request: str) -> str:
-    """Handles one customer request, and returns the model's reply."""
+def refund_tool(agent: Agent, shop: str) -> Callable[..., str]:
+    """Returns the guarded tool for the shop with this URL."""
 
     @agent.guard("refunds.create", resource=shop)
     def refund(order: int, cents: int, *, token: Token) -> str:
         """Refunds this many cents of an order."""
         return httpx2.post(f"{shop}/refunds", json={"order": order, "cents": cents}, headers=token.headers).text
 
+    return refund
+
+
+def support(refund: Callable[..., str], model: BaseChatModel | str, request: str) -> str:
+    """Handles one customer request, and returns the model's reply."""
     graph: Any = create_agent(model, [refund], middleware=[GuardMiddleware()], checkpointer=InMemorySaver())
     config = {"configurable": {"thread_id": "1"}}
     state = graph.invoke({"messages": request}, config)

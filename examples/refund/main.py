@@ -1,4 +1,4 @@
-"""Registers the agent and its policy, starts the shop, and hands the agent a request."""
+"""Starts the shop, registers it with an agent and a policy, and hands the agent a request."""
 
 import os
 import socket
@@ -7,24 +7,40 @@ from contextlib import ExitStack
 from datetime import datetime, timedelta, timezone
 
 import uvicorn
-from agent import support
-from authrai import Agent, AuthRAI
+from agent import refund_tool, support
+from authrai import Agent, AuthRAI, tool_list
 from scripted import REQUEST, ScriptedModel
 from shop import shop
 
 APPROVER = "approver@refund.example"
 
 
-def register(admin: AuthRAI, shop_url: str, cleanup: ExitStack) -> Agent:
-    """Returns a new agent that needs an approval for a refund of more than 100 EUR, and has 500 EUR a day."""
+def register_agent(admin: AuthRAI, cleanup: ExitStack) -> Agent:
+    """Returns a new agent. In production, it runs in its own process, and calls `Agent.from_env()`."""
     created = admin.agents.create(name="support", owner="refund-example", allowed_scope=["refunds.create"])
     cleanup.callback(admin.agents.revoke, created.id)
+    return Agent(os.environ["AUTHRAI_URL"], client_id=created.id, client_secret=created.secret_key)
+
+
+def register_shop(admin: AuthRAI, url: str, refund: object, cleanup: ExitStack) -> str:
+    """Registers the shop with the tool's signature, so that rules are checked against it. Returns the shop's name."""
+    (tool,) = tool_list([refund])
+    tool["units"] = {"cents": "EUR/100"}
+    tool["summary"] = "Refund {cents} of order {order}"
+    name = f"Shop on port {url.rpartition(':')[2]}"
+    resource = admin.resources.create(identifier=url, name=name, scopes=[{"name": "refunds.create"}], tools=[tool])
+    cleanup.callback(admin.resources.delete, resource.id)
+    return name
+
+
+def register_policy(admin: AuthRAI, shop_name: str, cleanup: ExitStack) -> None:
+    """Requires approval for a refund of more than 100 EUR, and allows each agent 500 EUR a day."""
     policy = admin.policies.create(
-        name=f"Refunds of {created.id}",
+        name=f"Refunds at {shop_name}",
         rules=[
             {
                 "effect": "require_approval",
-                "agents": [created.id],
+                "resources": [shop_name],
                 "tools": ["refund"],
                 "condition": "call.arguments.cents > 10000",
                 # The same key creates the agent and your sign-in link, so you would not count as an independent
@@ -34,8 +50,7 @@ def register(admin: AuthRAI, shop_url: str, cleanup: ExitStack) -> Agent:
             {
                 "effect": "throttle",
                 "name": "daily-refunds",
-                "agents": [created.id],
-                "target_services": [shop_url],
+                "resources": [shop_name],
                 "tools": ["refund"],
                 "per": "agent",
                 "cost": "call.arguments.cents",
@@ -45,7 +60,6 @@ def register(admin: AuthRAI, shop_url: str, cleanup: ExitStack) -> Agent:
         ],
     )
     cleanup.callback(admin.policies.delete, policy.id)
-    return Agent(os.environ["AUTHRAI_URL"], client_id=created.id, client_secret=created.secret_key)
 
 
 def invite(admin: AuthRAI) -> None:
@@ -70,8 +84,10 @@ def start_shop() -> str:
 
 
 with ExitStack() as cleanup:
-    admin, shop_url = AuthRAI.from_env(), start_shop()
-    agent = register(admin, shop_url, cleanup)
+    admin = AuthRAI.from_env()
+    shop_url = start_shop()
+    refund = refund_tool(register_agent(admin, cleanup), shop_url)
+    register_policy(admin, register_shop(admin, shop_url, refund, cleanup), cleanup)
     invite(admin)
     print(f"The customer: {REQUEST}")
-    print(f"The agent: {support(agent, shop_url, os.environ.get('MODEL') or ScriptedModel(), REQUEST)}")
+    print(f"The agent: {support(refund, os.environ.get('MODEL') or ScriptedModel(), REQUEST)}")
