@@ -47,7 +47,7 @@ async function refresh(additionalParameters) {
   return oauth.processRefreshTokenResponse(server, client, httpResponse);
 }
 assert.equal((await refresh({ scope: "files.read" })).scope, "files.read");
-const details = [{ type: "file_access", path: "report.txt" }];
+const details = [{ type: "file_access", arguments: { path: "report.txt" } }];
 const detailed = await refresh({ authorization_details: JSON.stringify(details) });
 assert.deepEqual(detailed.authorization_details, details);
 

@@ -33,11 +33,13 @@ assert.ok((await client.tokenIntrospection(config, first.access_token)).active);
 
 const forAction = (details) =>
   client.clientCredentialsGrant(config, { resource: MCP_URL, authorization_details: JSON.stringify(details) });
-const details = [{ type: "file_access", path: "report.txt" }];
+const details = [{ type: "file_access", arguments: { path: "report.txt" } }];
 const detailed = await forAction(details);
 assert.deepEqual(detailed.authorization_details, details);
 assert.ok(!(await client.tokenIntrospection(config, detailed.access_token)).active);
-await assert.rejects(forAction([{ path: "without a type" }]), { error: "invalid_authorization_details" });
+await assert.rejects(forAction([{ arguments: { path: "without a type" } }]), {
+  error: "invalid_authorization_details",
+});
 
 // Reusing the code revokes the grant.
 await assert.rejects(client.authorizationCodeGrant(config, callback, checks), { error: "invalid_grant" });

@@ -3,9 +3,15 @@
 import { env } from "cloudflare:workers";
 import { Agent, AuthRAI, Verifier } from "@authrai/sdk";
 
-const [url, resource] = [env.AUTHRAI_URL, "reports"];
-const agent = new Agent({ url, clientId: env.AUTHRAI_CLIENT_ID, clientSecret: env.AUTHRAI_CLIENT_SECRET });
-const verifier = new Verifier({ url, service: resource, organization: env.AUTHRAI_ORGANIZATION, timeoutMs: 30_000 });
+const { AUTHRAI_URL: url, AUTHRAI_ORGANIZATION: organization } = env;
+const resource = "https://worker.example";
+const agent = new Agent({
+  url,
+  organization,
+  clientId: env.AUTHRAI_CLIENT_ID,
+  clientSecret: env.AUTHRAI_CLIENT_SECRET,
+});
+const verifier = new Verifier({ url, service: resource, organization, timeoutMs: 30_000 });
 const admin = new AuthRAI({ url, apiKey: env.AUTHRAI_KEY });
 const guarded = agent.guard("a.read", { resource, tool: "echo" }, ({ text }) => text);
 

@@ -74,6 +74,16 @@ class Node:
         created = self.call("POST", path, self.operator_key, json=new).json()
         return Node(self.url, created["key"], self.operator_key)
 
+    def tenant(self):
+        """Returns the fields that `/v1/calls` and `/v1/tokens/consume` require, for the key's tenant."""
+        session = self.get("/v1/session")
+        return {"organization_id": session["organization_id"], "environment": session["environment"]}
+
+    def resource(self, identifier, name, scopes, **fields):
+        """Registers a resource, which revokes earlier tokens for its identifier."""
+        body = {"identifier": identifier, "name": name, "scopes": [{"name": scope} for scope in scopes], **fields}
+        return self.post("/v1/resources", body, 201)
+
     def agent(self, **fields):
         """Registers an agent that may request any scope, unless `fields` say otherwise."""
         return self.post("/v1/agents", {"name": "tester", "owner": "tests", "allowed_scope": ["*"], **fields}, 201)

@@ -5,6 +5,7 @@ import os
 import subprocess
 import time
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import requests
 
@@ -39,12 +40,18 @@ def program(folder, language, name, page="mcp.md", edit=str):
     return [runtime, path.name]
 
 
+def resource_name(url):
+    """Returns the name under which `register` registers the server at this URL."""
+    return f"Files {urlsplit(url).port}"
+
+
 def register(node, parent, page="mcp.md"):
     """Returns a folder with the files that the page's commands write. It is named after the server's address."""
     folder = parent / f"127.0.0.1:{free_port()}"
     folder.mkdir()
     (folder / "node_modules").symlink_to(Path(os.environ["NODE_PACKAGES"]) / "node_modules")
-    script = blocks("sh", page)[0]
+    # Several servers can share a node, and a second `apply` under one name would move the first one's resource.
+    script = blocks("sh", page)[0].replace("name: Files", f"name: {resource_name(f'http://{folder.name}')}")
     script = f"{node.export}\n{script}env | grep ^AUTHRAI_ > variables"
     done = run_shell(node, script.replace("127.0.0.1:8000", folder.name), folder)
     assert done.returncode == 0, done.stderr

@@ -51,8 +51,8 @@ def new_webhook(creator, url="http://127.0.0.1:1/hook", event="domain.lost"):
 
 
 def new_resource(creator):
-    resource = {"identifier": f"https://{uuid.uuid4()}.example", "name": "Mail", "allowed_people": "everyone"}
-    return creator.post("/v1/resources", resource | {"scopes": [{"name": "a"}]}, 201)["identifier"]
+    label = uuid.uuid4()
+    return creator.resource(f"https://{label}.example", f"Mail {label}", ["a"], allowed_people="everyone")["identifier"]
 
 
 def new_issuer(creator, platform, **fields):

@@ -30,9 +30,10 @@ HOSTILE = "<!here>@a<at>[a](https://e.co){{x}}:ok:&lt;\u202e\u200b\u2028zq"
 def tenant(node):
     """An organization in which everything but the scope `free` needs approval."""
     tenant = next(root_keys(node))
-    tool = {"name": "refund", "scope": "free", "summary": "Refund {cents/100} EUR", "audit_arguments": ["order"]}
+    tool = {"name": "refund", "scope": "free", "summary": "Refund {cents}", "audit_arguments": ["order"]}
+    tool["units"] = {"cents": "EUR/100"}
     resource = {"identifier": PAYMENTS, "name": "Payments", "scopes": [{"name": "free"}], "tools": [tool]}
-    tenant.resource = tenant.post("/v1/resources", resource | {"allowed_people": "everyone"}, 201)["id"]
+    tenant.resource_id = tenant.post("/v1/resources", resource | {"allowed_people": "everyone"}, 201)["id"]
     rules = [{"effect": "require_approval", "tools": ["refund"]}, {"effect": "require_approval", "scopes": ["held.*"]}]
     tenant.post("/v1/policies", {"name": "Ask first", "rules": rules}, 201)
     return tenant
@@ -62,7 +63,9 @@ def token_for(tenant, agent):
 
 def decide(tenant, token, arguments=ARGUMENTS):
     call = {"tool": "refund", "arguments": arguments, "target_service": PAYMENTS, "required_scope": ["free"]}
-    return tenant.call("POST", "/v1/calls", token, json=call | {"attempt_id": secrets.token_hex(16)}).json()
+    return tenant.call(
+        "POST", "/v1/calls", token, json=call | tenant.tenant() | {"attempt_id": secrets.token_hex(16)}
+    ).json()
 
 
 def request_call(tenant, token, arguments=ARGUMENTS):
@@ -159,7 +162,7 @@ def test_hostile_text_neither_mentions_anyone_nor_forges_a_link(tenant, channels
         "summary": "<!here> @all [ok](https://e.co) {note}",
         "audit_arguments": ["note"],
     }
-    tenant.patch(f"/v1/resources/{tenant.resource}", name=f"{HOSTILE}0", tools=[tool])
+    tenant.patch(f"/v1/resources/{tenant.resource_id}", name=f"{HOSTILE}0", tools=[tool])
     agent, reviewer = tenant.agent(name=f"{HOSTILE}1", owner=f"{HOSTILE}2"), new_key(tenant, name=f"{HOSTILE}3")
     link = tenant.post("/v1/people", {"name": f"{HOSTILE}4", "roles": ["admin"]}, 201)["sign_in_url"]
     # Registration rejects invisible characters.
@@ -200,7 +203,7 @@ def stalled(tenant, channels):
 
 def test_the_largest_requests_fit_the_vendors_limits(tenant, channels):
     wide = "\U0001f600@<"
-    tenant.patch(f"/v1/resources/{tenant.resource}", name=wide * 33)
+    tenant.patch(f"/v1/resources/{tenant.resource_id}", name=wide * 33)
     agent = tenant.agent(name=wide * 33, owner=wide * 33)
     token = token_for(tenant, agent)
     both = channels(include_arguments=True, events=["approval.requested", "agent.created"])

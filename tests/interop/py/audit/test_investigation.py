@@ -76,6 +76,7 @@ class From(requests.adapters.HTTPAdapter):
 
 def recorded_addresses(tenant, source, forwarded_for):
     """Makes requests with an API key, an agent's secret and a token, and returns the addresses in their events."""
+    resource = tenant.resource(MAIL, "Mail", ["a"])
     oauth, after = tenant.get("/v1/settings")["issuer"] + "/oauth", tenant.get("/v1/audit", order="desc")["data"][0]
     with requests.Session() as client:
         client.mount("http://", From(source))
@@ -91,12 +92,13 @@ def recorded_addresses(tenant, source, forwarded_for):
         login = (agent["id"], agent["secret_key"])
         token = client.post(f"{oauth}/token", form, auth=login).json()["access_token"]
         call = {"tool": "send", "arguments": {}, "required_scope": ["a"], "attempt_id": secrets.token_hex(16)}
-        post("/v1/calls", token, target_service=MAIL, **call)
+        post("/v1/calls", token, target_service=MAIL, **tenant.tenant(), **call)
         client.post(f"{oauth}/revoke", {"token": token}, auth=login)
     events = tenant.get("/v1/audit", after_seq=after["seq"])["data"]
     kinds = ["agent.created", "token.issued", "token.denied", "token.issued", "call.allowed", "token.revoked"]
     assert [it["event"] for it in events] == kinds
     assert all(event_hash(it).hex() == it["hash"] for it in events)
+    tenant.delete(f"/v1/resources/{resource['id']}")
     return {it["actor"].get("address", "absent") for it in events}
 
 

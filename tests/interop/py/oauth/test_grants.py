@@ -43,11 +43,9 @@ class World:
         node.post(f"/v1/agents/{self.id}/identities", {"trusted_issuer_id": issuer, "claims": {"sub": "job"}}, 201)
         provider = {"name": "login", "issuer": self.platform.url, "accept_id_jag": True, "default_role": "member"}
         node.post("/v1/identity-providers", provider, 201)
-        scopes = [{"name": name} for name in ("a", "b", "files.read", "denied", "pay", "bound", "asked", "rare")]
-        for url in OPEN:
-            node.post(
-                "/v1/resources", {"identifier": url, "name": url, "scopes": scopes, "allowed_people": "everyone"}, 201
-            )
+        scopes = ["a", "b", "files.read", "denied", "pay", "bound", "asked", "rare"]
+        for number, url in enumerate(OPEN):
+            node.resource(url, f"Open {number}", scopes, allowed_people="everyone")
         # Issued before the policies, so that an exchange can request every scope.
         self.token = node.token(self.id, scope=["*"], ttl=3600)["token"]
         node.post("/v1/policies", {"name": "rules", "rules": POLICY}, 201)

@@ -26,8 +26,8 @@ def test_nginx_does_not_buffer_the_audit_stream(node, proxy):
 
 
 def test_a_long_redirect_fits_the_nginx_header_buffer(node, proxy):
-    resource = f"https://{secrets.token_hex(4)}.example"
-    node.post("/v1/resources", {"identifier": resource, "name": resource, "scopes": [{"name": "a"}]}, 201)
+    label = secrets.token_hex(4)
+    resource = node.resource(f"https://{label}.example", f"Service {label}", ["a"])["identifier"]
     client = node.agent(redirect_uris=["https://host.example/back"], public_client=True)["id"]
     query = {"response_type": "code", "client_id": client, "redirect_uri": "https://host.example/back", "scope": "a"}
     query |= {"resource": resource, "code_challenge": "A" * 43, "code_challenge_method": "S256", "state": '{"' * 450}

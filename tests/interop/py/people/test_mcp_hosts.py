@@ -10,7 +10,7 @@ import scripted_model
 from conftest import free_port, run_shell
 from identity_provider import CLIENT, allow_redirect, log_in, running_provider
 from mcp_hosts import APPROVAL_LINK, END, INSPECTOR, OUTCOME, PAGE, claude_code, codex, gemini_cli, pin_hosts, start
-from mcp_server import register, serving
+from mcp_server import register, resource_name, serving
 from person import CONSENT_URL, api_get, consent, open_link, press
 from programs import blocks
 
@@ -90,7 +90,7 @@ def approval_rule(request, node, files):
     """A policy under which deleting a file needs approval."""
     on_call = {"tools": ["delete_file"], "condition": "call.arguments.name == 'report.txt'"}
     selector = on_call if "call" in request.param else {"scopes": ["files.write"]}
-    rule = {"effect": "require_approval", "target_services": [files], **selector}
+    rule = {"effect": "require_approval", "resources": [resource_name(files)], **selector}
     policy = node.post("/v1/policies", {"name": "Deleting", "rules": [{**rule, "approvers": {"subject": True}}]}, 201)
     yield
     node.call("DELETE", f"/v1/policies/{policy['id']}")
@@ -124,7 +124,7 @@ def refunds(request, node, tmp_path_factory):
     """A server with a `refund` tool, under the shared policy. A host requires the target to be its real URL."""
     folder, (language, name) = register(node, tmp_path_factory.mktemp("refunds")), request.param.split()
     with serving(folder, language, name=name, edit=with_refund) as url:
-        policy = json.loads(REFUND_POLICY.read_text().replace("https://pay.example", url))
+        policy = json.loads(REFUND_POLICY.read_text().replace('"Pay"', json.dumps(resource_name(url))))
         created = node.post("/v1/policies", policy, 201)
         yield url
     node.call("DELETE", f"/v1/policies/{created['id']}")

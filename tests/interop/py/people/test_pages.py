@@ -141,7 +141,7 @@ def test_on_loopback_a_browser_without_scripts_gets_no_usable_session(node, plai
 @pytest.mark.parametrize("name", NAMES)
 def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
     page, word = plain_page, NAMES[name]
-    details = [{"type": "share", "file": f"report for {word}.pdf", "with": {"name": word, "days": 7}}]
+    details = [{"type": "share", "arguments": {"file": f"report for {word}.pdf", "with": {"name": word, "days": 7}}}]
     request = {"agent_id": node.agent(name=word)["id"], "scope": ["files.share"], "target_service": RESOURCE}
     request |= {"intent": f"{word} needs the report", "authorization_details": details}
     first, second = (node.post("/v1/tokens", request | {"ttl": ttl}, 202) for ttl in (60, 120))
@@ -164,16 +164,17 @@ def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
 @pytest.fixture(scope="module")
 def hold(node):
     """Returns a function that makes a call that needs approval, and returns the URL of its page."""
-    tools = [{"name": "refund", "scope": "pay", "summary": "Refund {cents/100} EUR of order {order} to {to}"}]
+    tools = [{"name": "refund", "scope": "pay", "summary": "Refund {cents} of order {order} to {to}"}]
+    tools[0]["units"] = {"cents": "EUR/100"}
     resource = {"identifier": PAYMENTS, "name": "Payments", "scopes": [{"name": "pay"}], "tools": tools}
     node.post("/v1/resources", resource, 201)
-    rule = {"effect": "require_approval", "tools": ["refund"], "target_services": [PAYMENTS]}
+    rule = {"effect": "require_approval", "tools": ["refund"], "resources": ["Payments"]}
     node.post("/v1/policies", {"name": "Refunds", "rules": [rule]}, 201)
     token = node.token(node.agent(name="support-bot")["id"], scope=["pay"], target_service=PAYMENTS)["token"]
 
     def call(arguments):
         body = {"tool": "refund", "arguments": arguments, "target_service": PAYMENTS, "required_scope": []}
-        decision = node.call("POST", "/v1/calls", token, json=body | {"attempt_id": uuid.uuid4().hex})
+        decision = node.call("POST", "/v1/calls", token, json=body | node.tenant() | {"attempt_id": uuid.uuid4().hex})
         return decision.json()["approval_url"]
 
     return call

@@ -29,7 +29,13 @@ const config :Workerd.Config = (
 """
 
 
+@pytest.fixture(scope="module")
+def resource(node):
+    node.resource("https://worker.example", "Worker", ["a.read"])
+
+
 @pytest.mark.parametrize("flag", ["nodejs_compat", pytest.param("no_nodejs_compat", marks=pytest.mark.nightly)])
+@pytest.mark.usefixtures("resource")
 def test_concurrent_requests_share_a_client_in_workerd(flag, node, tmp_path):
     agent = node.agent()
     env = dict(re.findall(r"(AUTHRAI_\w+)=(\S+)", node.export), TOKEN=node.token(agent["id"])["token"])

@@ -17,7 +17,7 @@ from cluster import Cluster
 from conftest import HELPERS, SCRIPTS, TIMEOUT_S
 
 SERVICE = "https://reports.example"
-REFUND = [{"type": "refund", "order": 8, "cents": 500}]
+REFUND = [{"type": "refund", "arguments": {"order": 8, "cents": 500}}]
 SDKS = ["python", "python-async", "typescript", "rust"]
 #: The Rust client has no `AuthRAI`.
 MANAGING_SDKS = SDKS[:-1]
@@ -36,6 +36,7 @@ def cluster(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("cluster"))
     try:
         cluster.start()
+        cluster.nodes[0].resource(SERVICE, "Reports", ["reports.read", "reports.write", "refunds.create"])
         rule = {"effect": "require_approval", "scopes": ["refunds.*"]}
         cluster.nodes[0].post("/v1/policies", {"name": "Refunds", "rules": [rule]}, 201)
         yield cluster
@@ -169,6 +170,7 @@ def test_no_call_fails_when_the_leader_is_lost_mid_run(cluster, world, fault):
         with contextlib.suppress(ProcessLookupError):
             os.kill(cluster.pids[urls[0]], signal.SIGCONT)
         cluster.start()
+        cluster.nodes[0].resource(SERVICE, "Reports", ["reports.read", "reports.write", "refunds.create"])
     assert [response for response in responses if "ok" not in response] == []
     assert [response["ok"] for response in responses[1::2]] == [["valid"] * 3] * 20
 
@@ -233,7 +235,10 @@ def test_an_approval_survives_a_restart_of_the_agent(world):
 
     driver = world.driver()
     call = {"token": driver.token("refunds.create", REFUND), "scope": "refunds.create"}
-    assert driver.ok("consume", **call, details=[{**REFUND[0], "cents": 99_999}]) == "wrong_details"
+    assert (
+        driver.ok("consume", **call, details=[{**REFUND[0], "arguments": {"order": 8, "cents": 99_999}}])
+        == "wrong_details"
+    )
     assert driver.ok("consume", **call, details=REFUND) == "valid"
 
 
