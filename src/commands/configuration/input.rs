@@ -1,10 +1,10 @@
 //! Reads the files of `plan`, `apply` and `check`.
 
 use authrai_cli::{
-    Failure,
+    Exit, Failure,
     remote::{
         Client, Request,
-        configuration::{Files, Source, not_drift},
+        configuration::{Files, Source},
     },
 };
 use authrai_gateway::config::Config;
@@ -54,7 +54,12 @@ impl Input {
             return Ok(());
         }
 
-        let session = client.send(&Request::get("/v1/session")).await.map_err(not_drift)?;
+        // A rejected key must not have the exit code of drift.
+        let session = client.send(&Request::get("/v1/session")).await.map_err(|failure| {
+            let exit = if failure.exit == Exit::Negative { Exit::Denied } else { failure.exit };
+            Failure::new(exit, failure.message)
+        })?;
+
         self.gateways.iter().try_for_each(|config| resource::check_tenant(config, &session))
     }
 }

@@ -195,7 +195,9 @@ impl Files {
                 Definition::Written { source, document } => {
                     Some((source.place(*document, path), path.to_owned()))
                 }
-                Definition::Derived(origins) => find_origin(origins, ""),
+                Definition::Derived(origins) => {
+                    find_origin(origins, "").map(|(place, _)| (place, path.to_owned()))
+                }
             };
         };
 

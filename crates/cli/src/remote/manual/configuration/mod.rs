@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 pub use self::{
     export::{command as export_command, run as export},
     files::{Files, Origin},
-    plan::{Plan, not_drift},
+    plan::Plan,
     schema::{command as schema_command, run as schema},
     source::Source,
 };

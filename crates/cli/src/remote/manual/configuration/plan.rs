@@ -117,7 +117,7 @@ fn names(changed: &[&Value]) -> String {
 }
 
 /// Gives a failed request another exit code than 1, which `plan` reserves for drift.
-pub fn not_drift(failure: Failure) -> Failure {
+fn not_drift(failure: Failure) -> Failure {
     let exit = if failure.exit == Exit::Negative { Exit::TryAgain } else { failure.exit };
     Failure::new(exit, failure.message)
 }
