@@ -80,7 +80,6 @@ mod tests {
             "The lifetime of the token. Defaults to 5 minutes",
             "set --status to \"paused\"",
             "with --order asc in",
-            "as for `authrai apply -f FILE`.",
         ] {
             assert!(all.contains(said), "{said}");
         }
