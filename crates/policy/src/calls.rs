@@ -21,7 +21,7 @@ pub fn restrict<'a>(
         match (&rule.effect, cost) {
             (Effect::RequireApproval(_), _) => match &mut decision {
                 PolicyDecision::Allow(_) => {
-                    decision = PolicyDecision::RequireApproval(rule.at.into())
+                    decision = PolicyDecision::RequireApproval(rule.at.into());
                 }
                 PolicyDecision::RequireApproval(rules) => rules.insert(rule.at),
                 PolicyDecision::Deny(_) => {}

@@ -418,7 +418,8 @@ fn a_resource_with_tools_accepts_only_those_and_enforces_their_scopes() {
         assert_eq!(node.call_with(OWN, 5, with_tool(tool, None)), Ok(Outcome::NotAllowed(part)));
         assert_eq!(node.names(), ["call.denied"]);
         assert_eq!(node.events[0].1["rejected"], part.as_str());
-        let token = node.request_token(5, with_tool(tool, None));
+        let call = new_call(1, 1, OWN).with(with_tool(tool, None)).request.call;
+        let token = node.request_token(5, |request| request.call = Some(call));
         assert_eq!(faulty_field(token), "authorization_details");
     }
 }

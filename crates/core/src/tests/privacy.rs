@@ -1,6 +1,6 @@
 //! Tests that the audit log contains no personal data, and that erasure leaves none in the state.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use serde_json::json;
 

@@ -48,7 +48,7 @@ const URGENT_DELETES: [&str; 4] = ["id}", "/block", "/scim-secret", "/v1/session
 
 /// Fields of agents, resources, trusted issuers, identity providers and people that restrict
 /// access.
-const ACCESS_LIMIT_FIELDS: [&str; 24] = [
+const ACCESS_LIMIT_FIELDS: [&str; 25] = [
     "allowed_scope",
     "default_scope",
     "max_delegation_depth",

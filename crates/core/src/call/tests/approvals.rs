@@ -114,7 +114,7 @@ fn a_token_without_the_scope_or_target_of_a_held_call_cannot_see_it() {
     let mut node = reviewed();
     let id = held(node.call_with(OWN, 5, |_| {}));
     node.issue(30, 1, |_| {});
-    node.issue(31, 1, with_scope("db.write"));
+    node.issue(31, 1, |request| request.scope = texts(&["db.write"]));
     node.issue(32, 1, |it| it.target_service = "https://r2.example".into());
     let sees = |n| node.world.state.approval_for(tok(n), id).is_some();
     assert_eq!([30, 31, 32, 1].map(sees), [true, false, false, false]);

@@ -180,7 +180,8 @@ fn one_agent_or_person_cannot_spend_the_whole_event_quota() {
         [(OWN, "calls for this agent", OTHER_AGENT), (30, "calls for this person", SAM)]
     {
         let mut node = Node::new(Vec::new());
-        let token = node.world.asserted_token(30, 1).with(with_scope("db.*"));
+        let token =
+            node.world.asserted_token(30, 1).with(|request| request.scope = texts(&["db.*"]));
         node.world.accepts(&by_holder(token));
         node.set_plan(2_000);
         let large = |node: &mut Node| node.call_with(bearer, 5, |it| it.scope.clone_from(&scope));

@@ -88,13 +88,13 @@ impl Ledger {
         {
             let decision = call.evaluation.result.decision;
             self.approved_calls += usize::from(decision != PolicyDecision::Allow(None));
-            self.spent += cost_of(&call.request);
+            self.spent += cost_of((&call.request).into());
         }
         if let (Action::IssueToken(token), Outcome::TokenIssued(_)) = (action, outcome)
             && before.tokens.get(&token.id).is_none()
             && token.request.approval.is_none_or(|id| self.collected.insert(id))
         {
-            self.spent += cost_of(&token.request);
+            self.spent += cost_of((&token.request).into());
         }
     }
 

@@ -438,6 +438,7 @@ pub(super) fn step() -> BoxedStrategy<Step> {
                 action,
                 idempotency,
                 credential: None,
+                checked_in: None,
                 client_address: Some([192, 0, 2, 1].into()),
             },
         })

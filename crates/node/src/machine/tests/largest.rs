@@ -152,13 +152,14 @@ fn enlarge(action: &mut Action, fill: Fill) {
             change.client = client_fill::client(fill);
         }
         Action::IssueToken(IssueToken { request, .. })
-        | Action::RecordRejection(RecordRejection { request, .. })
-        | Action::DenyToken(DenyToken { request, .. }) => {
-            fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
-            client_fill::source(fill, &mut request.source);
-            request.call = Some(call_fill::call(fill));
-        }
-        Action::DecideCall(call) => call.request.call = Some(call_fill::call(fill)),
+        | Action::DenyToken(DenyToken { request, .. }) => fill_token_request(fill, request),
+        Action::RecordRejection(RecordRejection { request, .. }) => match request {
+            Request::Token(request) => fill_token_request(fill, std::sync::Arc::make_mut(request)),
+            Request::Call(request) => {
+                std::sync::Arc::make_mut(request).call = call_fill::call(fill)
+            }
+        },
+        Action::DecideCall(call) => call.request.call = call_fill::call(fill),
         Action::UpdateSettings(change) => {
             change.documents = Some(Some(client_fill::urls(fill, limits::CLIENT_RULES_MAX)));
             change.redirects.clone_from(&change.documents);
@@ -426,4 +427,10 @@ fn the_events_of_the_largest_commands_are_within_the_limits() {
     let longest = |what: &str| events.iter().filter(|known| known.0 == what).map(|r| r.1).max();
     assert!(longest("policy") > Some(5 * limits::POLICY_MAX_BYTES), "{events:?}");
     assert!(longest("agent") > Some(50_000), "{events:?}");
+}
+
+fn fill_token_request(fill: Fill, request: &mut TokenRequest) {
+    fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
+    client_fill::source(fill, &mut request.source);
+    request.call = Some(call_fill::call(fill));
 }

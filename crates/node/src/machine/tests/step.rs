@@ -114,9 +114,9 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     let is_other_request = new.id.0[15].is_multiple_of(8);
     new.request.intent =
         if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
-    new.request.ttl_s = chosen.ttl_s;
+    new.request.ttl_s = chosen.ttl_s.unwrap_or_default();
     new.request.call.clone_from(&chosen.call);
-    new.expires_at = new.issued_at.saturating_add(chosen.ttl_s);
+    new.expires_at = new.issued_at.saturating_add(new.request.ttl_s);
     let rules = chosen.requirements.iter().flat_map(|requirement| requirement.rules.clone());
     let rules = ApprovalRules::of(rules).expect("an approval has rules");
     new.evaluation.result.decision = PolicyDecision::RequireApproval(rules);

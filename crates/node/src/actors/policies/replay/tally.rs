@@ -137,7 +137,7 @@ impl Tally {
 
 #[cfg(test)]
 mod tests {
-    use authrai_core::{limits, testing::world::new_request};
+    use authrai_core::{limits, testing::world::new_request, token::TokenRequest};
 
     use super::*;
 
