@@ -244,10 +244,12 @@ pub const REVIEWED_ARGUMENTS_MAX_BYTES: u64 = 64 * 1024;
 pub const AUDITED_ARGUMENTS_MAX: usize = 8;
 /// The length at which a recorded argument is truncated.
 pub const AUDITED_ARGUMENT_MAX_BYTES: usize = 128;
-/// Maximum length of a recorded argument's name.
+/// Maximum length of the path of a recorded argument, or of one with a unit.
 pub const ARGUMENT_NAME_MAX_BYTES: usize = 64;
 /// Maximum tools per resource.
 pub const TOOLS_MAX: usize = 500;
+/// Maximum stored size of a resource's tools. The largest signatures are truncated to fit.
+pub const TOOLS_MAX_BYTES: usize = 208 * 1024;
 /// Maximum length of a tool's summary template.
 pub const TOOL_SUMMARY_MAX_CHARS: usize = 200;
 /// Maximum size of a tool's signature: about 700 arguments. Deeper levels become `dyn`.
@@ -363,7 +365,7 @@ pub const IDEMPOTENCY_KEY_MAX_BYTES: usize = 255;
 /// How long the response to a request with an `Idempotency-Key` is stored: 24 hours.
 pub const IDEMPOTENCY_MEMORY_S: u64 = 86_400;
 /// Maximum size of a stored response.
-pub const IDEMPOTENCY_REPLY_MAX_BYTES: u64 = 128 * 1024;
+pub const IDEMPOTENCY_REPLY_MAX_BYTES: u64 = 240 * 1024;
 /// Maximum stored responses per organization.
 pub const IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX: u64 = 100_000;
 /// Maximum total size of stored responses per organization.

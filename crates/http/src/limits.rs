@@ -72,10 +72,11 @@ pub const RATED_ADDRESSES_MAX: usize = 100_000;
 /// How often recorded durations are flushed to their histograms.
 pub const METRICS_UPKEEP_EVERY_S: u64 = 5;
 
-/// JSON limits for any body. Each route's schema tightens them.
+/// JSON limits for any body without tool schemas. Each route's schema tightens them.
 pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
-/// Maximum JSON values in a body that holds a whole configuration.
-pub const CONFIGURATION_VALUES_MAX: usize = 2 * BODY_JSON.values;
+/// JSON limits for a body that holds a whole configuration or a resource. Both may include tool
+/// schemas, in which one level of arguments takes up to five levels of JSON.
+pub const CONFIGURATION_JSON: Limits = Limits { values: 2 * BODY_JSON.values, depth: 64 };
 /// Maximum JSON values in the body of an unauthenticated route.
 pub const OPEN_BODY_VALUES_MAX: usize = 16 * 1024;
 /// Headroom added to the limits derived from a body's schema, after the value count is doubled. It

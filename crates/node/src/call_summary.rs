@@ -3,30 +3,31 @@
 //! The resource's owner writes the template, and the agent chooses the values. Parts keep the two
 //! apart, so that a value cannot pass for the template's text.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use authrai_core::{
     State,
     approval::Approval,
     call::Call,
-    protected_resource::{ProtectedResource, TemplatePart, Tool},
+    protected_resource::{PATH_SEPARATOR, ProtectedResource, TemplatePart, Tool, argument_at},
 };
 use authrai_sys::untrusted::{escaped, line, quoted, word};
 use authrai_token::target::normalized;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
+use serde_json::Value;
 
-use crate::limits::CALL_SUMMARY_VALUE_MAX_CHARS;
+use crate::{
+    call_details::{CallDetails, parse_arguments},
+    limits::CALL_SUMMARY_VALUE_MAX_CHARS,
+};
 
 /// What a part of a headline is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SummaryPartKind {
-    /// From the tool's `summary` or from AuthRAI.
+    /// From the tool's `summary` or `title`, or from AuthRAI.
     Text,
     Tool,
     /// Chosen by the agent.
     Value,
-    /// Stands for an argument that the call lacks.
+    /// Stands for an argument that the call lacks, with its default if it has one.
     Missing,
     Resource,
     /// Counts the arguments that the headline does not show.
@@ -75,53 +76,68 @@ pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
 
 /// Fills in the tool's template. Also returns the part that counts the other arguments.
 fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<SummaryPart>) {
-    let arguments: BTreeMap<String, &RawValue> =
-        call.arguments.as_deref().and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
-    let mut shown = BTreeSet::new();
-    let fill = |part| match part {
-        TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
-        TemplatePart::Argument(placeholder) => match argument(placeholder, &arguments) {
-            Ok((name, text)) => {
-                shown.insert(name);
-                SummaryPartKind::Value.with(text)
-            }
-            Err(why) => SummaryPartKind::Missing.with(format!("({})", line(&why))),
-        },
-    };
-    let parts = match tool.and_then(Tool::summary_parts) {
-        Some(template) => template.map(fill).collect(),
-        None => vec![SummaryPartKind::Tool.with(&call.tool)],
-    };
-    let count = arguments.len() - shown.len();
-    let (more, s) =
-        (if shown.is_empty() { "" } else { " more" }, if count == 1 { "" } else { "s" });
-    let omitted = SummaryPartKind::Omitted.with(format!(", with {count}{more} argument{s}"));
+    let arguments = parse_arguments(call);
+    let mut parts = Vec::new();
+    let mut shown = Vec::new();
+    if let Some(tool) = tool
+        && let Some(template) = tool.summary_parts()
+    {
+        let details = CallDetails::new(tool, &arguments);
+        for part in template {
+            parts.push(match part {
+                TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
+                TemplatePart::Argument(path) => match argument_at(&arguments, path) {
+                    Some(sent) => {
+                        shown.push(path);
+                        SummaryPartKind::Value.with(argument(tool, path, sent))
+                    }
+                    None => missing(tool, path, &details),
+                },
+            });
+        }
+    } else if let Some(title) = tool.and_then(|tool| tool.title.as_deref()) {
+        parts.push(SummaryPartKind::Text.with(line(title)));
+    } else {
+        parts.push(SummaryPartKind::Tool.with(&call.tool));
+    }
+
+    let count = count_others(&arguments, &shown);
+    let more = if shown.is_empty() { "" } else { " more" };
+    let plural = if count == 1 { "" } else { "s" };
+    let omitted = SummaryPartKind::Omitted.with(format!(", with {count}{more} argument{plural}"));
     (parts, (count > 0).then_some(omitted))
 }
 
-/// Returns the name and text of a placeholder's argument, or why it cannot be shown. `{cents/100}`
-/// shows 14900 as 149.00.
-fn argument<'a>(
-    placeholder: &'a str,
-    arguments: &BTreeMap<String, &RawValue>,
-) -> Result<(&'a str, String), String> {
-    let name = placeholder.strip_suffix("/100").unwrap_or(placeholder);
-    let json = arguments.get(name).ok_or_else(|| format!("no {name}"))?.get();
-    if name == placeholder {
-        return Ok((name, value(json)));
+/// Formats an argument with its unit, if it has one.
+fn argument(tool: &Tool, path: &str, argument: &Value) -> String {
+    match (tool.units.get(path), argument) {
+        (Some(unit), Value::Number(amount)) => truncated(&line(&unit.format(amount))),
+        (Some(_), _) => format!("{} (not a number)", value(argument)),
+        (None, _) => value(argument),
     }
-    let cents = json.parse().map_err(|_| format!("{name} is not a whole number"))?;
-    Ok((name, amount(cents)))
 }
 
-/// Formats cents as an amount, such as `-1,234.50`.
-fn amount(cents: i64) -> String {
-    let (units, rest) = (cents.unsigned_abs() / 100, cents.unsigned_abs() % 100);
-    let mut units = units.to_string();
-    for place in (0..units.len()).rev().skip(2).step_by(3).filter(|place| *place > 0) {
-        units.insert(place, ',');
+fn missing(tool: &Tool, path: &str, details: &CallDetails) -> SummaryPart {
+    SummaryPartKind::Missing.with(match details.assumed_at(path) {
+        Some(default) => format!("({}, assumed)", argument(tool, path, default)),
+        None => format!("(no {})", line(path)),
+    })
+}
+
+/// Counts the members of `object` that are not `shown`, including those of partly shown members.
+fn count_others(object: &Value, shown: &[&str]) -> usize {
+    let mut count = 0;
+    for (name, member) in object.as_object().into_iter().flatten() {
+        if !name.contains(PATH_SEPARATOR) && shown.contains(&name.as_str()) {
+            continue;
+        }
+
+        let nested = shown.iter().filter_map(|path| path.split_once(PATH_SEPARATOR));
+        let inner: Vec<_> =
+            nested.filter(|(first, _)| first == name).map(|(_, rest)| rest).collect();
+        count += if inner.is_empty() { 1 } else { count_others(member, &inner) };
     }
-    format!("{}{units}.{rest:02}", if cents < 0 { "-" } else { "" })
+    count
 }
 
 /// Names the resource. The agent chooses the target, so it may imitate a resource's name.
@@ -148,13 +164,16 @@ pub fn string_argument(text: &str) -> String {
     if is_ambiguous { quoted(text) } else { word(text) }
 }
 
-fn value(json: &str) -> String {
-    // Escaping is slow and never shortens a string, so skip what would be cut anyway.
-    let start = |text: &str| String::from_iter(text.chars().take(CALL_SUMMARY_VALUE_MAX_CHARS + 1));
-    truncated(&match serde_json::from_str::<String>(json) {
-        Ok(text) => string_argument(&start(&text)),
-        Err(_) => line(&start(json)),
+fn value(argument: &Value) -> String {
+    truncated(&match argument.as_str() {
+        Some(text) => string_argument(&start(text)),
+        None => line(&start(&argument.to_string())),
     })
+}
+
+/// Escaping is slow and never shortens a string, so this drops what would be cut anyway.
+fn start(text: &str) -> String {
+    text.chars().take(CALL_SUMMARY_VALUE_MAX_CHARS + 1).collect()
 }
 
 fn truncated(text: &str) -> String {
@@ -166,7 +185,8 @@ fn truncated(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use authrai_core::protected_resource::Signature;
+    use serde_json::json;
 
     use super::*;
 
@@ -180,11 +200,14 @@ mod tests {
     }
 
     fn headline(template: Option<&str>, arguments: &Value) -> String {
-        let (name, arguments) = ("refund".to_owned(), Some(arguments.to_string().into()));
-        let call = Call { tool: name.clone(), arguments, ..Call::default() };
         let summary = template.map(String::from);
-        let tool = Tool { summary, ..Tool::new(name, "pay") };
-        let (parts, omitted) = action(&call, Some(&tool));
+        headline_of(&Tool { summary, ..Tool::new("refund", "pay") }, arguments)
+    }
+
+    fn headline_of(tool: &Tool, arguments: &Value) -> String {
+        let arguments = Some(arguments.to_string().into());
+        let call = Call { tool: tool.name.clone(), arguments, ..Call::default() };
+        let (parts, omitted) = action(&call, Some(tool));
         joined(parts.into_iter().chain(omitted))
     }
 
@@ -208,18 +231,30 @@ mod tests {
     }
 
     #[test]
-    fn only_whole_cents_are_shown_as_an_amount() {
-        let other = "(cents is not a whole number), with 1 argument";
-        for (cents, expected) in [
-            (json!(14_900), "[149.00]"),
-            (json!(-5), "[-0.05]"),
-            (json!(123_456_789), "[1,234,567.89]"),
-            (json!(10_000_000), "[100,000.00]"),
-            (json!("14900"), other),
-            (json!(1.5), other),
+    fn a_nested_amount_is_shown_with_its_unit_or_its_assumed_default() {
+        let schema = json!({"properties": {"body": {"properties": {"cents": {"default": 500}}}}});
+        let tool = Tool {
+            signature: Signature::from_schema(&schema).ok(),
+            units: [("body.cents".into(), "EUR/100".parse().unwrap())].into(),
+            summary: Some("{body.cents}".into()),
+            ..Tool::new("refund", "pay")
+        };
+        for (arguments, expected) in [
+            (json!({"body": {"cents": 14_900}}), "[149.00 EUR]"),
+            (json!({"body": {"cents": 5, "to": "x"}}), "[0.05 EUR], with 1 more argument"),
+            (json!({"body": {"cents": 5}, "body.cents": 1}), "[0.05 EUR], with 1 more argument"),
+            (json!({"body": {"cents": "5"}}), r#"["5" (not a number)]"#),
+            (json!({"body": {}}), "(5.00 EUR, assumed), with 1 argument"),
+            (json!({"body.cents": 1}), "(no body.cents), with 1 argument"),
         ] {
-            assert_eq!(headline(Some("{cents/100}"), &json!({"cents": cents})), expected);
+            assert_eq!(headline_of(&tool, &arguments), expected);
         }
+    }
+
+    #[test]
+    fn a_title_replaces_the_name_of_a_tool_without_a_summary() {
+        let tool = Tool { title: Some("Refund an order".into()), ..Tool::new("refund", "pay") };
+        assert_eq!(headline_of(&tool, &json!({"a": 1})), "Refund an order, with 1 argument");
     }
 
     #[test]

@@ -69,7 +69,7 @@ capacities! {
 
 /// Largest request body.
 pub const BODY_MAX_BYTES: usize = 1024 * 1024;
-/// Maximum size of a request body that holds a whole configuration.
+/// Maximum size of a request body that holds a whole configuration, or a resource with its tools.
 pub const CONFIGURATION_MAX_BYTES: usize = 4 * BODY_MAX_BYTES;
 /// Timeout from a request's first byte to its response.
 pub const REQUEST_TIMEOUT_S: u64 = 30;

@@ -208,9 +208,14 @@ fn check_names(members: &Map<String, Value>) -> Result<(), CallError> {
 
 /// Returns a path segment that is short and safe to display.
 fn member(name: &str) -> String {
+    format!(".{}", shown_name(name))
+}
+
+/// Escapes and truncates an argument's name for an error message.
+pub fn shown_name(name: &str) -> String {
     let shown = name.chars().take(NAME_SHOWN_MAX_CHARS).flat_map(char::escape_default);
     let ellipsis = name.chars().nth(NAME_SHOWN_MAX_CHARS).map(|_| '…');
-    ['.'].into_iter().chain(shown).chain(ellipsis).collect()
+    shown.chain(ellipsis).collect()
 }
 
 #[cfg(test)]

@@ -14,15 +14,20 @@ use authrai_http::{
     extract::{FromQuery, Parameters, request_body},
     objects::names::Names,
 };
-use authrai_node::{audit::Order, call_summary};
+use authrai_node::{audit::Order, call_details::CallDetails, call_summary};
 use authrai_token::target::normalized;
 use serde::Serialize;
 use url::Url;
 use utoipa::{IntoParams, ToSchema};
 
 use super::{
-    AN_AGENT_ID, audit::filter::one_tool, description, policy::approvers::Approvers, schema,
-    target_of, time, token::details::shown,
+    AN_AGENT_ID,
+    audit::filter::one_tool,
+    call_details::{Amount, AssumedArgument},
+    description,
+    policy::approvers::Approvers,
+    schema, target_of, time,
+    token::details::shown,
 };
 
 /// A token request that is waiting for approval. Retry it until you get the token.
@@ -288,6 +293,13 @@ pub struct Approval {
     /// They fill in the tool's current `summary`, name the resource, and count the other arguments.
     #[schema(required)]
     pub summary: Option<Vec<SummaryPart>>,
+    /// The call's numeric arguments that have a unit. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub amounts: Vec<Amount>,
+    /// The declared defaults of the arguments that the call omits. Rules assume them, but the call
+    /// is not changed. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assumed_arguments: Vec<AssumedArgument>,
     /// The token request or call.
     pub request: ApprovalRequest,
     /// The client that the person connected. Null if the request has no grant, or it was revoked.
@@ -338,6 +350,7 @@ impl Approval {
     /// Returns the approval with its status at `at` and the current data of its agent.
     pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
         let agent = state.agents.get(&approval.agent);
+        let details = CallDetails::of(state, approval);
         let id = |party: Party| schema::PartyId(party.to_string());
         let asked_by: BTreeSet<_> = approval.requesters.parties(approval.allows_local()).collect();
 
@@ -359,6 +372,8 @@ impl Approval {
             tool: approval.call.as_ref().map(|call| call.tool.clone()),
             summary: call_summary::summary(state, approval)
                 .map(|all| all.into_iter().map(Into::into).collect()),
+            amounts: details.amounts.into_iter().map(Into::into).collect(),
+            assumed_arguments: details.assumed.into_iter().map(Into::into).collect(),
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),

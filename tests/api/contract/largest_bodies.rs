@@ -6,7 +6,7 @@ mod body;
 
 use std::{collections::BTreeMap, path::Path};
 
-use authrai_node::limits::{BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES};
+use authrai_http::extract::body::body_max_bytes;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -252,8 +252,7 @@ impl Callers {
 /// Sends `body`, shrinking it until it is accepted or cannot shrink further. Each response must be
 /// a success or a well-formed error. Returns whether any body was accepted.
 async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body: Value) -> bool {
-    let is_configuration = path.starts_with("/v1/configuration/");
-    let most = if is_configuration { CONFIGURATION_MAX_BYTES } else { BODY_MAX_BYTES };
+    let most = body_max_bytes(path);
     let mut body = Some(body);
     while let Some(next) = body {
         if next.to_string().len() > most {

@@ -9,7 +9,7 @@ use authrai_token::call::folds_to;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Data, codec::stored_tags, limits};
+use crate::{Data, codec::stored_tags, limits, protected_resource::PATH_SEPARATOR};
 
 stored_tags! {
     /// How an event shows an argument.
@@ -26,9 +26,10 @@ stored_tags! {
     }
 }
 
-/// A top-level argument, as recorded in events.
+/// An argument, as recorded in events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditedArgument {
+    /// The argument's path, as the caller spelled it.
     pub name: String,
     pub form: ArgumentForm,
     /// At most [`limits::AUDITED_ARGUMENT_MAX_BYTES`], not counting the `…`.
@@ -36,15 +37,41 @@ pub struct AuditedArgument {
 }
 
 impl AuditedArgument {
-    /// Picks the arguments with these `names` from a JSON object in RFC 8785 form. Case is ignored,
+    /// Picks the arguments at these `paths` from a JSON object in RFC 8785 form. Case is ignored,
     /// as some tools ignore it, so that no spelling keeps an argument out of the audit log.
-    pub(super) fn pick(arguments: &str, names: &[String]) -> Vec<Self> {
-        if names.is_empty() {
-            return Vec::new();
+    pub(super) fn pick(arguments: &str, paths: &[String]) -> Vec<Self> {
+        let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+        Self::pick_within(arguments, "", &paths)
+    }
+
+    /// Picks from the object at `parents`, which is empty or ends in a separator.
+    fn pick_within(object: &str, parents: &str, paths: &[&str]) -> Vec<Self> {
+        let mut picked = Vec::new();
+        if paths.is_empty() {
+            return picked;
         }
-        let all: BTreeMap<String, &RawValue> = serde_json::from_str(arguments).unwrap_or_default();
-        let listed = all.iter().filter(|(own, _)| names.iter().any(|name| folds_to(own, name)));
-        listed.map(|(name, json)| Self::new(name, json.get())).collect()
+
+        let members: BTreeMap<String, &RawValue> = serde_json::from_str(object).unwrap_or_default();
+        for (name, json) in members {
+            let mut is_listed = false;
+            let mut inner = Vec::new();
+            for path in paths {
+                match path.split_once(PATH_SEPARATOR) {
+                    Some((first, rest)) if folds_to(first, &name) => inner.push(rest),
+                    Some(_) => {}
+                    None => is_listed |= folds_to(path, &name),
+                }
+            }
+
+            if is_listed {
+                picked.push(Self::new(&format!("{parents}{name}"), json.get()));
+            }
+            if !inner.is_empty() {
+                let parents = format!("{parents}{name}{PATH_SEPARATOR}");
+                picked.extend(Self::pick_within(json.get(), &parents, &inner));
+            }
+        }
+        picked
     }
 
     fn new(name: &str, json: &str) -> Self {
@@ -120,6 +147,13 @@ mod tests {
         });
         assert_eq!(Value::Object(data), expected);
         assert_eq!(AuditedArgument::data(&[]), Data::new());
+    }
+
+    #[test]
+    fn a_path_picks_a_nested_argument_and_never_a_name_with_a_dot() {
+        let arguments = r#"{"Body":{"amount":5,"iban":"x"},"body.amount":1,"to":3}"#;
+        let picked = AuditedArgument::pick(arguments, &["body.amount".into(), "to.name".into()]);
+        assert_eq!(picked, [AuditedArgument::new("Body.amount", "5")]);
     }
 
     #[test]

@@ -239,8 +239,11 @@ shapes! {
 
     /// A scope defined by a resource.
     DescribedScope { name: Text, description: TEXT_OR_NULL }
-    /// A tool offered by a resource.
-    DescribedTool { name: Text, scope: Text, summary: TEXT_OR_NULL, audit_arguments: TEXTS }
+    /// A tool offered by a resource. `input_schema_hash` changes whenever its stored `input_schema` does.
+    DescribedTool {
+        name: Text, scope: Text, title: TEXT_OR_NULL, input_schema_hash: TEXT_OR_NULL, units: Object,
+        summary: TEXT_OR_NULL, audit_arguments: TEXTS, hidden: Boolean,
+    }
     /// A resource. `token_ttl` is in seconds.
     Resource {
         resource_id: Text, identifier: Text, name: Text, scopes: List(&Record(&DescribedScope)),

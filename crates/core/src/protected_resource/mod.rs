@@ -4,8 +4,10 @@
 //! its own agent, which may introspect and exchange the tokens it receives.
 
 mod allowed_people;
+mod budget_unit;
 mod commands;
 mod events;
+mod path;
 mod records;
 #[cfg(test)]
 mod revocation_tests;
@@ -13,16 +15,21 @@ mod revoked_targets;
 mod signature;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tool_tests;
 mod tools;
 mod unit;
 
 pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, Identifier, UpdateResource};
 pub use events::ProtectedResourceEvent;
+pub use path::{PATH_SEPARATOR, argument_at};
 pub use records::{
     PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
 };
 pub use revoked_targets::{RevokedTargets, TargetRevocation};
-pub use signature::{ArrayType, ObjectType, Property, SchemaError, Signature, Type};
-pub use tools::{TemplatePart, Tool};
+pub use signature::{
+    ArrayType, AssumedDefault, ObjectType, Property, SchemaError, Signature, Type, UnlistedName,
+};
+pub use tools::{TemplatePart, Tool, fit_signatures};
 pub use unit::{Unit, UnitError};

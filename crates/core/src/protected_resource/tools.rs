@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use authrai_token::{call::check_tool_name, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
-use super::{Signature, Unit};
+use super::{Signature, Type, Unit, UnitError, path};
 use crate::{
-    Rejection, limits,
+    Rejection, codec, limits,
     text::{self, invalid},
 };
 
@@ -26,9 +27,9 @@ pub struct Tool {
     pub signature: Option<Signature>,
     /// The units of numeric arguments, by path.
     pub units: BTreeMap<String, Unit>,
-    /// The headline of an approval, with `{argument}` placeholders.
+    /// The headline of an approval, with `{path}` placeholders.
     pub summary: Option<String>,
-    /// The top-level arguments that events record.
+    /// The paths of the arguments that events record.
     pub audit_arguments: Vec<String>,
     /// A hidden tool cannot be called, but rules can name it.
     pub hidden: bool,
@@ -38,7 +39,7 @@ pub struct Tool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TemplatePart<'a> {
     Text(&'a str),
-    /// The name of a top-level argument.
+    /// The path of an argument.
     Argument(&'a str),
 }
 
@@ -66,16 +67,30 @@ impl Tool {
         }))
     }
 
+    /// Returns the tool as events show it. A hash stands for the schema, which may be large.
     pub(super) fn to_json(&self) -> Value {
-        let Self { name, scope, summary, audit_arguments, .. } = self;
-        json!({ "name": name, "scope": scope, "summary": summary, "audit_arguments": audit_arguments })
+        let Self { name, scope, title, signature, units, summary, audit_arguments, hidden } = self;
+        let schema_hash =
+            signature.as_ref().map(|signature| Sha256::digest(codec::encode(signature)));
+        let units: Value = units.iter().map(|(path, unit)| (path, unit.to_string())).collect();
+        json!({
+            "name": name,
+            "scope": scope,
+            "title": title,
+            "input_schema_hash": schema_hash.map(hex::encode),
+            "units": units,
+            "summary": summary,
+            "audit_arguments": audit_arguments,
+            "hidden": hidden,
+        })
     }
 
     fn check(&self, field: &str, is_scope: impl Fn(&String) -> bool) -> Result<(), Rejection> {
         check_tool_name(&self.name).map_err(|rule| invalid(&format!("{field}.name"), rule))?;
         if !is_scope(&self.scope) {
-            let (tool, scope) = (&self.name, scope::shown(&self.scope));
-            let message = format!("must be one of the resource's scopes, but {tool} needs {scope}");
+            let scope = scope::shown(&self.scope);
+            let message =
+                format!("must be one of the resource's scopes, but {} needs {scope}", self.name);
             return Err(invalid(&format!("{field}.scope"), message));
         }
         if let Some(title) = &self.title {
@@ -84,30 +99,113 @@ impl Tool {
         if !self.signature.iter().all(Signature::is_well_formed) {
             return Err(invalid(&format!("{field}.input_schema"), "is not a valid signature"));
         }
-        if !self.units.values().all(Unit::is_well_formed) {
-            return Err(invalid(&format!("{field}.units"), super::UnitError.to_string()));
-        }
-        if let Some(summary) = &self.summary {
-            check_summary(&format!("{field}.summary"), summary)?;
-        }
-        let (field, names) = (format!("{field}.audit_arguments"), &self.audit_arguments);
-        let most = limits::ARGUMENT_NAME_MAX_BYTES;
-        text::list(&field, names, limits::AUDITED_ARGUMENTS_MAX, most)?;
-        if names.iter().any(|name| name.len() > most) {
-            return Err(invalid(&field, format!("must be names of at most {most} bytes")));
+
+        self.check_units(&format!("{field}.units"))?;
+        self.check_summary(&format!("{field}.summary"))?;
+        self.check_audit_arguments(&format!("{field}.audit_arguments"))
+    }
+
+    fn check_units(&self, field: &str) -> Result<(), Rejection> {
+        check_lengths(field, self.units.keys(), limits::UNITS_MAX)?;
+        for (path, unit) in &self.units {
+            if !unit.is_well_formed() {
+                return Err(invalid(field, UnitError.to_string()));
+            }
+            let ty = self.check_path(field, path)?;
+            if !matches!(ty, Type::Dyn | Type::Integer | Type::Number) {
+                let message =
+                    format!("names {path}, which has type {ty}; only a number can have a unit");
+                return Err(invalid(field, message));
+            }
         }
         Ok(())
     }
+
+    fn check_summary(&self, field: &str) -> Result<(), Rejection> {
+        let Some(summary) = &self.summary else { return Ok(()) };
+        check_braces(field, summary)?;
+
+        for part in self.summary_parts().into_iter().flatten() {
+            let TemplatePart::Argument(path) = part else { continue };
+            if let Some((argument, divisor)) = path.rsplit_once('/')
+                && divisor.parse::<u64>().is_ok()
+            {
+                let message = format!(
+                    "cannot divide in {{{path}}}; write {{{argument}}}, and give the tool units: \
+                     {{{argument}: EUR/{divisor}}}"
+                );
+                return Err(invalid(field, message));
+            }
+            self.check_path(field, path)?;
+        }
+        Ok(())
+    }
+
+    fn check_audit_arguments(&self, field: &str) -> Result<(), Rejection> {
+        check_lengths(field, self.audit_arguments.iter(), limits::AUDITED_ARGUMENTS_MAX)?;
+        for path in &self.audit_arguments {
+            self.check_path(field, path)?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the tool has an argument at `path`, and returns its type.
+    fn check_path(&self, field: &str, path: &str) -> Result<Type<'_>, Rejection> {
+        let ty = path::check_form(path).and_then(|()| match &self.signature {
+            // Nothing may stand in the way of hiding a tool whose schema has changed.
+            Some(signature) if !self.hidden => path::declared_type(signature, path),
+            Some(_) | None => Ok(Type::Dyn),
+        });
+        ty.map_err(|fault| invalid(field, format!("names {path}, which {fault}")))
+    }
 }
 
-fn check_summary(field: &str, summary: &str) -> Result<(), Rejection> {
+fn check_lengths<'a>(
+    field: &str,
+    mut paths: impl Iterator<Item = &'a String> + Clone,
+    count_max: usize,
+) -> Result<(), Rejection> {
+    let most = limits::ARGUMENT_NAME_MAX_BYTES;
+    text::list(field, paths.clone(), count_max, most)?;
+    if paths.any(|path| path.len() > most) {
+        return Err(invalid(field, format!("must have paths of at most {most} bytes")));
+    }
+    Ok(())
+}
+
+fn check_braces(field: &str, summary: &str) -> Result<(), Rejection> {
     text::filled(field, summary, limits::TOOL_SUMMARY_MAX_CHARS)?;
     let braces: String = summary.matches(BRACES).collect();
     let mut names = summary.split(BRACES).skip(1).step_by(2);
     let is_valid = braces == "{}".repeat(braces.len() / 2)
         && names.all(|name| !name.is_empty() && name.trim() == name);
-    let rule = "must use braces only around the name of an argument, as in {cents}";
+    let rule = "must use braces only around the path of an argument, as in {cents}";
     if is_valid { Ok(()) } else { Err(invalid(field, rule)) }
+}
+
+/// Truncates the largest signatures, if the tools would otherwise exceed
+/// [`limits::TOOLS_MAX_BYTES`]. Their deepest levels become `dyn` or open.
+pub fn fit_signatures(tools: &mut [Tool]) {
+    let total = codec::encoded_len(&tools);
+    if total <= limits::TOOLS_MAX_BYTES {
+        return;
+    }
+
+    let mut signatures: Vec<_> =
+        tools.iter_mut().filter_map(|tool| tool.signature.as_mut()).collect();
+    let signature_bytes: usize = signatures.iter().map(codec::encoded_len).sum();
+    let mut room = limits::TOOLS_MAX_BYTES.saturating_sub(total - signature_bytes);
+
+    // Each signature gets an equal share of what the smaller ones have left.
+    signatures.sort_by_cached_key(|signature| signature.bytes());
+    let count = signatures.len();
+    for (index, signature) in signatures.into_iter().enumerate() {
+        let share = room / (count - index);
+        if codec::encoded_len(signature) > share {
+            *signature = signature.truncated(share);
+        }
+        room = room.saturating_sub(codec::encoded_len(signature));
+    }
 }
 
 /// Validates a list of tools. `is_scope` tells whether the resource has a scope.
@@ -115,6 +213,16 @@ pub(super) fn check(tools: &[Tool], is_scope: impl Fn(&String) -> bool) -> Resul
     if tools.len() > limits::TOOLS_MAX {
         return Err(invalid("tools", format!("must have at most {} tools", limits::TOOLS_MAX)));
     }
+    let bytes = codec::encoded_len(&tools);
+    if bytes > limits::TOOLS_MAX_BYTES {
+        let message = format!(
+            "would be {bytes} bytes when stored, but the limit is {}; shorten the titles and \
+             summaries, or split the tools between resources",
+            limits::TOOLS_MAX_BYTES
+        );
+        return Err(invalid("tools", message));
+    }
+
     let mut names = BTreeSet::new();
     for (index, tool) in tools.iter().enumerate() {
         tool.check(&format!("tools[{index}]"), &is_scope)?;
@@ -132,10 +240,10 @@ mod tests {
     #[test]
     fn every_brace_in_a_summary_must_belong_to_a_placeholder() {
         for valid in ["Refund", "{a}", "Pay {a}{b c} to {a}."] {
-            assert_eq!(check_summary("summary", valid), Ok(()), "{valid}");
+            assert_eq!(check_braces("summary", valid), Ok(()), "{valid}");
         }
         for malformed in ["{", "}", "{a", "a}", "}a{", "{}", "{ a }", "{{a}}", "{a{b}"] {
-            assert!(check_summary("summary", malformed).is_err(), "{malformed}");
+            assert!(check_braces("summary", malformed).is_err(), "{malformed}");
         }
     }
 }

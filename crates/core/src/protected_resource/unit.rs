@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
+use serde_json::Number;
 
 use crate::limits;
 
@@ -24,6 +25,24 @@ pub struct Unit {
 pub struct UnitError;
 
 impl Unit {
+    /// Formats an amount, such as `-1,234.50 EUR`. It only moves the decimal point, and never rounds.
+    pub fn format(&self, amount: &Number) -> String {
+        // Unlike a `Number`, a float is displayed without an exponent.
+        let plain = match amount.as_f64() {
+            Some(float) if amount.is_f64() => float.to_string(),
+            _ => amount.to_string(),
+        };
+        let sign = if plain.starts_with('-') { "-" } else { "" };
+        let digits = plain.trim_start_matches('-');
+        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+
+        let decimals = usize::from(self.decimals);
+        let padded = format!("{whole:0>width$}", width = decimals + 1);
+        let (whole, shifted) = padded.split_at(padded.len() - decimals);
+        let point = if shifted.is_empty() && fraction.is_empty() { "" } else { "." };
+        format!("{sign}{}{point}{shifted}{fraction} {}", with_commas(whole), self.label)
+    }
+
     /// Whether parsing could have produced this unit. A decoded command may hold anything.
     pub(super) fn is_well_formed(&self) -> bool {
         self.to_string().parse::<Self>().as_ref() == Ok(self)
@@ -48,6 +67,17 @@ impl FromStr for Unit {
     }
 }
 
+fn with_commas(digits: &str) -> String {
+    let mut grouped = String::new();
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            grouped.push(',');
+        }
+        grouped.push(digit);
+    }
+    grouped
+}
+
 /// Counts the zeros of a power of ten.
 fn zeros(divisor: &str) -> Option<u8> {
     let zeros = divisor.strip_prefix('1')?;
@@ -61,6 +91,41 @@ impl fmt::Display for Unit {
         match self.decimals {
             0 => formatter.write_str(&self.label),
             decimals => write!(formatter, "{}/1{}", self.label, "0".repeat(decimals.into())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_amount_is_shifted_but_never_rounded() {
+        for (unit, amount, expected) in [
+            ("EUR/100", "14900", "149.00 EUR"),
+            ("EUR/100", "-5", "-0.05 EUR"),
+            ("EUR/100", "0", "0.00 EUR"),
+            ("EUR/100", "123456789", "1,234,567.89 EUR"),
+            ("EUR/100", "1.5", "0.015 EUR"),
+            ("GB", "100000", "100,000 GB"),
+            ("GB", "1e-7", "0.0000001 GB"),
+            ("ETH/1000000000000000000", "9007199254740991", "0.009007199254740991 ETH"),
+        ] {
+            let parsed: Unit = unit.parse().unwrap();
+            assert_eq!(parsed.format(&amount.parse().unwrap()), expected);
+            assert_eq!(parsed.to_string(), unit);
+        }
+    }
+
+    #[test]
+    fn a_unit_is_a_label_with_an_optional_power_of_ten() {
+        let long = "x".repeat(limits::UNIT_LABEL_MAX_CHARS + 1);
+        let huge = format!("EUR/1{}", "0".repeat(limits::UNIT_DECIMALS_MAX + 1));
+        for invalid in [
+            "", "/100", "EUR/", "EUR/60", "EUR/101", "km/h", "EUR /10", "000 EUR", "a\nb", &long,
+            &huge,
+        ] {
+            assert_eq!(invalid.parse::<Unit>(), Err(UnitError), "{invalid}");
         }
     }
 }

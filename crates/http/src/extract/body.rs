@@ -187,13 +187,19 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Code::WRONG_CONTENT_TYPE.problem(detail))
 }
 
+/// Returns the maximum size of a body that is sent to `path`.
+pub fn body_max_bytes(path: &str) -> usize {
+    if path.starts_with("/v1/configuration/") || path.starts_with("/v1/resources") {
+        authrai_node::limits::CONFIGURATION_MAX_BYTES
+    } else {
+        authrai_node::limits::BODY_MAX_BYTES
+    }
+}
+
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    let most = match parts.uri.path().starts_with("/v1/configuration/") {
-        true => authrai_node::limits::CONFIGURATION_MAX_BYTES,
-        false => authrai_node::limits::BODY_MAX_BYTES,
-    };
+    let most = body_max_bytes(parts.uri.path());
     if declared > limits::BODY_DRAIN_MAX_BYTES {
         return Err(too_large(most));
     }
@@ -252,7 +258,12 @@ fn incomplete(error: &axum::Error) -> Problem {
 }
 
 fn too_large(most: usize) -> Problem {
-    Code::BODY_TOO_LARGE.problem(format!("The request body must be at most {most} bytes."))
+    let fix = if most == authrai_node::limits::CONFIGURATION_MAX_BYTES {
+        " Send fewer objects at once, or remove the descriptions from tool schemas, which are not stored."
+    } else {
+        ""
+    };
+    Code::BODY_TOO_LARGE.problem(format!("The request body must be at most {most} bytes.{fix}"))
 }
 
 #[cfg(test)]

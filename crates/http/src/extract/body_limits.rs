@@ -10,7 +10,7 @@ use authrai_token::json::{Limits, OBJECT_VALUES};
 use axum::http::Method;
 use serde_json::Value;
 
-use crate::limits::{BODY_JSON, BODY_JSON_MARGIN, CONFIGURATION_VALUES_MAX, OPEN_BODY_VALUES_MAX};
+use crate::limits::{BODY_JSON, BODY_JSON_MARGIN, CONFIGURATION_JSON, OPEN_BODY_VALUES_MAX};
 
 /// Body limits by path and method. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -21,12 +21,12 @@ impl BodyLimits {
     pub fn of(document: &Value) -> Self {
         let of_operation = |(method, operation): (&String, &Value)| {
             let schema = operation["requestBody"]["content"]["application/json"].get("schema")?;
+            if matches!(operation["tags"][0].as_str(), Some("Configuration" | "Resources")) {
+                return Some((method.to_uppercase(), CONFIGURATION_JSON));
+            }
+
             let Limits { values, depth } = largest(document, schema);
-            let most = match operation["tags"][0].as_str() {
-                _ if is_open(operation) => OPEN_BODY_VALUES_MAX,
-                Some("Configuration") => CONFIGURATION_VALUES_MAX,
-                _ => BODY_JSON.values,
-            };
+            let most = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
             let values = (2 * values + BODY_JSON_MARGIN.values).min(most);
             let depth = (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth);
             Some((method.to_uppercase(), Limits { values, depth }))

@@ -6,7 +6,7 @@ use authrai_core::{
     id::AgentId,
     limits,
     policy::{Effect, Rule, RuleRef},
-    protected_resource::Exclusion,
+    protected_resource::{Exclusion, Unit},
     reply::Throttled,
     token::{Parties, Rejected, RequestRef, TokenRequest},
 };
@@ -113,23 +113,33 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
 
 /// Tells the model which budget its call exceeds.
 pub fn throttle_message(state: &State, by: &Throttled) -> String {
-    let Throttled { cost, remaining, retry_after_s, .. } = by;
     let rule = state.policies.rule_at(by.rule);
+    if let Some(message) = rule.and_then(|rule| rule.message.clone()) {
+        return message;
+    }
+
     let throttle = rule.and_then(Rule::throttle);
-    let name = throttle
-        .and_then(|it| it.name.as_deref())
-        .map(|name| format!(" {name}"))
-        .unwrap_or_default();
-    let usual = || match throttle.filter(|it| *cost > it.limit) {
-        Some(it) => format!(
-            "This call costs {cost}, which is more than the whole budget{name} of {}.",
-            it.limit
+    let budget = match throttle.and_then(|throttle| throttle.name.as_deref()) {
+        Some(name) => format!("budget {name}"),
+        None => "budget".to_owned(),
+    };
+    let unit = state.budget_unit(by.rule);
+    let cost = amount(by.cost, unit);
+    match throttle.filter(|throttle| by.cost > throttle.limit) {
+        Some(throttle) => format!(
+            "This call costs {cost}, which is more than the whole {budget} of {}.",
+            amount(throttle.limit, unit)
         ),
         None => format!(
-            "This call costs {cost}, but the budget{name} has {remaining} left. It resets in {retry_after_s} seconds."
+            "This call costs {cost}, but the {budget} has {} left. It resets in {} seconds.",
+            amount(by.remaining, unit),
+            by.retry_after_s
         ),
-    };
-    rule.and_then(|it| it.message.clone()).unwrap_or_else(usual)
+    }
+}
+
+fn amount(amount: u64, unit: Option<&Unit>) -> String {
+    unit.map_or_else(|| amount.to_string(), |unit| unit.format(&amount.into()))
 }
 
 /// Explains a denial that no policy could prevent.

@@ -270,8 +270,8 @@ schemas! {
     Pending = words(["pending"]);
     /// Tool name patterns in which `*` matches any sequence of characters.
     ToolPatterns = patterns("^[A-Za-z0-9_./*-]+$", limits::PATTERN_MAX_BYTES, "refund");
-    /// A template in which each name in braces stands for an argument.
-    ToolSummary = not_blank(limits::TOOL_SUMMARY_MAX_CHARS, "Refund {cents} cents of order {order}");
+    /// A template in which each path in braces stands for an argument.
+    ToolSummary = not_blank(limits::TOOL_SUMMARY_MAX_CHARS, "Refund {cents} of order {order}");
     /// A JSON Schema for a tool's arguments, as in MCP.
     InputSchema = any_object().examples([json!({"properties": {"cents": {"type": "integer"}}, "required": ["cents"]})]);
     /// Units by argument path. A unit is a label with an optional power-of-ten divisor.

@@ -11,7 +11,7 @@ use authrai_cluster::limits::{
 };
 use authrai_core::limits::{
     EVENT_MAX_BYTES, EVENT_TAG_MAX_BYTES, EVENT_TAGS_MAX, IDEMPOTENCY_REPLY_MAX_BYTES,
-    ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES,
+    ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES, TOOLS_MAX_BYTES,
 };
 
 use crate::limits::{CONFIGURATION_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES};
@@ -45,4 +45,6 @@ const _: () = assert!(2 * ITEM_MAX_BYTES < REPLY_MAX_BYTES);
 // A policy update event contains both the old and new rules, with worst-case escaping.
 const _: () = assert!(2 * 6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
 const _: () = assert!(2 * POLICY_MAX_BYTES < ITEM_MAX_BYTES);
-const _: () = assert!(2 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= ITEM_MAX_BYTES);
+// A stored reply fits in an item with the rest of its record, and holds a resource with all its tools.
+const _: () = assert!(IDEMPOTENCY_REPLY_MAX_BYTES as usize + 1024 <= ITEM_MAX_BYTES);
+const _: () = assert!(TOOLS_MAX_BYTES + 32 * 1024 <= IDEMPOTENCY_REPLY_MAX_BYTES as usize);

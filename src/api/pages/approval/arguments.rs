@@ -29,7 +29,7 @@ pub fn card(call: &Call) -> Markup {
 }
 
 /// Values nested more than [`ARGUMENT_INDENTS_MAX`] deep are shown as JSON, to fit on a phone.
-fn value(json: &Value, depth: usize) -> Markup {
+pub fn value(json: &Value, depth: usize) -> Markup {
     let can_indent = depth < ARGUMENT_INDENTS_MAX;
     match json {
         Value::Object(all) if can_indent && !all.is_empty() => members(all, depth + 1),

@@ -5,6 +5,7 @@
 //! approval does not exist. The core decides who can approve.
 
 mod arguments;
+mod details;
 mod earlier;
 mod requirements;
 mod view;

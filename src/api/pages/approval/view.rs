@@ -14,11 +14,14 @@ use authrai_http::{
     auth::session::FORM_TOKEN_FIELD,
     problem::{ApiResult, Code},
 };
-use authrai_node::call_summary::{SummaryPart, SummaryPartKind, address, summary};
+use authrai_node::{
+    call_details::CallDetails,
+    call_summary::{SummaryPart, SummaryPartKind, address, summary},
+};
 use authrai_sys::untrusted::{line, shortened};
 use maud::{Markup, html};
 
-use super::{arguments, earlier, requirements};
+use super::{arguments, details, earlier, requirements};
 use crate::api::{
     pages::layout::{Page, untrusted, untrusted_whole},
     wire::approval::{ApprovalClient, grant_of, name_of, subject_name},
@@ -60,6 +63,7 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Availab
         (requirements::list(state, &progress, status))
         @if let Some(earlier) = earlier { p.muted { (earlier) } }
         @if status == ApprovalStatus::Pending { (obstacle(choices, missing)) }
+        (details::cards(&CallDetails::of(state, approval)))
         @if let Some(call) = &approval.call { (arguments::card(call)) }
         @if let Some(intent) = approval.intent.as_ref().filter(|it| !it.is_empty()) {
             div.card.quote { p.muted { "The agent's own words (unverified)" } p { (words(intent)) } }

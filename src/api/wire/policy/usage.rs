@@ -1,8 +1,11 @@
 //! DTOs for what a policy's throttles have spent.
 
+use std::collections::BTreeMap;
+
 use authrai_core::{
     Millis, State,
-    policy::{Counted, Policy, ThrottleUsage},
+    policy::{Counted, Policy, RuleRef, ThrottleUsage},
+    protected_resource::Unit,
 };
 use authrai_http::objects::{Reader, names::Names};
 use serde::Serialize;
@@ -31,6 +34,10 @@ pub struct Counter {
     pub spent: u64,
     /// The throttle's limit.
     pub limit: u64,
+    /// The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
+    /// with the same unit in the rule's tools.
+    #[schema(required, examples("EUR/100"))]
+    pub unit: Option<String>,
     /// When the window ends and `spent` returns to 0.
     pub resets_at: schema::Timestamp,
 }
@@ -54,13 +61,20 @@ impl PolicyUsage {
             u128::from(it.window.count) * 1_000_000 / u128::from(it.throttle.limit.max(1))
         };
         all.sort_by_cached_key(|it| std::cmp::Reverse(per_million(it)));
-        let data: Vec<_> = all.iter().take(USAGE_COUNTERS_MAX).map(Counter::from).collect();
+
+        let mut units = BTreeMap::new();
+        let mut data = Vec::new();
+        for usage in all.iter().take(USAGE_COUNTERS_MAX) {
+            let rule = RuleRef { policy: policy.id, rule: usage.rule };
+            let unit = units.entry(usage.rule).or_insert_with(|| state.budget_unit(rule));
+            data.push(Counter::new(usage, *unit));
+        }
         Self { names: Names::of(state, reader, &data), data, total: all.len() as u64 }
     }
 }
 
-impl From<&ThrottleUsage<'_>> for Counter {
-    fn from(usage: &ThrottleUsage<'_>) -> Self {
+impl Counter {
+    fn new(usage: &ThrottleUsage<'_>, unit: Option<&Unit>) -> Self {
         let (per, holder) = match usage.counted {
             Counted::Agent(id) => ("agent", Some(id.to_string())),
             Counted::Person(id) => ("person", Some(id.to_string())),
@@ -74,6 +88,7 @@ impl From<&ThrottleUsage<'_>> for Counter {
             holder,
             spent: usage.window.count,
             limit: usage.throttle.limit,
+            unit: unit.map(Unit::to_string),
             resets_at: time(usage.window.ends_at.next_multiple_of(1000)),
         }
     }

@@ -89,7 +89,13 @@ fn tool_name(value: Value) -> Checked<String> {
 
 /// Validates a list of tools.
 pub fn tools(value: Value) -> Checked<Vec<protected_resource::Tool>> {
-    rules::array(0..=limits::TOOLS_MAX, |tool| object::<Tool>(tool).map(Into::into))(value)
+    let mut tools = rules::array(0..=limits::TOOLS_MAX, stored_tool)(value)?;
+    protected_resource::fit_signatures(&mut tools);
+    Ok(tools)
+}
+
+fn stored_tool(value: Value) -> Checked<protected_resource::Tool> {
+    object::<Tool>(value).map(Into::into)
 }
 
 impl From<Tool> for protected_resource::Tool {

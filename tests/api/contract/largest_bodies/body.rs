@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use authrai_core::limits::REVIEWED_ARGUMENTS_MAX_BYTES;
+use authrai_core::limits::{
+    PROPERTY_NAME_MAX_BYTES, REVIEWED_ARGUMENTS_MAX_BYTES, SIGNATURE_MAX_BYTES,
+};
 use authrai_token::call::TOOL_MAX_BYTES;
 use serde_json::{Map, Value, json};
 
@@ -31,6 +33,7 @@ impl Largest<'_> {
         }
         match field {
             "arguments" => return self.arguments(),
+            "input_schema" => return self.input_schema(),
             "authorization_details" => {
                 return json!([{"type": "x".repeat(TOOL_MAX_BYTES), "arguments": self.arguments()}]);
             }
@@ -76,6 +79,15 @@ impl Largest<'_> {
         let bytes = |count| json!({"a": self.fill.to_string().repeat(count)}).to_string().len();
         let count = (REVIEWED_ARGUMENTS_MAX_BYTES as usize - bytes(0)) / (bytes(1) - bytes(0));
         json!({"a": self.fill.to_string().repeat(count)})
+    }
+
+    /// Returns a schema with many long names. It is open, so that it has
+    /// every path.
+    fn input_schema(&self) -> Value {
+        let name = self.fill.to_string().repeat(PROPERTY_NAME_MAX_BYTES / 4);
+        let count = (SIGNATURE_MAX_BYTES / PROPERTY_NAME_MAX_BYTES / 2) as u64;
+        let properties: Value = (0..count).map(|n| (ending_in(&name, n), json!({}))).collect();
+        json!({"properties": properties, "additionalProperties": true})
     }
 
     fn resolved<'a>(&'a self, schema: &'a Value) -> &'a Value {

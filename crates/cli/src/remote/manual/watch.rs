@@ -179,7 +179,15 @@ fn details(approval: &Value) -> Option<String> {
     let json = approval["request"].get("authorization_details")?.to_string();
     let json = untrusted::escaped(&json, |c| c != ' ' && !c.is_ascii_graphic());
     let headline = headline::of(&approval["summary"]).to_string();
-    Some(barred("details", &json, usize::MAX) + &barred("call", &headline, usize::MAX))
+    let mut lines = barred("details", &json, usize::MAX);
+    for (label, field, member) in
+        [("assumed", "assumed_arguments", "value"), ("amounts", "amounts", "text")]
+    {
+        if let Some(all) = approval[field].as_array() {
+            lines += &barred(label, &headline::pairs(all, member), usize::MAX);
+        }
+    }
+    Some(lines + &barred("call", &headline, usize::MAX))
 }
 
 /// Quotes untrusted text in at most `lines_max` lines.

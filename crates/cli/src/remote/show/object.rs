@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Fields shown first, in this order. The rest follow alphabetically, with timestamps last.
-const FIRST: [&str; 28] = [
+const FIRST: [&str; 30] = [
     "name",
     "id",
     "token_id",
@@ -20,7 +20,9 @@ const FIRST: [&str; 28] = [
     "status",
     "waiting_for",
     "summary",
+    "amounts",
     "authorization_details",
+    "assumed_arguments",
     "failing_since",
     "last_error",
     "decision",
@@ -188,6 +190,8 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
         Value::Array(call) if field == "authorization_details" => {
             Text::join(call.iter().map(|it| text(it).into()), ", ")
         }
+        Value::Array(all) if field == "amounts" => headline::pairs(all, "text").into(),
+        Value::Array(all) if field == "assumed_arguments" => headline::pairs(all, "value").into(),
         Value::Array(all) if field == "tools" && !all.is_empty() => {
             return all
                 .iter()
@@ -214,15 +218,18 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     if shown.is_empty() { Vec::new() } else { shown.wrapped(room) }
 }
 
-/// Formats a resource's tool: `refund, scope refunds.create: Refund {cents} cents (audits cents)`.
+/// Formats a resource's tool: `refund, scope refunds.create: Refund {cents} (audits cents)`.
 fn tool(tool: &Value, reader: &Reader<'_>) -> Text {
     let part = |before: &str, field: &str, after: &str| match reader.value(field, &tool[field]) {
         text if text.is_empty() => text,
         text => Look::Faint.of(before) + text + Look::Faint.of(after),
     };
+    let hidden = if tool["hidden"] == true { Look::Faint.of(" (hidden)") } else { Text::default() };
+    let headline = if tool["summary"].is_null() { "title" } else { "summary" };
     part("", "name", "")
+        + hidden
         + part(", scope ", "scope", "")
-        + part(": ", "summary", "")
+        + part(": ", headline, "")
         + part(" (audits ", "audit_arguments", ")")
 }
 

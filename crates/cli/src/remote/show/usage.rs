@@ -1,5 +1,7 @@
 //! Output of `authrai policy usage`: what has been spent of each throttle's limit.
 
+use authrai_core::protected_resource::Unit;
+use authrai_sys::untrusted;
 use serde_json::Value;
 
 use super::{
@@ -29,7 +31,7 @@ pub fn lines(usage: &Value, room: usize) -> Vec<Text> {
     };
     let left = |counter: &Value| {
         let left = count(&counter["limit"]).saturating_sub(count(&counter["spent"]));
-        if left == 0 { Look::Bad.of("0") } else { number(left).into() }
+        if left == 0 { Look::Bad.of("0") } else { amount(counter, left) }
     };
     let column = |heading, fit, field: &str| {
         Column::new(heading, fit, counters.iter().map(|it| reader.value(field, &it[field])))
@@ -37,8 +39,8 @@ pub fn lines(usage: &Value, room: usize) -> Vec<Text> {
     let columns = vec![
         Column::new("throttle", Fit::Cut, counters.iter().map(throttle)),
         Column::new("for", Fit::Cut, counters.iter().map(holder)),
-        column("spent", Fit::Number, "spent"),
-        column("limit", Fit::Number, "limit"),
+        amounts(counters, "spent"),
+        amounts(counters, "limit"),
         Column::new("left", Fit::Number, counters.iter().map(left)),
         column("resets", Fit::Whole, "resets_at"),
     ];
@@ -49,4 +51,17 @@ pub fn lines(usage: &Value, room: usize) -> Vec<Text> {
         lines.extend(footnote(&more, room));
     }
     lines
+}
+
+fn amounts(counters: &[Value], field: &'static str) -> Column {
+    let cells = counters.iter().map(|counter| amount(counter, count(&counter[field])));
+    Column::new(field, Fit::Number, cells)
+}
+
+/// Formats an amount in the counter's unit, if it has one.
+fn amount(counter: &Value, amount: u64) -> Text {
+    match counter["unit"].as_str().and_then(|unit| unit.parse::<Unit>().ok()) {
+        Some(unit) => untrusted::line(&unit.format(&amount.into())).into(),
+        None => number(amount).into(),
+    }
 }

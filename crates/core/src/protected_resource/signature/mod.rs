@@ -3,15 +3,22 @@
 //! It holds names, types, enums, defaults, what is required, and whether an object is open. Full
 //! validation stays with whoever runs the tool.
 
+mod assumed;
 mod export;
 mod literal;
+mod names;
 mod reader;
 mod reduce;
 mod shape;
+mod spelling;
+#[cfg(test)]
+mod tests;
 mod types;
 
 use std::sync::Arc;
 
+pub use assumed::AssumedDefault;
+pub use names::UnlistedName;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 pub use types::{ArrayType, ObjectType, Property, Type};
@@ -121,7 +128,12 @@ impl Signature {
         Property::first(&self.nodes, &self.nodes)
     }
 
-    /// Returns the size that counts toward the limits on signatures.
+    /// Returns the signature without the deepest levels that exceed `max_bytes`.
+    pub(super) fn truncated(&self, max_bytes: usize) -> Self {
+        Self { nodes: reduce::reduce(&self.to_schema(), max_bytes).into() }
+    }
+
+    /// Returns the size that counts toward the limits on signatures. It is at least the stored size.
     pub(super) fn bytes(&self) -> usize {
         self.nodes.iter().map(Node::bytes).sum()
     }

@@ -2,8 +2,14 @@
 
 use std::sync::Arc;
 
-use authrai_core::{call::*, limits, protected_resource::Tool};
+use authrai_core::{
+    call::*,
+    limits,
+    protected_resource::{Signature, Tool},
+};
 use authrai_token::call::{CALL_ID_MAX_BYTES, TOOL_MAX_BYTES};
+
+use serde_json::json;
 
 use super::Fill;
 
@@ -32,6 +38,10 @@ pub(super) fn tools(fill: Fill, scope: &str) -> Vec<Tool> {
     let tool = |n: usize| Tool {
         summary: Some(fill.text(limits::TOOL_SUMMARY_MAX_CHARS)),
         audit_arguments: names(fill).collect(),
+        title: Some(fill.text(limits::NAME_MAX_CHARS)),
+        signature: Signature::from_schema(&json!({"required": names(fill).collect::<Vec<_>>()}))
+            .ok(),
+        units: names(fill).map(|name| (name, "EUR/100".parse().expect("a unit"))).collect(),
         ..Tool::new(format!("{n:0>TOOL_MAX_BYTES$}"), scope)
     };
     (0..10).map(tool).collect()

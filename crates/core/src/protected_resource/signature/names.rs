@@ -1,0 +1,77 @@
+//! Checks the names in a call's arguments against a signature.
+
+use std::fmt;
+
+use authrai_token::call::shown_name;
+use serde_json::{Map, Value};
+
+use super::{ObjectType, Signature, Type};
+
+/// A name in a call's arguments that a closed object does not list. It displays as a message for
+/// the caller, which never includes a value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnlistedName {
+    /// The argument's path, such as `items[2].cnets`. Each name is escaped and truncated.
+    pub path: String,
+    /// The most similar name that the same object lists, in the same form.
+    pub nearest: Option<String>,
+}
+
+impl fmt::Display for UnlistedName {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "The tool does not declare the argument \"{}\". ", self.path)?;
+        if let Some(nearest) = &self.nearest {
+            write!(formatter, "Did you mean \"{nearest}\"? ")?;
+        }
+        formatter.write_str(
+            "Send only declared arguments. If the tool has changed, update its input_schema in the \
+             resource.",
+        )
+    }
+}
+
+impl UnlistedName {
+    fn under(self, parent: &str) -> Self {
+        let separator = if self.path.starts_with('[') { "" } else { "." };
+        Self { path: format!("{parent}{separator}{}", self.path), ..self }
+    }
+}
+
+impl Signature {
+    /// Checks that every closed object in `arguments` has only listed names. Types and required
+    /// names are left to whoever runs the tool. Takes time linear in the number of values.
+    ///
+    /// # Errors
+    ///
+    /// The first unlisted name.
+    pub fn check_names(&self, arguments: &Value) -> Result<(), UnlistedName> {
+        check(self.root(), arguments)
+    }
+}
+
+fn check(ty: Type<'_>, value: &Value) -> Result<(), UnlistedName> {
+    match (ty, value) {
+        (Type::Object(object), Value::Object(members)) => check_members(object, members),
+        (Type::Array(array), Value::Array(items)) => check_items(array.item().ty(), items),
+        _ => Ok(()),
+    }
+}
+
+fn check_members(object: ObjectType<'_>, members: &Map<String, Value>) -> Result<(), UnlistedName> {
+    for (name, value) in members {
+        if let Some(property) = object.get(name) {
+            check(property.ty(), value).map_err(|unlisted| unlisted.under(&shown_name(name)))?;
+        } else if !object.is_open() {
+            let nearest = object.nearest(name).map(shown_name);
+            return Err(UnlistedName { path: shown_name(name), nearest });
+        }
+    }
+    Ok(())
+}
+
+fn check_items(ty: Type<'_>, items: &[Value]) -> Result<(), UnlistedName> {
+    for (index, item) in items.iter().enumerate() {
+        check(ty, item).map_err(|unlisted| unlisted.under(&format!("[{index}]")))?;
+    }
+    Ok(())
+}
