@@ -99,7 +99,28 @@ function TargetService({ target }: { target: string }) {
 /** Sorts wildcard scopes last, closest to the buttons. */
 const widestLast = (scopes: string[]) => scopes.toSorted((a, b) => Number(a.endsWith("*")) - Number(b.endsWith("*")));
 
-export function Requested({ of: { request, tool, client, agent }, title }: { of: Approval; title: string }) {
+/** Shows what the tool's declaration adds to the arguments. */
+function Declared({ of: { amounts, assumed_arguments } }: { of: Approval }) {
+  const assumed = assumed_arguments?.map(({ path, value }) => [path, JSON.parse(value)]);
+  return (
+    <>
+      {amounts?.map(({ path, text }) => (
+        <div key={path}>
+          <Untrusted text={path} /> is <b>{text}</b>
+        </div>
+      ))}
+      {assumed && (
+        <div className="action">
+          <span className="dimmed">Assumed defaults, for arguments that the agent left out</span>
+          <ArgumentList of={Object.fromEntries(assumed)} />
+        </div>
+      )}
+    </>
+  );
+}
+
+export function Requested({ of, title }: { of: Approval; title: string }) {
+  const { request, tool, client, agent } = of;
   const {
     authorization_details: [call] = [],
     target_service,
@@ -126,6 +147,7 @@ export function Requested({ of: { request, tool, client, agent }, title }: { of:
         {title}
       </Text>
       {call && <Call detail={call} />}
+      <Declared of={of} />
       <Facts facts={facts} />
     </div>
   );

@@ -125,7 +125,8 @@ const REASONS: Record<string, string> = {
     "These scopes exceed the agent's allowed scopes, or those of the resource, the grant or the exchanged token, or lack the scope that the tool needs. If you did not expect this request, pause the agent and rotate its key.",
   target_not_allowed: "The agent cannot get a token for this target.",
   subject_token_not_allowed: "The agent tried to exchange a token that is no longer valid or was not meant for it.",
-  tool_not_allowed: "The resource lists its tools, and this is not one of them.",
+  tool_not_allowed: "The resource lists its tools, and this one is hidden or not among them.",
+  argument_name_not_allowed: "The call has an argument that the tool's input_schema does not declare.",
   arguments_not_allowed: "The call needed approval, but its arguments exceed the 64 KiB that a reviewer can be shown.",
   unapproved_scope_not_allowed:
     "The person allowed this scope only with an approval, but no rule requires one. They must reconnect the client.",

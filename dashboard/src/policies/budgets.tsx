@@ -4,6 +4,7 @@ import { Button, Stack, Text } from "@mantine/core";
 import { useState } from "react";
 import type { Schema } from "../api/client";
 import { EVERY, useGet } from "../api/hooks";
+import { amount } from "../resources/units";
 import { Nothing } from "../ui/empty";
 import { count, number } from "../ui/format";
 import { Loaded } from "../ui/loaded";
@@ -11,7 +12,7 @@ import { Meter } from "../ui/meter";
 import { Name } from "../ui/name";
 import { Panel } from "../ui/page";
 import { Time } from "../ui/time";
-import { Untrusted } from "../ui/untrusted";
+import { Untrusted, visible } from "../ui/untrusted";
 import { type Policy, ruleName } from "./rules";
 
 type Counter = Schema<"Counter">;
@@ -30,7 +31,15 @@ function CounterMeter({ counter }: { counter: Counter }) {
       <Untrusted text={counter.name ?? ruleName(counter.rule)} /> · resets <Time at={counter.resets_at} />
     </>
   );
-  return <Meter label={<Holder counter={counter} />} used={counter.spent} limit={counter.limit} note={note} />;
+  return (
+    <Meter
+      label={<Holder counter={counter} />}
+      used={counter.spent}
+      limit={counter.limit}
+      show={(value) => visible(amount(value, counter.unit))}
+      note={note}
+    />
+  );
 }
 
 export function Budgets({ policy: { id, rules } }: { policy: Policy }) {

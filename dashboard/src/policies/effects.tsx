@@ -2,6 +2,10 @@
 
 import { Checkbox, NumberInput, Select, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
+import { EVERY, useAll } from "../api/hooks";
+import { useCan } from "../api/session";
+import { amount, budgetUnit } from "../resources/units";
+import { visible } from "../ui/untrusted";
 import { ExpressionField } from "./condition";
 import { Pairs, SecondsField, StringListField, unlessEmpty } from "./fields";
 import type { Effect, Rule } from "./rules";
@@ -35,11 +39,25 @@ const Message = ({ rule, set, error }: Fields) => (
   />
 );
 
+/** Says what a budget's limit amounts to, if its cost has a unit. */
+function LimitInUnit({ rule }: { rule: Rule }) {
+  const enabled = useCan()("resources:read");
+  const resources = useAll("/v1/resources", { enabled, every: EVERY.never, extra: "the budget's unit" }).data?.data;
+  const unit = budgetUnit(rule, resources ?? []);
+  if (!unit || typeof rule.limit !== "number") return null;
+  return (
+    <Text c="dimmed" size="xs">
+      The limit is {visible(amount(rule.limit, unit))}.
+    </Text>
+  );
+}
+
 const Throttle = (fields: Fields) => {
   const { rule, set, error } = fields;
   return (
     <>
       <Limit {...fields} />
+      {rule.cost && <LimitInUnit rule={rule} />}
       {rule.tools && (
         <ExpressionField kind="cost" value={rule.cost} onChange={(cost) => set({ cost })} error={error("cost")} />
       )}

@@ -32,8 +32,8 @@ function ToolFields({ tool, set, scopes, error }: ToolProps) {
       </SimpleGrid>
       <TextInput
         label="Headline for reviewers"
-        placeholder="Refund {cents/100} EUR of order {order}"
-        description="A name in braces stands for that argument. {cents/100} shows 14900 as 149.00."
+        placeholder="Refund {cents} of order {order}"
+        description="A path in braces, such as {body.amount}, stands for that argument in its unit."
         value={tool.summary ?? ""}
         onChange={({ target }) => set({ ...tool, summary: target.value || undefined })}
         error={error("summary")}
@@ -46,6 +46,13 @@ function ToolFields({ tool, set, scopes, error }: ToolProps) {
         value={tool.audit_arguments ?? []}
         onChange={(audit_arguments) => set({ ...tool, audit_arguments })}
         error={error("audit_arguments")}
+      />
+      <Switch
+        label="Hidden"
+        description="A hidden tool cannot be called, but rules can still name it."
+        checked={tool.hidden ?? false}
+        onChange={({ target }) => set({ ...tool, hidden: target.checked || undefined })}
+        error={error("units") || error("input_schema")}
       />
     </Stack>
   );

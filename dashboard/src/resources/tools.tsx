@@ -56,6 +56,7 @@ function ToolTable({ resource, stats }: { resource: Resource; stats?: Stats }) {
         <Lead detail={scope}>
           <ToolLink name={name} search={{ resource: resource.id }} />{" "}
           {resource.tools && !scope && <Status status="not listed" tone="bad" />}
+          {resource.tools?.some((tool) => tool.hidden && tool.name === name) && <Status status="hidden" tone="bad" />}
         </Lead>
       ),
     },

@@ -133,6 +133,9 @@ async fn answer(
             (None, Some(_)) => denial::by_rule(&client.view(app).state, rule),
         }),
         TokenOutcome::Throttled(by) => Err(denial::by_throttle(&client.view(app).state, &by)),
+        TokenOutcome::Unlisted(name) => {
+            Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
+        }
         TokenOutcome::NotAllowed(part) => {
             Err(Code::POLICY_DENIED.problem(denial::not_allowed(part)))
         }

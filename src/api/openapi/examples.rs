@@ -41,6 +41,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "scopes": [{"name": "files.read", "description": "Read your files"}],
             "tools": [{
                 "name": "read_file", "scope": "files.read", "summary": "Read {path}",
+                "input_schema": {"properties": {"path": {"type": "string"}}, "required": ["path"]},
                 "audit_arguments": ["path"],
             }],
         }),

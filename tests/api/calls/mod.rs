@@ -11,3 +11,4 @@ mod references;
 mod rules;
 mod shares;
 mod shop;
+mod signatures;

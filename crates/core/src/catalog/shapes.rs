@@ -145,7 +145,7 @@ shapes! {
         tool: Text, scope: TEXTS, target_service: Text, subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         rule: INTEGER_OR_NULL, approval_id: Optional(&Text), approved_by: Optional(&TEXTS), request: ASKED,
     }
-    /// `count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`.
+    /// `count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     CallDenied about A_DENIED_CALL extends CallFields {
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
@@ -160,7 +160,7 @@ shapes! {
         trusted_issuer_id: TEXT_OR_NULL, identity_provider_id: Optional(&Text), grant_id: Optional(&Text),
         approval_id: Optional(&Text), approved_by: Optional(&TEXTS), single_use: Optional(&Boolean), request: ASKED,
     }
-    /// `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`.
+    /// `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     TokenDenied about A_DENIAL extends CallFields {
         act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,

@@ -51,6 +51,9 @@ pub struct PolicyResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evaluation {
     pub result: PolicyResult,
+    /// Whether the call has an argument that its tool does not declare. The node checks that,
+    /// because the log lacks the arguments. See [`Self::deny_unlisted_name`].
+    pub has_unlisted_name: bool,
     /// The epoch of the tenant's policies.
     pub policy_epoch: u64,
     /// [`crate::agent::Agent::policy_digest`] of the agent.
@@ -61,4 +64,13 @@ pub struct Evaluation {
     pub delegators: Option<Hash>,
     /// When the result was computed. The core rejects old results.
     pub at: Millis,
+}
+
+impl Evaluation {
+    /// Denies the call, whatever the policies decided, because of an argument that its tool does not
+    /// declare. Every resource write advances the policy epoch, so that fences this check too.
+    pub fn deny_unlisted_name(&mut self) {
+        self.has_unlisted_name = true;
+        self.result = PolicyResult { throttles: Vec::new(), decision: PolicyDecision::Deny(None) };
+    }
 }

@@ -86,6 +86,11 @@ impl ProtectedResource {
     pub fn tool(&self, name: &str) -> Option<&Tool> {
         self.tools.iter().flatten().find(|tool| tool.name == name)
     }
+
+    /// Returns the listed tool with this name, unless it is hidden.
+    pub fn callable_tool(&self, name: &str) -> Option<&Tool> {
+        self.tool(name).filter(|tool| !tool.hidden)
+    }
 }
 
 /// Returns the form in which the names of resources are compared.

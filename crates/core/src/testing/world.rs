@@ -204,6 +204,7 @@ impl DenyToken {
 /// policies.
 pub fn evaluation(of: u128, at: Seconds, decision: PolicyDecision) -> Evaluation {
     Evaluation {
+        has_unlisted_name: false,
         result: PolicyResult { throttles: Vec::new(), decision },
         policy_epoch: 0,
         agent: hash(of as u8),
@@ -319,6 +320,7 @@ impl World {
         let agent = &self.state.agents[&agent(of)];
         Evaluation {
             result: PolicyResult { throttles: charges(of, throttles), decision },
+            has_unlisted_name: false,
             policy_epoch: self.state.policies.epoch(agent.tenant),
             agent: agent.policy_digest(),
             person: None,

@@ -49,6 +49,7 @@ fn call_outcome_encodings_are_stable() {
         (Outcome::NotAllowed(Rejected::Tool), "011404"),
         (Outcome::NotAllowed(Rejected::Arguments), "011405"),
         (Outcome::NotAllowed(Rejected::UnapprovedScope), "011406"),
+        (Outcome::NotAllowed(Rejected::ArgumentName), "011409"),
     ]);
     check(&[
         (Rejection::ApprovalDenied(Some("a".into())), "0116010161"),

@@ -255,6 +255,9 @@ impl Granting<'_> {
         public_url: &str,
     ) -> Decided<TokenReply> {
         self.check(state)?;
+        if self.evaluation.has_unlisted_name {
+            return self.deny(state, at, checked, DenialReason::NotAllowed(Rejected::ArgumentName));
+        }
         if let ThrottleCheck::Exceeded(by) = self.throttles(state, at, checked)? {
             return self.deny(state, at, checked, DenialReason::Throttled(by));
         }

@@ -8,7 +8,7 @@ stored_tags! {
         1 => Scope = "scope",
         2 => Target = "target",
         3 => SubjectToken = "subject_token",
-        /// The resource does not list the tool.
+        /// The resource does not list the tool, or hides it.
         4 => Tool = "tool",
         /// The call needs an approval, but its arguments are too large for one.
         5 => Arguments = "arguments",
@@ -18,5 +18,7 @@ stored_tags! {
         7 => Approval = "approval",
         /// More rules require approval than one approval can hold.
         8 => ApprovalRules = "approval_rules",
+        /// The call has an argument that the tool does not declare.
+        9 => ArgumentName = "argument_name",
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_token::visible::Visible;
 use sha2::{Digest, Sha256};
 
 use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRequest};
@@ -13,6 +14,7 @@ use crate::{
     id::Tenant,
     limits,
     policy::{Charge, Evaluation},
+    protected_resource::UnlistedName,
     text::{invalid, invalid_scope},
 };
 
@@ -51,10 +53,20 @@ impl RequestRef<'_> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
         resource.tools.as_ref()?;
-        match resource.tool(&call.tool) {
+        match resource.callable_tool(&call.tool) {
             Some(tool) => (!self.scope().contains(&tool.scope)).then_some(Rejected::Scope),
             None => Some(Rejected::Tool),
         }
+    }
+
+    /// Returns an argument of the call that its tool does not declare. Only the node that received
+    /// the call can tell, and the work grows with the arguments.
+    pub fn unlisted_name(self, state: &State, tenant: Tenant) -> Option<UnlistedName> {
+        let call = self.call()?;
+        let resource = state.resources.at(tenant, self.target_service())?;
+        let signature = resource.tool(&call.tool)?.signature.as_ref()?;
+        let Visible::Whole(arguments) = call.visible.as_deref()? else { return None };
+        signature.check_names(arguments).err()
     }
 
     /// Returns the request as it enters the log. See [`Call::for_log`].

@@ -3,7 +3,7 @@
 
 use authrai_core::{
     State,
-    id::AgentId,
+    id::{AgentId, Tenant},
     limits,
     policy::{Effect, Rule, RuleRef},
     protected_resource::{Exclusion, Unit},
@@ -142,10 +142,23 @@ fn amount(amount: u64, unit: Option<&Unit>) -> String {
     unit.map_or_else(|| amount.to_string(), |unit| unit.format(&amount.into()))
 }
 
+/// Explains why the resource rules out a call of a hidden tool.
+pub fn hidden_tool(state: &State, tenant: Tenant, request: RequestRef<'_>) -> Option<String> {
+    let resource = state.resources.at(tenant, request.target_service())?;
+    let tool = resource.tool(&request.call()?.tool).filter(|tool| tool.hidden)?;
+    Some(format!(
+        "The tool {} is hidden, so it cannot be called. An administrator can unhide it in the resource.",
+        tool.name
+    ))
+}
+
 /// Explains a denial that no policy could prevent.
 pub fn not_allowed(part: Rejected) -> String {
     match part {
         Rejected::Tool => "The resource does not list this tool.".to_owned(),
+        Rejected::ArgumentName => {
+            "The call has an argument that the tool does not declare.".to_owned()
+        }
         Rejected::Arguments => format!(
             "This call needs approval, but its arguments exceed the {} KiB that a reviewer can be shown.",
             limits::REVIEWED_ARGUMENTS_MAX_BYTES / 1024

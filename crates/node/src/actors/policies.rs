@@ -207,6 +207,7 @@ impl Policies {
         let decision = authrai_policy::default_decision(resolved.baseline.effect());
         let evaluation = Evaluation {
             result: PolicyResult { throttles: Vec::new(), decision },
+            has_unlisted_name: false,
             policy_epoch: state.policies.epoch(tenant),
             agent: state.agents.policy_digest_of(&resolved.parties.agent),
             person: resolved.parties.person.as_ref().map(|person| person.digest()),

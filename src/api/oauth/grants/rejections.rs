@@ -40,6 +40,7 @@ pub(super) async fn read_or_record(
         Rejected::SubjectToken
         | Rejected::Tool
         | Rejected::Arguments
+        | Rejected::ArgumentName
         | Rejected::UnapprovedScope
         | Rejected::ApprovalRules
         | Rejected::Approval => true,

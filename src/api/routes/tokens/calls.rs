@@ -17,7 +17,7 @@ use authrai_http::{
     freshness::{catch_up::catch_up, serving::now_ms},
     problem::{
         ApiResult, Code, Problem,
-        denial::{call_message, not_allowed},
+        denial::{call_message, hidden_tool, not_allowed},
         error::reviewer_message,
         unknown_resource,
     },
@@ -106,7 +106,11 @@ async fn decide(
             CallDecision::denied(call_message(&latest().state, rule), rule)
         }
         CallOutcome::Throttled(by) => CallDecision::throttled(&latest().state, &by),
-        CallOutcome::NotAllowed(part) => CallDecision::denied(not_allowed(part), None),
+        CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
+        CallOutcome::NotAllowed(part) => {
+            let hidden = hidden_tool(&latest().state, token.tenant, RequestRef::Call(&request));
+            CallDecision::denied(hidden.unwrap_or_else(|| not_allowed(part)), None)
+        }
     };
     Ok(([(LOG_INDEX.clone(), HeaderValue::from(completed.index))], Json(decision)).into_response())
 }
@@ -120,9 +124,10 @@ fn request_for(state: &State, token: &Valid<'_>, body: CallBody) -> ApiResult<Ca
     unknown_resource::check(state, token.agent.tenant, target)?;
 
     let resource = state.resources.at(token.agent.tenant, target);
-    let listed = resource.filter(|it| it.tools.is_some()).map(|it| it.tool(&body.call.tool));
+    let listed =
+        resource.filter(|it| it.tools.is_some()).map(|it| it.callable_tool(&body.call.tool));
     let scope = match listed {
-        // The core denies a tool that is not listed.
+        // The core denies a tool that is hidden or not listed.
         Some(None) if body.required_scope.is_empty() => Vec::new(),
         _ => needed_scope(body.required_scope, listed.flatten().map(|it| &it.scope))
             .map_err(|rule| Problem::invalid_field("required_scope", rule))?,

@@ -161,6 +161,9 @@ async fn issue(
         TokenOutcome::Pending(approval) => Ok(pending(approval.as_ref().into(), index)),
         TokenOutcome::Denied(rule) => Err(denial::by_rule(&caller.view().state, rule)),
         TokenOutcome::Throttled(by) => Err(denial::by_throttle(&caller.view().state, &by)),
+        TokenOutcome::Unlisted(name) => {
+            Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
+        }
         TokenOutcome::NotAllowed(part) => {
             Err(Code::POLICY_DENIED.problem(denial::not_allowed(part)))
         }

@@ -171,7 +171,7 @@ fn as_call(
 ) -> ApiResult<CallRequest> {
     match_resource(&mut request, parties);
     let resource = state.resources.at(parties.agent.tenant, &request.target_service);
-    let tool = resource.and_then(|resource| resource.tool(&call.tool));
+    let tool = resource.and_then(|resource| resource.callable_tool(&call.tool));
     let scope = needed_scope(request.scope, tool.map(|tool| &tool.scope))
         .map_err(|rule| Problem::invalid_field("scope", rule))?;
 
@@ -372,6 +372,9 @@ fn outcome(
     if let Some(message) = rejection(state, &explained.agent, request) {
         return (deny, None, Some(message));
     }
+    if let Some(name) = request.unlisted_name(state, explained.agent.tenant) {
+        return (deny, None, Some(name.to_string()));
+    }
     if let Some(by) = state.throttled(at, &explained.agent, person, result) {
         let message = match has_token {
             true => denial::throttle_message(state, &by),
@@ -408,6 +411,10 @@ fn rejection(state: &State, agent: &Agent, request: RequestRef<'_>) -> Option<St
     if let RequestRef::Token(request) = request {
         return details::check(state, request).err().map(|it| it.detail.into()).or(excess);
     }
+    if let Some(message) = denial::hidden_tool(state, agent.tenant, request) {
+        return Some(message);
+    }
+
     let part = request.rejected_by_resource(state, agent.tenant);
     part.or(excess.map(|_| Rejected::Scope)).map(denial::not_allowed)
 }

@@ -7,7 +7,7 @@ use authrai_core::{
 };
 use authrai_http::{
     extract::{Checked, fields::FieldErrors},
-    problem::{ApiResult, Code, Problem, unknown_resource},
+    problem::{ApiResult, Code, Problem, denial::hidden_tool, unknown_resource},
 };
 use authrai_protocol::limits::DETAILS_JSON;
 use authrai_token::{
@@ -73,6 +73,10 @@ pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
     let Some(part) = RequestRef::Token(request).rejected_by_resource(state, tenant) else {
         return Ok(());
     };
+    if let Some(message) = hidden_tool(state, tenant, RequestRef::Token(request)) {
+        return Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(message));
+    }
+
     let (name, target) = (&call.tool, &request.target_service);
     let tool = state.resources.at(tenant, target).and_then(|resource| resource.tool(name));
     Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(

@@ -76,7 +76,15 @@ steps:
         - {name: refunds.create, description: Refund a payment}
       tools:
         - {name: get_payment, scope: payments.read, audit_arguments: [order]}
-        - {name: refund, scope: refunds.create, summary: "Refund {cents/100} EUR of order {order}", audit_arguments: [order, cents]}
+        - name: refund
+          scope: refunds.create
+          title: Refund a payment
+          input_schema:
+            properties: {order: {type: integer}, cents: {type: integer}, reason: {type: string}, notify: {type: boolean, default: true}}
+            required: [order, cents]
+          units: {cents: EUR/100}
+          summary: Refund {cents} of order {order}
+          audit_arguments: [order, cents]
   - by: terraform
     path: /v1/resources
     body:

@@ -130,7 +130,7 @@ def test_only_a_webhook_that_opts_in_shows_arguments(tenant, channels):
         assert [it for it in SHOWN_ARGUMENTS if it in bodies] == []
     for channel in opted_in:
         text = channel.next().text
-        assert "Refund “12,345.00” EUR" in text and all(it in text for it in SHOWN_ARGUMENTS), text
+        assert "Refund “12,345.00 EUR”" in text and all(it in text for it in SHOWN_ARGUMENTS), text
 
 
 def test_arguments_need_the_permission_to_read_approvals(tenant, channels):

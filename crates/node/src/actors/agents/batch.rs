@@ -12,6 +12,7 @@ use authrai_core::{
     codec,
     id::{ApprovalId, TokenId},
     policy::{Evaluation, PolicyDecision},
+    protected_resource::UnlistedName,
     reply::TokenReply,
     token::{DenyToken, IssueToken, Parties, Request},
 };
@@ -35,19 +36,30 @@ pub(super) struct Evaluated {
     pub(super) request: Request,
     pub(super) evaluation: Evaluation,
     pub(super) parties: Parties,
+    /// Explains [`Evaluation::has_unlisted_name`]. It stays out of the log.
+    pub(super) unlisted: Option<UnlistedName>,
 }
 
 impl Evaluated {
-    /// Drops the arguments that the log does not need, and finds the approval of a retried request.
+    /// Checks the names in a call, drops the arguments that the log does not need, and finds the
+    /// approval of a retried request.
     pub(super) fn new(
         node: &NodeContext,
         request: &Request,
-        evaluation: Evaluation,
+        mut evaluation: Evaluation,
         parties: Parties,
     ) -> Self {
         let view = node.views.load();
         let tenant = parties.agent.tenant;
         let request = request.to_ref();
+
+        // This view may be newer than the evaluation's. If the resource has changed in between, so
+        // has the policy epoch, and the core rejects the evaluation.
+        let unlisted = request.unlisted_name(&view.state, tenant);
+        if unlisted.is_some() {
+            evaluation.deny_unlisted_name();
+        }
+
         let mut logged = request.for_log(&view.state, tenant, false);
 
         let needs_approval =
@@ -63,7 +75,7 @@ impl Evaluated {
                 (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = known,
             }
         }
-        Self { request: logged, evaluation, parties }
+        Self { request: logged, evaluation, parties, unlisted }
     }
 }
 
@@ -133,7 +145,7 @@ impl CommandBuilder<'_> {
     /// Builds the command for a request, and signs its token if it is granted one.
     fn command(
         &self,
-        Evaluated { request, evaluation, parties }: Evaluated,
+        Evaluated { request, evaluation, parties, .. }: Evaluated,
         id: ApprovalId,
         entropy: &Entropy,
     ) -> Result<(Action, Option<ReplySecret>), CommandError> {

@@ -38,6 +38,7 @@ use authrai_core::{
     Rejection,
     call::CallRequest,
     id::OrgId,
+    protected_resource::UnlistedName,
     reply::TokenReply,
     token::{DenialReason, RecordRejection, Request, RequestRef, TokenRequest},
 };
@@ -45,12 +46,20 @@ use authrai_sys::mint;
 
 use super::{
     CommandError, NodeContext, Policies, ProposalResult, RequestContext,
+    proposals::ReplySecret,
     slot::{Slot, call},
 };
 use crate::limits;
 
 use admission::TokenPermit;
-use batch::{BatchReply, Evaluated, PendingRequest};
+use batch::{Evaluated, PendingRequest};
+
+/// The core's reply, and what this node kept out of the log.
+struct Decided {
+    reply: TokenReply,
+    token: Option<ReplySecret>,
+    unlisted: Option<UnlistedName>,
+}
 
 /// A handle to the agents actor.
 #[derive(Clone)]
@@ -88,14 +97,16 @@ impl Agents {
         request: Arc<TokenRequest>,
     ) -> ProposalResult<TokenOutcome> {
         let call = request.call.clone();
-        self.decide(&context, &Request::Token(request)).await?.try_map(|(reply, token)| {
-            TokenOutcome::of(reply, |granted| {
-                let TokenReply::Issued(details) = granted else { return None };
-                let token = token.unwrap_or_default();
-                let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
-                Some(SignedToken { token, details, call, single_use })
-            })
-        })
+        self.decide(&context, &Request::Token(request)).await?.try_map(
+            |Decided { reply, token, unlisted }| {
+                TokenOutcome::of(reply, unlisted, |granted| {
+                    let TokenReply::Issued(details) = granted else { return None };
+                    let token = token.unwrap_or_default();
+                    let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
+                    Some(SignedToken { token, details, call, single_use })
+                })
+            },
+        )
     }
 
     /// Decides a call made with an access token. `caller` is the id of the person or agent whose
@@ -111,11 +122,11 @@ impl Agents {
         request: Arc<CallRequest>,
     ) -> ProposalResult<CallOutcome> {
         let _share = self.admission.enter_caller(context.org, caller).await?;
-        self.decide(&context, &Request::Call(request)).await?.try_map(|(reply, _)| {
-            CallOutcome::of(
-                reply,
-                |it| if let TokenReply::Admitted(it) = it { Some(it) } else { None },
-            )
+        self.decide(&context, &Request::Call(request)).await?.try_map(|decided| {
+            CallOutcome::of(decided.reply, decided.unlisted, |granted| {
+                let TokenReply::Admitted(admission) = granted else { return None };
+                Some(admission)
+            })
         })
     }
 
@@ -139,7 +150,7 @@ impl Agents {
 
     /// Retries if the policies or the signing key change in the meantime, or if a short-lived token
     /// expires before it is committed.
-    async fn decide(&self, context: &RequestContext, request: &Request) -> BatchReply {
+    async fn decide(&self, context: &RequestContext, request: &Request) -> ProposalResult<Decided> {
         let permit = self.admission.enter(context.org).await?;
         let mut retries = 1..limits::EVALUATION_ATTEMPTS_MAX;
         loop {
@@ -165,20 +176,22 @@ impl Agents {
         permit: &TokenPermit,
         context: &RequestContext,
         request: &Request,
-    ) -> BatchReply {
-        let evaluated = self.evaluate(request).await?;
-        call(&self.slot, |reply| {
+    ) -> ProposalResult<Decided> {
+        let mut evaluated = self.evaluate(request).await?;
+        let unlisted = evaluated.unlisted.take();
+        let completed = call(&self.slot, |reply| {
             let (permit, since, context) = (permit.clone(), Instant::now(), context.clone());
             let request = PendingRequest { permit, since, context, evaluated, reply };
             AgentsMessage::Token(Box::new(request))
         })
-        .await?
+        .await??;
+        completed.try_map(|(reply, token)| Ok(Decided { reply, token, unlisted }))
     }
 
     async fn evaluate(&self, request: &Request) -> Result<Evaluated, CommandError> {
         let now_ms = || self.node.proposals.now_ms();
         let (evaluation, parties) = self.policies.evaluate(request.clone(), now_ms).await?;
-        // Picking the audited arguments parses all of them again.
+        // Checking the names and picking the audited arguments both read all arguments.
         match request
             .to_ref()
             .call()

@@ -6,6 +6,7 @@ use authrai_core::{
     approval::Approval,
     call::{Admission, Call},
     policy::RuleRef,
+    protected_resource::UnlistedName,
     reply::{Throttled, TokenReply},
     token::{Rejected, TokenDetails},
 };
@@ -24,6 +25,8 @@ pub enum RequestOutcome<T> {
     Throttled(Throttled),
     /// Denied regardless of the policies, because of this part of the request.
     NotAllowed(Rejected),
+    /// Denied because the tool does not declare this argument.
+    Unlisted(UnlistedName),
 }
 
 /// The reply to a token request.
@@ -45,6 +48,7 @@ impl<T> RequestOutcome<T> {
     /// Converts the core's reply. `granted` converts a grant of the expected kind.
     pub(super) fn of(
         reply: TokenReply,
+        unlisted: Option<UnlistedName>,
         granted: impl FnOnce(TokenReply) -> Option<T>,
     ) -> Result<Self, CommandError> {
         Ok(match reply {
@@ -56,6 +60,9 @@ impl<T> RequestOutcome<T> {
             TokenReply::Pending(approval) => Self::Pending(approval),
             TokenReply::Denied(rule) => Self::Denied(rule),
             TokenReply::Throttled(by) => Self::Throttled(by),
+            TokenReply::NotAllowed(Rejected::ArgumentName) if let Some(name) = unlisted => {
+                Self::Unlisted(name)
+            }
             TokenReply::NotAllowed(part) => Self::NotAllowed(part),
         })
     }
