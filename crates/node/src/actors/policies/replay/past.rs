@@ -10,6 +10,7 @@ use authrai_core::{
     call::{Call, CallRequest},
     id::{AgentId, PersonId, TokenId},
     person::PersonFacts,
+    protected_resource::PATH_SEPARATOR,
     rfc3339,
     token::{
         ClientAuth, DelegationChain, GrantType, Parties, Request, RequestAttributes, SignedRequest,
@@ -217,6 +218,23 @@ fn facts_of(state: &State, id: PersonId) -> Option<PersonFacts> {
     Some(state.facts_of(person))
 }
 
+/// Puts a recorded argument at its path, such as `body.amount`. Parents must be inserted first.
+fn insert_argument(members: &mut BTreeMap<String, Visible>, path: &str, value: Visible) {
+    let Some((name, rest)) = path.split_once(PATH_SEPARATOR) else {
+        members.insert(path.to_owned(), value);
+        return;
+    };
+
+    let parent = members.entry(name.to_owned()).or_default();
+    if *parent == Visible::default() {
+        *parent = Visible::SomeMembers(BTreeMap::new());
+    }
+    // A parent that was recorded in full already has the argument.
+    if let Visible::SomeMembers(inner) = parent {
+        insert_argument(inner, rest, value);
+    }
+}
+
 impl Data {
     /// Returns the call, with only the arguments that the event has in full.
     fn call(&self) -> Option<Call> {
@@ -228,7 +246,12 @@ impl Data {
             };
             (name.clone(), value.map_or(Visible::Omitted, Visible::Whole))
         };
-        let visible = Visible::SomeMembers(self.arguments.iter().map(visible).collect());
+        let mut members = BTreeMap::new();
+        for (path, value) in self.arguments.iter().map(visible) {
+            insert_argument(&mut members, &path, value);
+        }
+
+        let visible = Visible::SomeMembers(members);
         Some(Call { tool: self.tool.clone()?, visible: Some(Arc::new(visible)), ..Call::default() })
     }
 
