@@ -34,7 +34,7 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
     let node = TestNode::start().await;
     let document = node.api.get("/openapi.json").await.expect(200);
     let objects = |count: usize| format!(r#"{{"token":[{}{{}}]}}"#, "{},".repeat(count));
-    let deep = format!("{}0{}", r#"{"":"#.repeat(40), "}".repeat(40));
+    let deep = |levels| format!("{}0{}", r#"{"":"#.repeat(levels), "}".repeat(levels));
     let (mut routes, holder) = (0, ToolCaller::of(&node.api, &node.api.agent("a").await).await);
     for (path, item) in document["paths"].as_object().expect("paths") {
         for (method, operation) in item.as_object().expect("methods") {
@@ -55,10 +55,14 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
                 || ["/v1/policies", "/v1/resources", "/v1/configuration"]
                     .iter()
                     .any(|start| path.starts_with(start));
-            let count = match is_large {
-                true if path.starts_with("/v1/configuration") => 66_000,
-                true => 33_000,
-                false => 2_500,
+            let has_schemas =
+                path.starts_with("/v1/configuration") || path.starts_with("/v1/resources");
+            let count = if has_schemas {
+                66_000
+            } else if is_large {
+                33_000
+            } else {
+                2_500
             };
             let rejected = send(caller, method.clone(), &path, objects(count)).await;
             assert!(
@@ -68,12 +72,13 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
             );
             if path.starts_with("/oauth/") {
                 assert_eq!(rejected.expect(400)["error"], "invalid_client_metadata");
-                let rejected = send(caller, method, &path, deep.clone()).await.expect(400);
+                let rejected = send(caller, method, &path, deep(40)).await.expect(400);
                 assert!(text(&rejected, "error_description").contains("levels deep"), "{path}");
                 continue;
             }
             assert_eq!(rejected.expect(422)["errors"][0]["field"], "token");
-            let rejected = send(caller, method, &path, deep.clone()).await;
+            let rejected =
+                send(caller, method, &path, deep(if has_schemas { 70 } else { 40 })).await;
             assert!(text(&rejected.expect(400), "detail").contains("levels deep"), "{path}");
             routes += 1;
         }
