@@ -98,12 +98,9 @@ fn on_calls(number: usize) -> RuleDraft {
     RuleDraft { tools: Some(vec!["refund".into()]), condition: Some(text), ..condition(number) }
 }
 
-/// Parses a call's arguments, all of which conditions must be able to see.
 fn arguments(json: &str) -> Arc<Visible> {
     let call = ToolCall::new("refund".into(), json.parse().expect("JSON"), None);
-    let visible = call.expect("valid arguments").visible;
-    assert!(matches!(*visible, Visible::Whole(_)), "{} bytes are too many", json.len());
-    visible
+    call.expect("valid arguments").visible
 }
 
 fn with_call<'a>(input: &PolicyInput<'a>, arguments: &'a Arc<Visible>) -> PolicyInput<'a> {

@@ -149,6 +149,14 @@ pub const CONDITION_DEPTH_MAX: usize = 16;
 /// read, multiplied by loop iterations. A regular expression costs one step per byte read per 16
 /// automaton states.
 pub const CONDITION_STEPS_MAX: u64 = 20_000;
+/// The size of a call's arguments, as JSON, for which the cost of a condition is computed when it
+/// is saved.
+pub const NOMINAL_ARGUMENTS_BYTES: u64 = 2 * 1024;
+/// Maximum steps that a condition or a cost may take on the actual arguments. That is enough for
+/// the costliest accepted regular expression to search 64 KiB.
+pub const CONDITION_RUN_STEPS_MAX: u64 = 1_000_000;
+/// Maximum steps that all call rules may take for one call, over all agents in its chain.
+pub const CALL_RUN_STEPS_MAX: u64 = 4_000_000;
 /// Maximum cost of evaluating all of an environment's active policies, in steps.
 pub const POLICY_STEPS_PER_TENANT_MAX: u64 = 500_000;
 /// Maximum warnings per policy, and per agent update.
@@ -211,8 +219,10 @@ pub const EVENT_ENVELOPE_BYTES: u64 = 512;
 pub const EVALUATION_AGE_MAX_MS: u64 = 5_000;
 /// Maximum matching rules returned by a simulation. The rest are only counted.
 pub const MATCHES_SHOWN_MAX: usize = 1_000;
-/// Maximum length of a condition error returned by a simulation.
-pub const MATCH_ERROR_MAX_CHARS: usize = 500;
+/// Maximum length of each string in an evaluation error.
+pub const EVALUATION_ERROR_MAX_BYTES: usize = 512;
+/// Maximum evaluation errors reported besides the deciding one. Every throttle can have one.
+pub const EVALUATION_ERRORS_MAX: usize = THROTTLES_PER_EVALUATION_MAX + 16;
 /// Maximum approvals per environment, including decided ones. At the limit, the oldest decided or
 /// expired approval is evicted, never an open one.
 pub const APPROVALS_PER_TENANT_MAX: usize = 100_000;

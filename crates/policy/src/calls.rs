@@ -16,7 +16,7 @@ pub fn restrict<'a>(
     tokens: PolicyResult,
     matches: impl Iterator<Item = Match<'a>>,
 ) -> PolicyResult {
-    let PolicyResult { mut throttles, mut decision } = tokens;
+    let PolicyResult { mut throttles, mut decision, .. } = tokens;
     for Match { rule, agent, cost, .. } in matches {
         match (&rule.effect, cost) {
             (Effect::RequireApproval(_), _) => match &mut decision {
@@ -39,12 +39,12 @@ pub fn restrict<'a>(
         }
     }
 
-    PolicyResult { throttles, decision }
+    PolicyResult::new(throttles, decision)
 }
 
 /// A denied call reports the denial even if it also exceeds a budget, since waiting would not help.
 const fn denied(rule: RuleRef) -> PolicyResult {
-    PolicyResult { throttles: Vec::new(), decision: PolicyDecision::Deny(Some(rule)) }
+    PolicyResult::new(Vec::new(), PolicyDecision::Deny(Some(rule)))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use authrai_core::{
 };
 use authrai_token::{call::is_tool_char, scope};
 
-use super::{Condition, Stage, condition};
+use super::{Condition, Stage, condition, selector_cost::selector_steps};
 
 /// A rule before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -124,9 +124,10 @@ pub fn check(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
         check_stage(draft, &mut errors);
         check_texts(draft, &drafts[..place], &mut errors);
         check_patterns(draft, &mut errors);
-        steps = steps.saturating_add(limits::RULE_STEPS).saturating_add(pattern_steps(draft));
         if let Some(effect) = effect(draft, &mut errors) {
-            rules.push(rule(draft, effect));
+            let rule = rule(draft, effect);
+            steps = steps.saturating_add(selector_steps(&rule));
+            rules.push(rule);
         }
     }
     if steps > limits::POLICY_STEPS_PER_TENANT_MAX && errors.all.is_empty() {
@@ -209,28 +210,6 @@ fn lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
         ("frameworks", draft.frameworks.as_ref()),
         ("groups", draft.groups.as_ref()),
     ]
-}
-
-/// Returns the total cost of all patterns. Each piece between two stars requires a search and costs
-/// as much as a star-free pattern. Scope patterns repeat this for every requested scope, and a
-/// person's groups are charged the same way.
-fn pattern_steps(draft: &RuleDraft) -> u64 {
-    let searches = |(name, list): PatternList<'_>| {
-        let (times, of_a_star) = match name {
-            "scopes" => (1, limits::SCOPE_SEARCHES),
-            "groups" => (
-                limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64,
-                limits::SCOPE_SEARCHES,
-            ),
-            _ => (1, 1),
-        };
-        let stars = |pattern: &String| pattern.matches('*').count().saturating_sub(1) as u64;
-        times
-            * list.into_iter().flatten().map(|pattern| 1 + of_a_star * stars(pattern)).sum::<u64>()
-    };
-    let searches: u64 = lists(draft).into_iter().map(searches).sum();
-    let resources = draft.resources.as_ref().map_or(0, Vec::len) as u64;
-    searches.saturating_mul(limits::PATTERN_STEPS).saturating_add(resources)
 }
 
 fn check_patterns(draft: &RuleDraft, errors: &mut FieldErrors) {

@@ -120,6 +120,8 @@ impl Baseline {
     pub fn enforce(self, result: &mut PolicyResult) {
         if matches!(self, Self::Excluded(_)) {
             result.throttles.clear();
+            result.error = None;
+            result.other_errors.clear();
             if !matches!(result.decision, PolicyDecision::Deny(_)) {
                 result.decision = PolicyDecision::Deny(None);
             }

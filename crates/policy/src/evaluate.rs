@@ -10,8 +10,10 @@
 //! of its own, if its condition errors, or if it lists groups and the person's are unknown. An
 //! `allow` rule must cover the whole request.
 //!
-//! A request with a call must then pass the call rules too (see `calls.rs`).
+//! A request with a call must then pass the call rules too (see `calls.rs`). The result says whether
+//! it rests on an evaluation error (see `errors.rs`).
 
+mod errors;
 mod unknown;
 
 use std::sync::Arc;
@@ -24,11 +26,11 @@ use authrai_core::{
 };
 
 use crate::{
-    PolicyInput,
+    PolicyInput, Session,
     agents::order,
     approval::Candidates,
     calls, condition,
-    matching::{Match, StageRules},
+    matching::{CallRules, Match, TokenRules},
     rule::CompiledRule,
 };
 
@@ -92,8 +94,8 @@ impl CompiledPolicy {
 /// A tenant's compiled active policies.
 #[derive(Debug, Default)]
 pub struct PolicySet {
-    tokens: StageRules,
-    calls: StageRules,
+    tokens: TokenRules,
+    calls: CallRules,
 }
 
 impl PolicySet {
@@ -106,24 +108,70 @@ impl PolicySet {
             .collect();
         rules.sort_by_key(|rule| order(rule.priority, &rule.effect, rule.at));
         let (calls, tokens) = rules.into_iter().partition(|rule| rule.is_for_calls());
-        Self { tokens: StageRules::new(tokens), calls: StageRules::new(calls) }
+        Self { tokens: TokenRules::new(tokens), calls: CallRules::new(calls) }
     }
 
     /// Decides `input`. `default` applies if no token rule matches.
     pub fn decide(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
-        self.decide_with(input, default, self.matching_calls(*input))
+        let calls = self.calls.matching(input, &mut Session::default(), Match::truly_denies);
+        self.decide_with(input, default, &calls)
     }
 
-    /// Decides `input`, given the call rules that match it.
-    fn decide_with<'a>(
+    /// Like [`Self::decide`], but returns `None` as soon as it is clear that the call rules take more
+    /// than `call_steps`. Any other result is the same for every `call_steps`.
+    pub fn decide_within(
+        &self,
+        input: &PolicyInput<'_>,
+        default: DefaultEffect,
+        call_steps: u64,
+    ) -> Option<PolicyResult> {
+        let mut session = Session::within(call_steps);
+        let calls = self.calls.matching(input, &mut session, Match::truly_denies);
+        (!session.meter.is_abandoned()).then(|| self.decide_with(input, default, &calls))
+    }
+
+    /// Returns the worst-case cost of the token rules for `input`, which no argument affects.
+    pub fn token_steps(&self, input: &PolicyInput<'_>) -> u64 {
+        token_stage(input).map_or(0, |_| self.tokens.steps)
+    }
+
+    /// Decides `input`, given the call rules that match it, and attributes evaluation errors.
+    fn decide_with(
+        &self,
+        input: &PolicyInput<'_>,
+        default: DefaultEffect,
+        calls: &[Match<'_>],
+    ) -> PolicyResult {
+        let mut failed = Vec::new();
+        let tokens = self.matching_tokens(input).inspect(|found| {
+            if found.error().is_some() {
+                failed.push(found.clone());
+            }
+        });
+        let result = self.combine(input, default, tokens, calls.iter().cloned());
+
+        failed.extend(calls.iter().filter(|found| found.error().is_some()).cloned());
+        if failed.is_empty() {
+            return result;
+        }
+
+        let certain_tokens = self.matching_tokens(input).filter(|found| found.error().is_none());
+        let certain_calls = calls.iter().filter(|found| found.error().is_none()).cloned();
+        let certain = self.combine(input, default, certain_tokens, certain_calls);
+        errors::attribute(result, certain, &failed)
+    }
+
+    /// Decides `input` from the rules that match it in each stage.
+    fn combine<'a, 'b>(
         &'a self,
         input: &PolicyInput<'_>,
         default: DefaultEffect,
+        token_matches: impl Iterator<Item = Match<'b>>,
         matches: impl Iterator<Item = Match<'a>>,
     ) -> PolicyResult {
         let tokens = match token_stage(input) {
-            Some(input) => self.decide_token(&input, default),
-            None => PolicyResult { throttles: Vec::new(), decision: default_decision(default) },
+            Some(input) => self.decide_token(&input, default, token_matches),
+            None => PolicyResult::new(Vec::new(), default_decision(default)),
         };
         if input.call.is_none() || matches!(tokens.decision, PolicyDecision::Deny(_)) {
             return tokens;
@@ -131,10 +179,15 @@ impl PolicySet {
         calls::restrict(tokens, matches)
     }
 
-    fn decide_token(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> PolicyResult {
+    fn decide_token<'a>(
+        &self,
+        input: &PolicyInput<'_>,
+        default: DefaultEffect,
+        matches: impl Iterator<Item = Match<'a>>,
+    ) -> PolicyResult {
         let (mut throttles, mut approval) = (Vec::new(), None::<Candidates<'_>>);
         let mut decision = default_decision(default);
-        for Match { rule, agent, failure, .. } in self.tokens.matching(*input) {
+        for Match { rule, agent, failure, .. } in matches {
             if approval.as_ref().is_some_and(|it| it.is_complete_before(rule)) {
                 break;
             }
@@ -142,7 +195,7 @@ impl PolicySet {
                 // Counting more throttles would take too long, and ignoring one is not safe.
                 Effect::Throttle(_) if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
                     let decision = PolicyDecision::Deny(Some(rule.at));
-                    return PolicyResult { throttles, decision };
+                    return PolicyResult::new(throttles, decision);
                 }
                 Effect::Throttle(_) => throttles.push(Charge { rule: rule.at, agent, cost: 1 }),
                 Effect::RequireApproval(terms) => {
@@ -166,7 +219,7 @@ impl PolicySet {
             Some(candidates) => candidates.decide(decision),
             None => decision,
         };
-        PolicyResult { throttles, decision }
+        PolicyResult::new(throttles, decision)
     }
 
     /// Whether the request changes the target without the required `allow` rule. An approval is an
@@ -178,31 +231,48 @@ impl PolicySet {
 
     /// Decides `input` and returns all matching rules, including those after the deciding one.
     pub fn explain(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> Explanation {
-        let result = self.decide(input, default);
-        let tokens = token_stage(input).into_iter().flat_map(|it| self.tokens.matching(it));
-        let all = tokens.chain(self.matching_calls(*input));
-        let mut matches = all.map(|Match { rule, agent, failure, cost }| Matched {
-            at: rule.at,
-            priority: rule.priority,
-            effect: rule.effect.clone(),
-            agent,
-            cost: cost
-                .as_ref()
-                .ok()
-                .copied()
-                .filter(|_| matches!(rule.effect, Effect::Throttle(_))),
-            error: cost.err().or(failure).map(|failure| failure.why),
+        let calls = self.calls.matching(input, &mut Session::default(), |_| false);
+        self.explain_with(input, default, calls)
+    }
+
+    /// Like [`Self::explain`], with the limit of [`Self::decide_within`].
+    pub fn explain_within(
+        &self,
+        input: &PolicyInput<'_>,
+        default: DefaultEffect,
+        call_steps: u64,
+    ) -> Option<Explanation> {
+        let mut session = Session::within(call_steps);
+        let calls = self.calls.matching(input, &mut session, |_| false);
+        (!session.meter.is_abandoned()).then(|| self.explain_with(input, default, calls))
+    }
+
+    fn explain_with<'a>(
+        &'a self,
+        input: &PolicyInput<'a>,
+        default: DefaultEffect,
+        calls: Vec<Match<'a>>,
+    ) -> Explanation {
+        let result = self.decide_with(input, default, &calls);
+
+        let mut matches = self.matching_tokens(input).chain(calls).map(|found| Matched {
+            at: found.rule.at,
+            priority: found.rule.priority,
+            effect: found.rule.effect.clone(),
+            agent: found.agent,
+            error: found.error().map(|failure| failure.detail.clone()),
+            cost: found.cost.ok().filter(|_| matches!(found.rule.effect, Effect::Throttle(_))),
         });
         let matched = matches.by_ref().take(limits::MATCHES_SHOWN_MAX).collect();
         Explanation { result, matched, more: matches.count() as u64 }
     }
 
-    /// Returns the call rules that match, for each agent in the delegation chain.
-    fn matching_calls<'a>(&'a self, input: PolicyInput<'a>) -> impl Iterator<Item = Match<'a>> {
-        let agents = input.call.into_iter().flat_map(move |call| {
-            [input.agent].into_iter().chain(call.delegators.iter().map(AsRef::as_ref))
-        });
-        agents.flat_map(move |agent| self.calls.matching(PolicyInput { agent, ..input }))
+    /// Returns the token rules that match, if they apply to `input`.
+    fn matching_tokens<'a>(
+        &'a self,
+        input: &PolicyInput<'a>,
+    ) -> impl Iterator<Item = Match<'a>> + use<'a> {
+        token_stage(input).into_iter().flat_map(|input| self.tokens.matching(input))
     }
 }
 

@@ -9,7 +9,7 @@ use authrai_core::{
     agent::{Agent, AgentStatus},
     id::{AgentId, OrgId, Tenant},
 };
-use authrai_token::{call::ToolCall, visible::Visible};
+use authrai_token::{call::normalize_arguments, visible::Visible};
 use serde_json::Value;
 
 use super::{CallInput, PolicyInput, RequestOrigin};
@@ -42,9 +42,10 @@ pub fn agent() -> Agent {
     }
 }
 
-/// Returns what conditions see of a call's arguments.
-pub fn visible(arguments: Value) -> Arc<Visible> {
-    ToolCall::new("tool".into(), arguments, None).expect("valid arguments").visible
+/// Returns a call's normalized and parsed arguments.
+pub fn visible(mut arguments: Value) -> Arc<Visible> {
+    normalize_arguments(&mut arguments).expect("valid arguments");
+    Arc::new(Visible::Whole(arguments))
 }
 
 /// Returns what an audit event shows of a call: only the arguments in `names`.

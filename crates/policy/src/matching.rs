@@ -1,12 +1,16 @@
 //! Finds the rules of one stage that match a request.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, iter, sync::Arc};
 
-use authrai_core::{id::AgentId, policy::Effect};
+use authrai_core::{
+    id::{AgentId, ResourceId},
+    policy::Effect,
+    token::ANY_TARGET,
+};
 
 use crate::{
-    Condition, Failure, Patterns, PolicyInput, Variables,
-    condition::Reads,
+    CallInput, Failure, PolicyInput, Session,
+    condition::parse_large,
     rule::{CompiledRule, RuleCondition},
 };
 
@@ -22,72 +26,159 @@ pub struct Match<'a> {
     pub cost: Result<u64, Failure>,
 }
 
-/// The token rules or the call rules of a tenant, in evaluation order.
+impl Match<'_> {
+    /// Returns why the rule's cost could not be evaluated or, failing that, its condition.
+    pub fn error(&self) -> Option<&Failure> {
+        self.cost.as_ref().err().or(self.failure.as_ref())
+    }
+
+    /// Whether the rule denies the request, and not because of an error.
+    pub fn truly_denies(&self) -> bool {
+        matches!(self.rule.effect, Effect::Deny(())) && self.failure.is_none()
+    }
+}
+
+/// The token rules of a tenant, in evaluation order.
 #[derive(Debug, Default)]
-pub struct StageRules {
+pub struct TokenRules {
     pub rules: Vec<Arc<CompiledRule>>,
-    patterns: Arc<Patterns>,
-    /// The variables that any of the rules read. Building the others would be wasted.
-    reads: Reads,
+    /// The worst-case cost of evaluating all of them.
+    pub steps: u64,
 }
 
-impl StageRules {
+impl TokenRules {
     pub fn new(rules: Vec<Arc<CompiledRule>>) -> Self {
-        let (mut patterns, mut reads) = (Patterns::new(), Reads::new());
-        for expression in rules.iter().flat_map(|rule| [&rule.when, &rule.cost]) {
-            if let RuleCondition::If(condition) = expression {
-                patterns.extend(condition.patterns.clone());
-                reads.extend(&condition.reads);
-            }
-        }
-        Self { rules, patterns: Arc::new(patterns), reads }
+        let steps = rules.iter().map(|rule| rule.selector_steps + rule.when.steps()).sum();
+        Self { rules, steps }
     }
 
-    /// Returns the matching rules in order.
+    /// Returns the matching rules in order. They have their own allowance, so that a call's
+    /// arguments cannot make them fail.
     pub fn matching<'a>(&'a self, input: PolicyInput<'a>) -> impl Iterator<Item = Match<'a>> {
-        let mut scope = Scope { stage: self, input, variables: None };
-        let candidates = self.rules.iter().filter(move |rule| rule.fields_match(&input));
-        candidates.filter_map(move |rule| {
-            let failure = match scope.run(&rule.when, true, Condition::evaluate) {
-                Ok(true) => None,
-                Ok(false) => return None,
-                Err(failure) => Some(failure),
-            };
-            let failure = failure.or_else(|| {
-                let why = rule.unknown_groups(&input)?.as_str();
-                Some(Failure::new(format!("the person's groups are unknown because {why}")))
-            });
-            if failure.is_some() && matches!(rule.effect, Effect::Allow(_)) {
-                return None;
-            }
-            let cost = scope.run(&rule.cost, 1, Condition::evaluate_cost);
-            Some(Match { rule, agent: input.agent.id, failure, cost })
-        })
+        let mut session = Session::default();
+        self.rules.iter().filter_map(move |rule| evaluate(rule, &input, &mut session))
     }
 }
 
-/// Evaluates expressions for one request. The variables are built on first use.
-struct Scope<'a> {
-    stage: &'a StageRules,
-    input: PolicyInput<'a>,
-    variables: Option<Variables>,
+/// The call rules of a tenant, in evaluation order.
+#[derive(Debug, Default)]
+pub struct CallRules {
+    pub rules: Vec<Arc<CompiledRule>>,
+    /// The positions of the rules that name each resource, so that a call skips all others.
+    by_resource: BTreeMap<ResourceId, Vec<usize>>,
+    /// The positions of the rules without `resources`.
+    everywhere: Vec<usize>,
 }
 
-impl Scope<'_> {
-    fn run<T>(
-        &mut self,
-        expression: &RuleCondition,
-        default: T,
-        evaluate: fn(&Condition, &Variables) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        let Self { stage, input, variables } = self;
-        match expression {
-            RuleCondition::Always => Ok(default),
-            RuleCondition::Unknown => Err(Failure::new("the condition could not be compiled")),
-            RuleCondition::If(condition) => {
-                let new = || Variables::only(&stage.reads, input, &stage.patterns);
-                evaluate(condition, variables.get_or_insert_with(new))
+impl CallRules {
+    pub fn new(rules: Vec<Arc<CompiledRule>>) -> Self {
+        let mut by_resource: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut everywhere = Vec::new();
+
+        for (position, rule) in rules.iter().enumerate() {
+            let Some(resources) = rule.resources() else {
+                everywhere.push(position);
+                continue;
+            };
+            for resource in resources {
+                let positions = by_resource.entry(*resource).or_default();
+                if positions.last() != Some(&position) {
+                    positions.push(position);
+                }
             }
         }
+        Self { rules, by_resource, everywhere }
     }
+
+    /// Returns the rules that match the call, for each agent in its delegation chain, up to the
+    /// first one that `is_last`. The result is incomplete if the attempt of `session` is abandoned.
+    pub fn matching<'a>(
+        &'a self,
+        input: &PolicyInput<'_>,
+        session: &mut Session,
+        is_last: fn(&Match<'a>) -> bool,
+    ) -> Vec<Match<'a>> {
+        let mut matches = Vec::new();
+        let Some(call) = input.call.filter(|_| !self.rules.is_empty()) else { return matches };
+        let selected = self.selecting(input, &call.tool.to_ascii_lowercase(), session);
+
+        let reads_arguments = selected.iter().any(|rule| rule.may_read_arguments());
+        let parsed = if reads_arguments { parse_large(call.arguments, session) } else { None };
+        let parsed = parsed.map(Arc::new);
+        let call = CallInput { arguments: parsed.as_ref().unwrap_or(call.arguments), ..call };
+
+        for agent in iter::once(input.agent).chain(call.delegators.iter().map(AsRef::as_ref)) {
+            for rule in &selected {
+                if session.meter.charge_attempt(rule.selector_steps).is_err() {
+                    return matches;
+                }
+
+                let input = PolicyInput { agent, call: Some(call), ..*input };
+                matches.extend(evaluate(rule, &input, session));
+                if matches.last().is_some_and(is_last) {
+                    return matches;
+                }
+            }
+        }
+        matches
+    }
+
+    /// Returns the rules whose `resources` and `tools` may select the call, in order.
+    fn selecting(
+        &self,
+        input: &PolicyInput<'_>,
+        lowercase_tool: &str,
+        session: &mut Session,
+    ) -> Vec<&CompiledRule> {
+        let named = input.resource.and_then(|resource| self.by_resource.get(&resource.id));
+        let all = if input.target_service == ANY_TARGET { 0..self.rules.len() } else { 0..0 };
+        let candidates = self.everywhere.iter().chain(named.into_iter().flatten()).copied();
+
+        let mut positions = Vec::new();
+        for position in candidates.chain(all) {
+            let rule = &self.rules[position];
+            if session.meter.charge_attempt(rule.tool_steps).is_err() {
+                break;
+            }
+            if rule.selects_tool(lowercase_tool) {
+                positions.push(position);
+            }
+        }
+
+        positions.sort_unstable();
+        positions.dedup();
+        positions.into_iter().map(|position| &*self.rules[position]).collect()
+    }
+}
+
+/// Evaluates one rule. A restricting rule that cannot be evaluated matches.
+fn evaluate<'a>(
+    rule: &'a CompiledRule,
+    input: &PolicyInput<'_>,
+    session: &mut Session,
+) -> Option<Match<'a>> {
+    if !rule.fields_match(input) {
+        return None;
+    }
+
+    let holds = match &rule.when {
+        RuleCondition::Always => Ok(true),
+        RuleCondition::If(condition) => condition.evaluate(input, session),
+        RuleCondition::Unknown => Err(Failure::internal()),
+    };
+    let failure = match holds {
+        Ok(false) => return None,
+        Ok(true) => rule.unknown_groups(input).map(Failure::unknown_groups),
+        Err(failure) => Some(failure),
+    };
+    if failure.is_some() && matches!(rule.effect, Effect::Allow(_)) {
+        return None;
+    }
+
+    let cost = match &rule.cost {
+        RuleCondition::Always => Ok(1),
+        RuleCondition::If(cost) => cost.evaluate_cost(input, session),
+        RuleCondition::Unknown => Err(Failure::internal()),
+    };
+    Some(Match { rule, agent: input.agent.id, failure, cost })
 }

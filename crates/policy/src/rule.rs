@@ -8,7 +8,9 @@ use authrai_core::{
     token::ANY_TARGET,
 };
 
-use crate::{Condition, PolicyInput, Stage, agents::AgentLists, target_pattern::TargetPattern};
+use crate::{
+    Condition, PolicyInput, Stage, agents::AgentLists, selector_cost, target_pattern::TargetPattern,
+};
 
 #[derive(Debug)]
 pub enum RuleCondition {
@@ -16,6 +18,16 @@ pub enum RuleCondition {
     If(Condition),
     /// A stored condition that this version cannot compile.
     Unknown,
+}
+
+impl RuleCondition {
+    /// Returns the worst-case cost for arguments of the nominal size.
+    pub const fn steps(&self) -> u64 {
+        match self {
+            Self::If(condition) => condition.steps,
+            Self::Always | Self::Unknown => 0,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -37,6 +49,10 @@ pub struct CompiledRule {
     pub cost: RuleCondition,
     /// The parts of the request the condition may depend on.
     reads: Parts,
+    /// The worst-case cost of [`Self::fields_match`].
+    pub selector_steps: u64,
+    /// The worst-case cost of [`Self::selects_tool`].
+    pub tool_steps: u64,
 }
 
 /// A subset of a request's multi-valued parts: its scope and target.
@@ -99,6 +115,8 @@ impl CompiledRule {
             target_services: rule.target_services.as_deref().map(target_patterns),
             groups: globs(rule.groups.as_ref()),
             signed: rule.signed,
+            selector_steps: selector_cost::selector_steps(rule),
+            tool_steps: selector_cost::tool_steps(rule),
             when: compile(rule.condition.as_ref(), stage),
             reads: Parts::named_in(rule.condition.as_deref().unwrap_or_default()),
         }
@@ -109,11 +127,28 @@ impl CompiledRule {
         self.tools.is_some()
     }
 
+    /// Whether the rule's condition or cost may read the call's arguments.
+    pub fn may_read_arguments(&self) -> bool {
+        [&self.when, &self.cost]
+            .into_iter()
+            .any(|expression| matches!(expression, RuleCondition::If(condition) if condition.may_read_arguments))
+    }
+
+    /// Returns the resources that the rule names, or `None` if it covers all of them.
+    pub fn resources(&self) -> Option<&[ResourceId]> {
+        self.resources.as_deref()
+    }
+
+    /// Whether the rule's `tools` select this name. Some servers ignore case, so the spelling may
+    /// select a rule but never an exception.
+    pub fn selects_tool(&self, lowercase_name: &str) -> bool {
+        any(self.tools.as_ref(), |glob| glob.matches(lowercase_name))
+    }
+
+    /// Whether everything but `tools` and the condition matches. See [`Self::selects_tool`].
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
         let tool = input.call.map_or("", |call| call.tool);
-        // Some servers ignore case, so the spelling may select a rule but never an exception.
         self.overlaps_resources(input)
-            && any(self.tools.as_ref(), |glob| glob.matches(&tool.to_ascii_lowercase()))
             && !self.except_tools.iter().any(|glob| glob.matches(tool))
             && !self.exempts_scope_of_tool(input)
             && self.signed.is_none_or(|signed| signed == input.signed)

@@ -29,7 +29,7 @@ pub struct ToolCall {
     pub call_id: Option<String>,
     /// A JSON object in RFC 8785 form.
     pub arguments: Arc<str>,
-    /// The part of the arguments that conditions see.
+    /// The arguments as conditions read them.
     pub visible: Arc<Visible>,
     /// SHA-256 of the RFC 8785 form of `[tool, call_id, arguments]`.
     pub digest: [u8; 32],
@@ -78,6 +78,11 @@ pub fn folds_to(one: &str, other: &str) -> bool {
     UniCase::new(one) == UniCase::new(other)
 }
 
+/// Returns the form that all names share which [`folds_to`] considers equal.
+pub fn folded(name: &str) -> String {
+    UniCase::new(name).to_folded_case()
+}
+
 impl ToolCall {
     /// Validates and digests a call.
     ///
@@ -101,14 +106,15 @@ impl ToolCall {
             true => serde_json::to_string(&arguments),
             false => serde_json_canonicalizer::to_string(&arguments),
         };
-        let json = json.map_err(|why| CallError::new("arguments", why.to_string()))?;
+        let json: Arc<str> =
+            json.map_err(|why| CallError::new("arguments", why.to_string()))?.into();
         let start = format!("[\"{tool}\",{},", json!(call_id));
-        let digest = Sha256::new().chain_update(start).chain_update(&json).chain_update("]");
+        let digest = Sha256::new().chain_update(start).chain_update(&*json).chain_update("]");
         Ok(Self {
             tool,
             call_id,
-            visible: Arc::new(Visible::of(arguments, json.len())),
-            arguments: json.into(),
+            visible: Arc::new(Visible::of(arguments, &json)),
+            arguments: json,
             digest: digest.finalize().into(),
         })
     }
@@ -200,7 +206,7 @@ fn normalize_number(number: &mut Number) -> Result<bool, CallError> {
 fn check_names(members: &Map<String, Value>) -> Result<(), CallError> {
     // Fold each name once. Comparing `UniCase`s would fold a common prefix again every time.
     let mut seen = BTreeSet::new();
-    match members.keys().find(|name| !seen.insert(UniCase::new(name).to_folded_case())) {
+    match members.keys().find(|name| !seen.insert(folded(name))) {
         Some(name) => Err(CallError::new(&member(name), "differs from another name only by case")),
         None => Ok(()),
     }

@@ -115,7 +115,7 @@ impl Node {
     fn evaluate(&self, request: RequestRef<'_>, cents: u64) -> Evaluation {
         let (state, mut evaluation) = (&self.world.state, self.world.allow(request));
         let parties = request.parties(state).expect("an agent");
-        let PolicyResult { throttles, decision } = &mut evaluation.result;
+        let PolicyResult { throttles, decision, .. } = &mut evaluation.result;
         let rules = state.policies.get(&pol(1)).into_iter().flat_map(|it| it.rules.iter());
         for (one, index) in rules.zip(0..) {
             let rule = nth_rule(index);

@@ -1,9 +1,17 @@
 //! The result of evaluating policies for a token request or a call.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
-use super::{ApprovalRules, RuleRef};
-use crate::{Hash, Millis, codec::stored_enum, id::AgentId};
+use super::{ApprovalRules, EvaluationError, RuleRef};
+use crate::{
+    Hash, Millis,
+    codec::stored_enum,
+    id::AgentId,
+    limits,
+    token::{DenialReason, Rejected},
+};
 
 stored_enum! {
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +53,57 @@ pub struct PolicyResult {
     pub throttles: Vec<Charge>,
     /// The decision if no throttle is exceeded.
     pub decision: PolicyDecision,
+    /// Set if `decision` rests on an evaluation error: the request is denied, or needs approval,
+    /// because of a rule that could not be evaluated.
+    pub error: Option<Arc<EvaluationError>>,
+    /// The errors of the other rules that apply only because they could not be evaluated: throttles,
+    /// and further approval rules.
+    pub other_errors: Vec<Arc<EvaluationError>>,
+}
+
+impl PolicyResult {
+    /// Returns a result in which every rule could be evaluated.
+    pub const fn new(throttles: Vec<Charge>, decision: PolicyDecision) -> Self {
+        Self { throttles, decision, error: None, other_errors: Vec::new() }
+    }
+
+    /// Returns all evaluation errors, starting with the one on which the decision rests.
+    pub fn errors(&self) -> impl Iterator<Item = &Arc<EvaluationError>> {
+        self.error.iter().chain(&self.other_errors)
+    }
+
+    /// Returns why `rule` could not be evaluated, if that is why it applies.
+    pub fn error_of(&self, rule: RuleRef) -> Option<&Arc<EvaluationError>> {
+        self.errors().find(|error| error.rule == rule)
+    }
+
+    /// Returns the first error of a rule that requires approval.
+    pub fn approval_error(&self) -> Option<&Arc<EvaluationError>> {
+        let PolicyDecision::RequireApproval(rules) = &self.decision else { return None };
+        self.errors().find(|error| rules.as_slice().contains(&error.rule))
+    }
+
+    /// Returns the error because of which the request is denied for `reason`, if there is one.
+    pub fn denial_error(&self, reason: DenialReason) -> Option<&Arc<EvaluationError>> {
+        match (reason, self.decision) {
+            (DenialReason::Policy(_), PolicyDecision::Deny(_)) => self.error.as_ref(),
+            (
+                DenialReason::Policy(rule),
+                PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_),
+            ) => self.error_of(rule?),
+            (DenialReason::Throttled(by), _) => self.error_of(by.rule),
+            // The call is too large to review, but only the error made it need a review.
+            (DenialReason::NotAllowed(part), _) => {
+                self.error.as_ref().filter(|_| part == Rejected::Arguments)
+            }
+        }
+    }
+
+    /// Whether the errors are small enough to store.
+    pub(crate) fn has_bounded_errors(&self) -> bool {
+        self.other_errors.len() <= limits::EVALUATION_ERRORS_MAX
+            && self.errors().all(|error| error.is_bounded())
+    }
 }
 
 /// A policy result and the inputs a node computed it from.

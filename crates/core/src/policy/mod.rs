@@ -10,6 +10,7 @@ mod approval_rules;
 mod changes;
 mod commands;
 mod evaluation;
+mod evaluation_error;
 mod events;
 mod records;
 mod rules;
@@ -22,6 +23,7 @@ pub use approval_rules::ApprovalRules;
 pub use changes::{ApplyPolicies, PolicyChange, PolicyCommand};
 pub use commands::{CreatePolicy, DeletePolicy, UpdatePolicy};
 pub use evaluation::{Charge, Evaluation, PolicyDecision, PolicyResult};
+pub use evaluation_error::{EvaluationError, EvaluationErrorKind};
 pub use events::PolicyEvent;
 pub use records::{Policies, Policy};
 pub use rules::{

@@ -49,6 +49,10 @@ pub(crate) fn check(
     if result.throttles.len() > limits::THROTTLES_PER_EVALUATION_MAX {
         return Err(invalid("evaluation", "has too many throttles"));
     }
+    if !result.has_bounded_errors() {
+        return Err(invalid("evaluation", "has errors that are too large to store"));
+    }
+
     let (mut counted, mut opened) = (BTreeMap::<ThrottleKey, Window>::new(), 0);
     for &Charge { rule: place, agent, cost } in &result.throttles {
         let stale = || Rejection::Stale(());

@@ -205,7 +205,7 @@ impl DenyToken {
 pub fn evaluation(of: u128, at: Seconds, decision: PolicyDecision) -> Evaluation {
     Evaluation {
         has_unlisted_name: false,
-        result: PolicyResult { throttles: Vec::new(), decision },
+        result: PolicyResult::new(Vec::new(), decision),
         policy_epoch: 0,
         agent: hash(of as u8),
         person: None,
@@ -319,7 +319,7 @@ impl World {
     ) -> Evaluation {
         let agent = &self.state.agents[&agent(of)];
         Evaluation {
-            result: PolicyResult { throttles: charges(of, throttles), decision },
+            result: PolicyResult::new(charges(of, throttles), decision),
             has_unlisted_name: false,
             policy_epoch: self.state.policies.epoch(agent.tenant),
             agent: agent.policy_digest(),

@@ -1,5 +1,7 @@
 //! Tests for call rules: how they match and combine, alone and with token rules.
 
+mod errors;
+
 use std::sync::{Arc, LazyLock};
 
 use authrai_core::{
@@ -140,10 +142,10 @@ fn decide(set: &PolicySet, call: CallInput<'_>) -> PolicyResult {
 fn the_example_policy_holds_large_refunds_and_charges_all() {
     let set = set(&refunds());
     for (amount, decision) in [(0, ALLOWED), (10_000, ALLOWED), (10_001, held_by(0))] {
-        let expected = PolicyResult { throttles: vec![charge(1, amount)], decision };
+        let expected = PolicyResult::new(vec![charge(1, amount)], decision);
         assert_eq!(decide(&set, call("refund", &cents(amount))), expected);
     }
-    let free = PolicyResult { throttles: Vec::new(), decision: ALLOWED };
+    let free = PolicyResult::new(Vec::new(), ALLOWED);
     assert_eq!(decide(&set, call("lookup", &cents(99_999))), free);
     let elsewhere = with_input(Some(call("refund", &cents(5))), |input| {
         let input = PolicyInput { target_service: "https://mail.example", resource: None, ..input };
@@ -171,7 +173,7 @@ fn a_call_whose_cost_is_invalid_is_denied_without_review() {
 #[test]
 fn padding_neither_skips_an_approval_nor_lowers_a_cost() {
     let padded = visible(json!({"a": "x".repeat(2_040), "cents": 20_000, "z": vec![0; 5_000]}));
-    let expected = PolicyResult { throttles: vec![charge(1, 20_000)], decision: held_by(0) };
+    let expected = PolicyResult::new(vec![charge(1, 20_000)], held_by(0));
     assert_eq!(decide(&set(&refunds()), call("refund", &padded)), expected);
 }
 

@@ -5,38 +5,46 @@
 
 use std::sync::Arc;
 
-use authrai_core::{agent::Agent, limits};
-use authrai_token::visible::{VISIBLE_MAX_BYTES, Visible};
+use authrai_core::{agent::Agent, limits, protected_resource::Tool};
+use authrai_token::visible::Visible;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{Condition, ConditionError, Failure, Stage, Variables, tests::compile_for};
+use super::{Condition, ConditionError, Failure, Session, Stage, tests::compile_for};
 use crate::{
-    PolicyInput,
+    CallInput, PolicyInput,
     fixtures::{agent, call, recorded, request, visible},
 };
 
-fn try_compile(stage: Stage, text: &str) -> Result<Condition, ConditionError> {
+pub(super) fn try_compile(stage: Stage, text: &str) -> Result<Condition, ConditionError> {
     compile_for(stage, &text.replace('$', "call.arguments"))
 }
 
-fn compile(text: &str) -> Condition {
+pub(super) fn compile(text: &str) -> Condition {
     try_compile(Stage::Call, text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-fn variables(condition: &Condition, arguments: &Arc<Visible>) -> Variables {
+/// Passes a call of the tool `refund`, declared as `listed`, to `run`.
+pub(super) fn with_input<T>(
+    listed: Option<&Tool>,
+    arguments: &Arc<Visible>,
+    run: impl FnOnce(&PolicyInput<'_>, &mut Session) -> T,
+) -> T {
     let agent = Agent { metadata: [("13".into(), "x".into())].into(), ..agent() };
-    let (scope, call) = (["pay".to_owned()], Some(call("refund", arguments)));
-    let input = PolicyInput { call, target_service: "bank", ..request(&agent, &scope) };
-    Variables::new(&input, &Arc::new(condition.patterns.clone()))
+    let call = Some(CallInput { listed, ..call("refund", arguments) });
+    run(&PolicyInput { call, ..request(&agent, &[]) }, &mut Session::default())
 }
 
-fn evaluate(condition: &Condition, arguments: &Arc<Visible>) -> Result<bool, Failure> {
-    condition.evaluate(&variables(condition, arguments))
+pub(super) fn evaluate(condition: &Condition, arguments: &Arc<Visible>) -> Result<bool, Failure> {
+    with_input(None, arguments, |input, session| condition.evaluate(input, session))
+}
+
+pub(super) fn cost_of(cost: &Condition, arguments: Value) -> Result<u64, Failure> {
+    with_input(None, &visible(arguments), |input, session| cost.evaluate_cost(input, session))
 }
 
 #[track_caller]
-fn assert_results(arguments: Value, cases: &[(&str, Option<bool>)]) {
+pub(super) fn assert_results(arguments: Value, cases: &[(&str, Option<bool>)]) {
     let arguments = visible(arguments);
     for (text, expected) in cases {
         let result = evaluate(&compile(text), &arguments);
@@ -68,7 +76,6 @@ fn a_condition_reads_arguments_at_any_depth() {
         "$.items.map(i, i.kind) == ['book', 'pen']",
         "$.items.exists_one(i, i.cents > 100) && $.items[0] == $.items[0]",
         "$.key in agent.metadata && agent.metadata.exists(k, k == $.key)",
-        "$.where == request.target_service && 'pay' in request.scope",
     ] {
         assert_eq!(evaluate(&compile(text), &arguments), Ok(true), "{text}");
     }
@@ -205,27 +212,85 @@ fn a_tool_is_used_only_where_its_case_is_checked() {
 }
 
 #[test]
-fn padding_hides_a_value_only_from_conditions_that_then_fail() {
-    let padding = "x".repeat(VISIBLE_MAX_BYTES);
+fn no_way_to_reach_a_member_ignores_another_spelling() {
+    let many: Vec<_> = (0..40).map(|number| (format!("n{number}"), json!(0))).collect();
+    for other in ["rangeEnd", "range-end", "RANGE__END", "rangeend", "ran_ge_end"] {
+        for is_present in [false, true] {
+            // A large object is indexed, and a small one is scanned.
+            for padding in [&[][..], &many] {
+                let mut object: Value = padding.iter().cloned().collect();
+                object[other] = json!(1);
+                if is_present {
+                    object["range_end"] = json!(2);
+                }
+
+                let mut arguments = object.clone();
+                arguments["rows"] = json!([object]);
+                arguments["key"] = json!("range_end");
+                assert_results(
+                    arguments,
+                    &[
+                        ("$.range_end == 2", None),
+                        ("$['range_end'] == 2", None),
+                        ("$[$.key] == 2", None),
+                        ("has($.range_end)", None),
+                        ("$.range_end == null", None),
+                        ("'range_end' in $", None),
+                        ("$.key in $", None),
+                        ("$.rows[0].range_end == 2", None),
+                        ("$.rows.exists(row, row.range_end == 2)", None),
+                        ("$.rows.exists(row, has(row.range_end))", None),
+                        ("$.rows.map(row, row['range_end']) == [2]", None),
+                        ("$.rows[0] == $.rows[0]", (!is_present).then_some(true)),
+                        ("has($.range) || has($.range_end_)", Some(false)),
+                    ],
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn outer_separators_are_part_of_a_name() {
     assert_results(
-        json!({"cents": 5, "body": padding, "mail": {"to": "a", "text": padding}, "l": [padding]}),
+        json!({"id": 1, "_id": 2, "id_": 3, "-id": 4, "_": 5, "__": 6}),
+        &[("$.id == 1 && $._id == 2 && $.id_ == 3 && $['-id'] == 4 && $['_'] == 5", Some(true))],
+    );
+}
+
+#[test]
+fn only_a_comparison_with_null_can_test_a_null() {
+    assert_results(
+        json!({"x": null, "n": 1, "l": [1, null], "o": {"x": null}}),
         &[
-            ("$.cents == 5 && $.mail.to == 'a' && has($.mail) && !has($.mail.bcc)", Some(true)),
-            ("has($.Cents)", None),
-            ("$.body.contains('secret')", None),
-            ("has($.body)", None),
-            ("'body' in $", None),
-            ("size($.mail.text) > 9", None),
-            ("size($.mail) > 9", None),
-            ("size($) > 9", None),
-            ("$.l.exists(it, it == 'secret')", None),
-            ("has([$][0].cents)", None),
+            ("$.x == null && null == $['x'] && $.o.x == null && $.l[1] == null", Some(true)),
+            ("$.x != null", Some(false)),
+            ("$.n != null && $.l != null && $.o != null", Some(true)),
+            ("$.absent == null && $.o.absent == null", Some(true)),
+            ("$.absent != null && $.absent > 1", Some(false)),
+            ("$.x != null && $.x > 1", Some(false)),
+            ("$.l.exists(n, n == null) && size($.l.filter(n, n == null)) == 1", Some(true)),
+            ("$.absent.x == null", None),
+            ("$.x.y == null", None),
+            ("$.l[2] == null", None),
+            ("has($.x)", None),
+            ("'x' in $", None),
+            ("has($.o.x)", None),
+            ("has($.x.y)", None),
+            ("$.x == $.x", None),
+            ("$.x != 1", None),
+            ("$.x in []", None),
+            ("size([$.x]) == 1", None),
+            ("string($.x) == ''", None),
+            ("2 in $.l", None),
+            ("$.o == $.o", None),
+            ("$.l.all(n, n > 0)", None),
         ],
     );
-    let names: Value = (0..500).map(|number| (format!("n{number}"), 0)).collect();
-    assert_results(names, &[("has($.force)", None), ("has($)", None), ("$.n1 > 0", None)]);
-    for (items, expected) in [(256, Some(false)), (257, None)] {
-        assert_results(json!({"l": vec![0; items]}), &[("$.l.exists(n, n > 0)", expected)]);
+
+    for text in ["null == null", "$.x in [null]", "$.x > null", "call.tool == null"] {
+        let error = try_compile(Stage::Call, text).expect_err(text);
+        assert!(error.message.contains("using `== null` or `!= null`"), "{text}: {error}");
     }
 }
 
@@ -255,9 +320,8 @@ fn an_error_is_absorbed_only_if_its_value_cannot_matter() {
 fn a_cost_is_a_whole_number_that_is_not_negative() {
     let (cents, most) =
         (try_compile(Stage::Cost, "$.cents").expect("a cost"), limits::THROTTLE_LIMIT_MAX);
-    let cost = |condition: &Condition, value: Value| {
-        condition.evaluate_cost(&variables(condition, &visible(json!({"cents": value})))).ok()
-    };
+    let cost =
+        |condition: &Condition, value: Value| cost_of(condition, json!({"cents": value})).ok();
     for (value, expected) in [(json!(0), 0), (json!(5.0), 5), (json!(most), most)] {
         assert_eq!(cost(&cents, value), Some(expected));
     }
@@ -293,14 +357,14 @@ fn rounding_never_makes_a_call_cheaper() {
         ("int(double($.x) / 100.0)", json!(150), Some(2)),
     ] {
         let cost = try_compile(Stage::Cost, text).expect(text);
-        let got = cost.evaluate_cost(&variables(&cost, &visible(json!({"x": value}))));
+        let got = cost_of(&cost, json!({"x": value}));
         assert_eq!(got.ok(), expected, "{text} of {value}");
     }
 }
 
 #[test]
 fn the_steps_of_a_condition_cover_all_bytes_of_the_arguments_in_any_place() {
-    let bytes = VISIBLE_MAX_BYTES as u64;
+    let bytes = limits::NOMINAL_ARGUMENTS_BYTES;
     for text in [
         "$.x.matches('a+b')",
         "$.l.all(i, i.x.matches('a+b'))",
@@ -332,6 +396,7 @@ fn condition() -> impl Strategy<Value = String> {
         "1 in @",
         "has(@.a)",
         "@ == $.b",
+        "@ != null",
         "size(@) > 1",
         "@.contains('a')",
         "@.exists(i, i == 1)",
@@ -366,14 +431,14 @@ proptest! {
     fn disguising_the_arguments_never_changes_a_result_except_to_an_error(
         text in condition(),
         calls in prop::collection::vec(arguments(), 20),
-        padding in 1_980..VISIBLE_MAX_BYTES,
+        padding in 1..5_000_usize,
     ) {
         let condition = try_compile(Stage::Call, &text);
         prop_assume!(!condition.as_ref().is_err_and(|error| error.message.contains("steps")));
         let condition = condition.expect(&text);
         for arguments in calls {
             let real = evaluate(&condition, &visible(arguments.clone()));
-            prop_assert_ne!(&real, &Err(Failure::new("could not be evaluated")));
+            prop_assert_ne!(&real, &Err(Failure::internal()));
             let mut padded = arguments.clone();
             padded["x".repeat(padding)] = json!(0);
             let respelled = arguments.to_string().replace(r#""a":"#, r#""A":"#);
@@ -384,7 +449,7 @@ proptest! {
             }
             // A replay either gets the real result, or knows that it may not.
             let replayed = evaluate(&condition, &recorded(&arguments, &["a"]));
-            if !replayed.as_ref().is_err_and(|failure| failure.is_blind) {
+            if !replayed.as_ref().is_err_and(Failure::is_blind) {
                 prop_assert_eq!(replayed.ok(), real.ok(), "{} for {}", text, arguments);
             }
         }

@@ -1,190 +1,179 @@
-//! Reads a call's arguments so that an agent cannot hide a value from a condition.
+//! Reads the objects in a call's arguments as the tool will.
 //!
-//! A path such as `call.arguments.mail.to` is resolved in Rust, and only the value at its end is
-//! handed to CEL. Reading or testing a value that was omitted is an error. So is a name that is
-//! present only in another case, because the tool's decoder may accept either spelling.
+//! Every way to reach a member goes through [`Object::member`]. It supplies the declared default of
+//! an omitted member, and fails if the object has another spelling of the name.
 
 use std::{
-    collections::HashMap,
-    sync::{Arc, atomic::Ordering},
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
 };
 
-use authrai_token::{call::folds_to, visible::Visible};
-use cel::{
-    Context, ExecutionError, FunctionContext, Value,
-    common::ast::{CallExpr, Expr, IdedExpr, ListExpr, LiteralValue, SelectExpr, operators},
-};
-use serde_json::Value as Json;
+use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
+use authrai_token::visible::Visible;
+use serde_json::{Map, Value as Json};
 
-use super::{
-    hidden::Hidden,
-    rewrite::{children, is_field},
-};
+use super::{Session, call::scan_cost, failure::Cause, meter::Meter, spelling, value::Value};
+use crate::PolicyInput;
 
-const READ: &str = "@argument";
-const HAS: &str = "@hasArgument";
+/// The cost of parsing and freeing one value of the arguments.
+const PARSED_VALUE_STEPS: u64 = 3;
+/// The cost of parsing a declared default, besides one step per this many bytes.
+const DEFAULT_STEPS: u64 = 2;
+const DEFAULT_BYTES_PER_STEP: u64 = 2;
 
-const OMITTED: &str =
-    "is a value that conditions cannot see, because it is too large or was not recorded";
-
-/// Replaces every path that starts at `call.arguments` with a lookup.
-pub fn resolve_paths(node: &mut IdedExpr) {
-    let Some((function, path)) = lookup(node) else {
-        return children(node).into_iter().for_each(resolve_paths);
-    };
-    let name =
-        |name: String| IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::String(name.into())) };
-    let names = Expr::List(ListExpr::new(path.into_iter().map(name).collect()));
-    let args = vec![IdedExpr { id: 0, expr: names }];
-    node.expr = Expr::Call(CallExpr { func_name: function.to_owned(), target: None, args });
+/// An object and its declaration.
+#[derive(Clone)]
+pub struct Object<'a> {
+    members: Members<'a>,
+    declared: Option<ObjectType<'a>>,
 }
 
-/// Returns the function and the path that replace `node`.
-fn lookup(node: &IdedExpr) -> Option<(&'static str, Vec<String>)> {
-    match &node.expr {
-        Expr::Select(select) if select.test => Some((HAS, selected(select)?)),
-        Expr::Call(call) if call.func_name == operators::IN => {
-            // Deeper down, the operand may be a list.
-            let [name, of] = call.args.as_slice() else { return None };
-            Some((HAS, member(of, text(name)?).filter(|path| path.len() == 1)?))
-        }
-        _ => Some((READ, path(node)?)),
-    }
+#[derive(Clone)]
+pub enum Members<'a> {
+    Json(&'a Map<String, Json>),
+    /// The members of a declared default.
+    Default(Rc<BTreeMap<String, Value<'a>>>),
+    /// The members that an audit event recorded. There may have been others.
+    Recorded(&'a BTreeMap<String, Visible>),
 }
 
-fn path(node: &IdedExpr) -> Option<Vec<String>> {
-    match &node.expr {
-        Expr::Select(select) if !select.test => selected(select),
-        Expr::Call(call) if call.func_name == operators::INDEX => {
-            let [of, name] = call.args.as_slice() else { return None };
-            member(of, text(name)?)
-        }
-        _ => None,
-    }
+/// Parses large arguments, which conditions cannot read otherwise. Returns `None` if they are parsed
+/// already, or if the attempt of `session` cannot afford it.
+pub fn parse_large(arguments: &Visible, session: &mut Session) -> Option<Visible> {
+    let Visible::Unparsed { json, values } = arguments else { return None };
+
+    let steps = *values as u64 * PARSED_VALUE_STEPS + scan_cost(json.len() as u64);
+    session.meter.charge_attempt(steps).ok()?;
+    serde_json::from_str(json).ok().map(Visible::Whole)
 }
 
-fn selected(select: &SelectExpr) -> Option<Vec<String>> {
-    match is_field(select, "call", "arguments") {
-        true => Some(Vec::new()),
-        false => member(&select.operand, &select.field),
-    }
+/// Returns `call.arguments`.
+pub fn of_call<'a>(input: &PolicyInput<'a>) -> Result<Value<'a>, Cause> {
+    let call = input.call.ok_or(Cause::Missing)?;
+    let signature = call.listed.and_then(|tool| tool.signature.as_ref());
+    value_of(call.arguments, signature.map_or(Type::Dyn, Signature::root))
 }
 
-fn member(of: &IdedExpr, name: &str) -> Option<Vec<String>> {
-    path(of).map(|path| path.into_iter().chain([name.to_owned()]).collect())
-}
-
-fn text(node: &IdedExpr) -> Option<&str> {
-    if let Expr::Literal(LiteralValue::String(text)) = &node.expr {
-        Some(text.inner())
-    } else {
-        None
-    }
-}
-
-/// Adds the lookups to `context`. They set [`Hidden::is_blind`] if they hit an omitted value.
-pub fn add_to(context: &mut Context<'static, 'static>) {
-    let lookups: [(&str, Convert); 2] =
-        [(READ, read), (HAS, |found| Ok(Value::Bool(found.is_some())))];
-    for (name, convert) in lookups {
-        let look_up = move |function: &FunctionContext<'_, '_>, path: Arc<Vec<Value>>| {
-            Hidden::read(function, |Hidden { arguments, is_blind, .. }| {
-                let arguments = arguments.as_ref().ok_or("needs a call");
-                arguments.and_then(|it| find(it, &path)).and_then(convert).map_err(|why| {
-                    is_blind.fetch_or(why == OMITTED, Ordering::Relaxed);
-                    failure(&path, why)
-                })
-            })
-        };
-        // Fails only if the crate declares the name, which it does not.
-        let _ = context.add_function(name, look_up);
-    }
-}
-
-/// Turns what a lookup found into its result.
-type Convert = fn(Option<Node<'_>>) -> Result<Value, &'static str>;
-
-fn read(found: Option<Node<'_>>) -> Result<Value, &'static str> {
-    match found.ok_or("is missing")? {
-        Node::Json(json) => Ok(value(json)),
-        Node::Part(_) => Err(OMITTED),
-    }
-}
-
-/// A value that is known as a whole, or an object that is known in part.
-#[derive(Clone, Copy)]
-enum Node<'a> {
-    Json(&'a Json),
-    Part(&'a Visible),
-}
-
-impl<'a> Node<'a> {
-    fn of(visible: &'a Visible) -> Result<Self, &'static str> {
-        match visible {
-            Visible::Omitted => Err(OMITTED),
-            Visible::Whole(json) => Ok(Self::Json(json)),
-            Visible::Members(_) | Visible::SomeMembers(_) => Ok(Self::Part(visible)),
+/// Returns the value of arguments that may have been recorded only in part.
+fn value_of<'a>(visible: &'a Visible, declared: Type<'a>) -> Result<Value<'a>, Cause> {
+    match visible {
+        Visible::NotRecorded => Err(Cause::NotRecorded),
+        Visible::Unparsed { .. } => Err(Cause::Internal),
+        Visible::Whole(json) => Ok(Value::of_json(json, declared)),
+        Visible::SomeMembers(members) => {
+            Ok(Value::Object(Object::new(Members::Recorded(members), declared)))
         }
     }
+}
 
-    fn member(self, name: &str) -> Result<Option<Self>, &'static str> {
-        match self {
-            Self::Json(Json::Object(all)) => match all.get(name) {
-                Some(member) => Ok(Some(Self::Json(member))),
-                None => absent(name, all.keys()).map(|()| None),
-            },
-            Self::Part(Visible::Members(all)) => match all.get(name) {
-                Some(member) => Self::of(member).map(Some),
-                None => absent(name, all.keys()).map(|()| None),
-            },
-            Self::Part(Visible::SomeMembers(all)) => {
-                Self::of(all.get(name).ok_or(OMITTED)?).map(Some)
+impl<'a> Object<'a> {
+    pub fn new(members: Members<'a>, declared: Type<'a>) -> Self {
+        Self { members, declared: object_type(declared) }
+    }
+
+    pub fn of_default(members: Map<String, Json>, declared: Type<'a>) -> Self {
+        let mut values = BTreeMap::new();
+        for (name, json) in members {
+            let property = object_type(declared).and_then(|object| object.get(&name));
+            values.insert(name, Value::of_default(json, type_of(property)));
+        }
+
+        Self::new(Members::Default(Rc::new(values)), declared)
+    }
+
+    /// Whether the tool declares this value as an object.
+    pub const fn is_declared(&self) -> bool {
+        self.declared.is_some()
+    }
+
+    /// Returns the member `name` or its declared default, or `None` if there is neither.
+    pub fn member(&self, name: &str, session: &mut Session) -> Result<Option<Value<'a>>, Cause> {
+        let Session { meter, spellings } = session;
+        meter.charge_scan(name.len())?;
+        let property = self.declared.and_then(|object| object.get(name));
+
+        let given = match &self.members {
+            Members::Json(members) => {
+                spellings.check(members, name, meter)?;
+                members.get(name).map(|json| Value::of_json(json, type_of(property)))
             }
-            Self::Json(_) | Self::Part(_) => Err("is inside a value that is not an object"),
+            Members::Default(members) => {
+                spelling::check_each(members.keys(), name, meter)?;
+                members.get(name).cloned()
+            }
+            Members::Recorded(members) => {
+                let visible = members.get(name).ok_or(Cause::NotRecorded)?;
+                Some(value_of(visible, type_of(property))?)
+            }
+        };
+
+        match (given, property) {
+            (None, Some(property)) => default_of(property, meter),
+            (given, _) => Ok(given),
+        }
+    }
+
+    /// Returns the number of members, including omitted ones that have a default.
+    pub fn size(&self, meter: &mut Meter) -> Result<usize, Cause> {
+        let given = match &self.members {
+            Members::Json(members) => members.len(),
+            Members::Default(members) => members.len(),
+            Members::Recorded(_) => return Err(Cause::NotRecorded),
+        };
+        Ok(given + self.defaulted(meter)?.len())
+    }
+
+    /// Returns the names of the members, including omitted ones that have a default.
+    pub fn names(&self, meter: &mut Meter) -> Result<BTreeSet<&str>, Cause> {
+        let mut names: BTreeSet<&str> = self.defaulted(meter)?.into_iter().collect();
+        let given: Box<dyn Iterator<Item = &String>> = match &self.members {
+            Members::Json(members) => Box::new(members.keys()),
+            Members::Default(members) => Box::new(members.keys()),
+            Members::Recorded(_) => return Err(Cause::NotRecorded),
+        };
+
+        for name in given {
+            meter.charge_scan(name.len())?;
+            names.insert(name);
+        }
+        Ok(names)
+    }
+
+    /// Returns the names that the call omits and that have a default.
+    fn defaulted(&self, meter: &mut Meter) -> Result<Vec<&'a str>, Cause> {
+        let Some(declared) = self.declared else { return Ok(Vec::new()) };
+
+        let mut names = Vec::new();
+        for (name, property) in declared.properties() {
+            meter.charge_scan(name.len())?;
+            if property.default().is_some() && !self.has_given(name) {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+
+    fn has_given(&self, name: &str) -> bool {
+        match &self.members {
+            Members::Json(members) => members.contains_key(name),
+            Members::Default(members) => members.contains_key(name),
+            Members::Recorded(members) => members.contains_key(name),
         }
     }
 }
 
-/// Confirms that `name` is absent, in every spelling.
-pub fn absent(
-    name: &str,
-    mut names: impl Iterator<Item = impl AsRef<str>>,
-) -> Result<(), &'static str> {
-    match names.any(|other| folds_to(name, other.as_ref())) {
-        true => Err("is present only in another case"),
-        false => Ok(()),
-    }
+const fn object_type(declared: Type<'_>) -> Option<ObjectType<'_>> {
+    if let Type::Object(object) = declared { Some(object) } else { None }
 }
 
-/// Returns the value at `path`, or `None` if only its last name is absent.
-fn find<'a>(arguments: &'a Visible, path: &[Value]) -> Result<Option<Node<'a>>, &'static str> {
-    names(path).try_fold(Some(Node::of(arguments)?), |node, name| {
-        node.ok_or("is inside an object that is missing")?.member(name)
-    })
+fn type_of(property: Option<Property<'_>>) -> Type<'_> {
+    property.map_or(Type::Dyn, Property::ty)
 }
 
-fn names(path: &[Value]) -> impl Iterator<Item = &str> {
-    path.iter().filter_map(|it| if let Value::String(it) = it { Some(it.as_str()) } else { None })
-}
+fn default_of<'a>(property: Property<'a>, meter: &mut Meter) -> Result<Option<Value<'a>>, Cause> {
+    let Some(text) = property.default() else { return Ok(None) };
+    meter.charge(DEFAULT_STEPS + text.len() as u64 / DEFAULT_BYTES_PER_STEP)?;
 
-fn failure(path: &[Value], why: &str) -> ExecutionError {
-    let path: Vec<_> = ["call.arguments"].into_iter().chain(names(path)).collect();
-    ExecutionError::function_error(&path.join("."), why)
-}
-
-fn value(json: &Json) -> Value {
-    match json {
-        Json::Null => Value::Null,
-        Json::Bool(truth) => Value::Bool(*truth),
-        Json::Number(number) => {
-            let fraction = || number.as_f64().map_or(Value::Null, Value::Float);
-            number.as_i64().map_or_else(fraction, Value::Int)
-        }
-        Json::String(text) => Value::from(text.as_str()),
-        Json::Array(items) => Value::from(items.iter().map(value).collect::<Vec<_>>()),
-        Json::Object(members) => {
-            let members = members.iter().map(|(name, member)| (name.clone(), value(member)));
-            Value::from(members.collect::<HashMap<_, _>>())
-        }
-    }
+    let json = serde_json::from_str(text).map_err(|_| Cause::Internal)?;
+    Ok(Some(Value::of_default(json, property.ty())))
 }

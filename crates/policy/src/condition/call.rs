@@ -3,7 +3,7 @@
 //!
 //! All others are rejected.
 
-use std::{collections::BTreeMap, convert::Infallible};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 use authrai_core::limits;
 use cel::common::ast::operators as op;
@@ -16,7 +16,7 @@ use regex_syntax::ast::{self, Ast, ClassSetBinaryOp, ClassSetItem, Visitor, pars
 use super::shape::Shape;
 
 /// Compiled regular expressions, keyed by source.
-pub type Patterns = BTreeMap<String, Regex>;
+pub type Patterns = BTreeMap<String, Arc<Pattern>>;
 
 /// The name of the function that takes a regular expression.
 pub const MATCHES: &str = "matches";
@@ -87,20 +87,39 @@ impl Visitor for ClassCounter {
     }
 }
 
-/// Returns the cost, in steps, of matching the expression `text` against up to `bytes` bytes. The
-/// engine visits each automaton state at most once per byte (Thompson, 1968). States also have a
-/// fixed cost, since they stay in memory.
-pub fn match_cost(text: &str, bytes: u64) -> Result<u64, String> {
-    let automaton = thompson::NFA::compiler()
-        .configure(thompson::Config::new().nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES)))
-        .build(text)
-        .map_err(|error| regex_error(error.size_limit()))?;
-    let states = automaton.states().len() as u64;
-    let of_a_byte = states.div_ceil(REGEX_STATES_PER_STEP).max(REGEX_MIN_STEPS_PER_BYTE);
-    Ok((bytes + 1)
-        .saturating_mul(of_a_byte)
-        .saturating_add(states)
-        .saturating_add(class_cost(text)))
+/// A compiled regular expression.
+#[derive(Debug)]
+pub struct Pattern {
+    pub regex: Regex,
+    /// The number of states in its automaton.
+    states: u64,
+}
+
+impl Pattern {
+    /// Compiles `text`, or says why it cannot be used.
+    pub fn new(text: &str) -> Result<Self, String> {
+        let regex = regex(text)?;
+
+        let bounded =
+            thompson::Config::new().nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES));
+        let automaton = thompson::NFA::compiler()
+            .configure(bounded)
+            .build(text)
+            .map_err(|error| regex_error(error.size_limit()))?;
+        Ok(Self { regex, states: automaton.states().len() as u64 })
+    }
+
+    /// Returns the cost of searching `bytes` bytes, in steps. The engine visits each state at most
+    /// once per byte (Thompson, 1968).
+    pub fn search_cost(&self, bytes: u64) -> u64 {
+        let per_byte = self.states.div_ceil(REGEX_STATES_PER_STEP).max(REGEX_MIN_STEPS_PER_BYTE);
+        (bytes + 1).saturating_mul(per_byte)
+    }
+
+    /// Like [`Self::search_cost`], plus a fixed cost for the states, since they stay in memory.
+    pub fn nominal_cost(&self, bytes: u64) -> u64 {
+        self.search_cost(bytes).saturating_add(self.states)
+    }
 }
 
 fn regex_error(size_limit: Option<usize>) -> String {
@@ -286,7 +305,7 @@ pub fn member(name: &str, target: &Shape, arguments: &[Shape]) -> Option<Signatu
         ("contains" | "startsWith" | "endsWith", Shape::Text(text), [Shape::Text(part)]) => {
             Some((Shape::Bool, scan_cost(text.saturating_add(*part))))
         }
-        // The cost of matching depends on the expression: see [`match_cost`].
+        // The cost of matching depends on the expression: see [`Pattern::search_cost`].
         (MATCHES, Shape::Text(_), [Shape::Text(_)]) => Some((Shape::Bool, 1)),
         (_, Shape::Timestamp, [] | [Shape::Text(_)]) if is_accessor(name) => Some((Shape::Int, 2)),
         (_, Shape::Duration, []) if CLOCK_ACCESSORS.contains(&name) => Some((Shape::Int, 1)),

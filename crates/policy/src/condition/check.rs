@@ -4,7 +4,7 @@
 //! API's limits on agents and requests. Loops are bounded by their list's length and cannot be
 //! nested, so the total cost is known before evaluation.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use authrai_core::limits;
 use cel::{
@@ -15,15 +15,19 @@ use cel::{
 };
 
 use super::{
-    call::{self, Patterns},
+    call::{self, Pattern, Patterns},
     dynamic,
-    fields::{DELEGATION, DELEGATION_FIELDS, RECORDS, Reads, Stage, fields_of, names, record},
-    functions, re2,
+    fields::{DELEGATION, DELEGATION_FIELDS, Stage, fields_of, names, record},
+    functions::{self, FUNCTIONS},
+    lower::compared_with_null,
+    re2,
     rewrite::rewrite,
     shape::Shape,
-    variables::FUNCTIONS,
     wildcards,
 };
+
+const NULL_MISUSED: &str = "null is not supported here: only a call's argument can be compared with \
+                            it, using `== null` or `!= null`. A missing field is \"\"";
 
 /// An error in a subexpression.
 #[derive(Debug)]
@@ -60,8 +64,6 @@ struct Checker {
     scope_item: Option<String>,
     patterns: Patterns,
     stage: Stage,
-    reads: Reads,
-    dynamic: BTreeSet<u64>,
     /// The maximum allowed cost of any subexpression.
     steps_max: u64,
 }
@@ -72,10 +74,6 @@ pub struct Checked {
     pub patterns: Patterns,
     /// Its worst-case cost.
     pub steps: u64,
-    /// The variables it reads.
-    pub reads: Reads,
-    /// The ids of the subexpressions whose type is not fully known before evaluation.
-    pub dynamic: BTreeSet<u64>,
 }
 
 /// Checks a tree, rejecting subexpressions that cost more than `steps_max`.
@@ -86,8 +84,6 @@ pub fn check(tree: &IdedExpr, stage: Stage, steps_max: u64) -> Result<Checked, P
         scope_item: None,
         patterns: Patterns::new(),
         stage,
-        reads: Reads::new(),
-        dynamic: BTreeSet::new(),
         steps_max,
     };
     let Part { shape, steps } = checker.part(tree, 1)?;
@@ -104,8 +100,7 @@ pub fn check(tree: &IdedExpr, stage: Stage, steps_max: u64) -> Result<Checked, P
     if steps > steps_max {
         return error(tree.id, too_expensive(steps));
     }
-    let Checker { patterns, reads, dynamic, .. } = checker;
-    Ok(Checked { patterns, steps, reads, dynamic })
+    Ok(Checked { patterns: checker.patterns, steps })
 }
 
 impl Checker {
@@ -138,7 +133,6 @@ impl Checker {
                 ),
             );
         }
-        self.dynamic.extend(known.shape.has_dynamic().then_some(part.id));
         Ok(known)
     }
 
@@ -151,7 +145,7 @@ impl Checker {
             LiteralValue::UInt(_) => return error(at, "write the number without the `u`"),
             LiteralValue::Bytes(_) => return error(at, "write the string without the `b`"),
             LiteralValue::Null => {
-                return error(at, "null is not supported: a missing field is \"\"");
+                return error(at, NULL_MISUSED);
             }
         };
         Ok(Part { shape, steps: 1 })
@@ -195,9 +189,6 @@ impl Checker {
                 );
             };
             self.stage.check_field(&name, field).map_err(|message| PartError { at, message })?;
-            self.reads.extend(
-                RECORDS.map(|(known, _)| known).into_iter().find(|it| name.starts_with(it)),
-            );
             return Ok(Part { shape: test(shape()), steps: 2 });
         }
         let operand = self.part(&select.operand, depth + 1)?;
@@ -239,6 +230,9 @@ impl Checker {
     }
 
     fn call(&mut self, part: &IdedExpr, call: &CallExpr, depth: usize) -> CheckResult {
+        if let Some(operand) = compared_with_null(call) {
+            return self.null_test(call, operand, depth);
+        }
         if matches!(&*call.func_name, operators::INDEX | operators::ADD | operators::CONDITIONAL) {
             check_no_scopes(part.id, &call.args)?;
         }
@@ -273,6 +267,16 @@ impl Checker {
         Ok(Part { shape, steps: steps.saturating_add(own).saturating_add(match_cost) })
     }
 
+    fn null_test(&mut self, call: &CallExpr, operand: &IdedExpr, depth: usize) -> CheckResult {
+        let Part { shape, steps } = self.part(operand, depth + 1)?;
+        if shape.is_dynamic() {
+            return Ok(Part { shape: Shape::Bool, steps: steps + 1 });
+        }
+
+        let null = call.args.iter().find(|other| other.id != operand.id).unwrap_or(operand);
+        error(null.id, NULL_MISUSED)
+    }
+
     /// Evaluates literal arguments (regular expressions, times, time zones) up front, so that
     /// invalid ones are reported when the policy is written. Returns the match cost for a regular
     /// expression, or 0 for any other call.
@@ -295,10 +299,12 @@ impl Checker {
             if class_cost > self.steps_max {
                 return error(part.id, too_expensive(class_cost));
             }
-            let compiled = call::regex(&pattern).map_err(at_call)?;
-            self.patterns.insert(text.inner().to_owned(), compiled);
+            let compiled = Pattern::new(&pattern).map_err(at_call)?;
             let bytes = operands.first().map_or(0, Shape::text_bytes);
-            return call::match_cost(&pattern, bytes).map_err(at_call);
+            let steps = compiled.nominal_cost(bytes).saturating_add(class_cost);
+
+            self.patterns.insert(text.inner().to_owned(), Arc::new(compiled));
+            return Ok(steps);
         } else if call::is_accessor(name) && !call.args.is_empty() {
             let zone_is_known = matches!(
             &call.args[0].expr,

@@ -32,10 +32,10 @@ pub fn signature(
     Some((shape, steps.saturating_add(operands.iter().map(read_cost).sum())))
 }
 
-/// Returns the cost of using a value that may turn out to be large: it is converted from JSON, and
-/// an error contains a copy. Whatever uses the value pays, so that a path is charged only once.
+/// Returns the cost of using a value that may turn out to be large. Whatever uses the value pays, so
+/// that a path is charged only once.
 pub fn read_cost(value: &Shape) -> u64 {
-    // Converting many small objects takes longer than scanning their bytes.
+    // Comparing many small objects takes longer than scanning their bytes.
     if value.is_dynamic() { scan_cost(value.bytes()).saturating_mul(3) / 2 } else { 0 }
 }
 

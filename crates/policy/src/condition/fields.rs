@@ -1,9 +1,7 @@
 //! The variables available to conditions, and their fields' shapes.
 
-use std::collections::BTreeSet;
-
 use authrai_core::{Role, limits};
-use authrai_token::{call::TOOL_MAX_BYTES, visible::VISIBLE_MAX_BYTES};
+use authrai_token::call::TOOL_MAX_BYTES;
 use cel::common::ast::Expr;
 
 use super::shape::Shape;
@@ -47,9 +45,6 @@ impl Stage {
     }
 }
 
-/// The names of the variables that expressions read, other than `now`.
-pub type Reads = BTreeSet<&'static str>;
-
 /// A field of a variable, and its shape.
 pub type Field = (&'static str, fn() -> Shape);
 
@@ -79,7 +74,7 @@ const REQUEST_FIELDS: &[Field] = &[
 
 const CALL_FIELDS: &[Field] = &[
     ("tool", || Shape::Text(TOOL_MAX_BYTES as u64)),
-    ("arguments", || Shape::json(VISIBLE_MAX_BYTES as u64)),
+    ("arguments", || Shape::json(limits::NOMINAL_ARGUMENTS_BYTES)),
 ];
 
 const PERSON_FIELDS: &[Field] = &[

@@ -1,11 +1,123 @@
-//! Spec-compliant replacements for functions where the `cel` crate deviates from the language
-//! definition (`doc/langdef.md` in cel-spec).
+//! Conversions and time functions, which the `cel` crate evaluates.
 //!
-//! The crate does not allow overriding its functions, so these use internal names that no condition
-//! can spell. `rewrite` substitutes them into the syntax tree.
+//! Some are replaced, because the crate deviates from the language definition (`doc/langdef.md` in
+//! cel-spec). It does not allow overriding its functions, so these use internal names that no
+//! condition can spell. `rewrite` substitutes them into the syntax tree.
 
-use cel::{Context, ExecutionError, Value, extractors::This};
+use std::sync::{Arc, LazyLock};
+
+use cel::{
+    Context, Env, ExecutionError, Value,
+    common::ast::{CallExpr, Expr, IdedExpr, operators},
+    extractors::This,
+};
 use chrono::{DateTime, TimeDelta, Timelike};
+
+use super::{
+    call::{CLOCK_ACCESSORS, DATE_ACCESSORS},
+    failure::Cause,
+    meter::Meter,
+    value::Value as Operand,
+};
+
+/// The crate's functions and our replacements, and no variables.
+pub static FUNCTIONS: LazyLock<Context<'static, 'static>> = LazyLock::new(|| {
+    let environment = Env::default().with_optional_support(false).with_stdlib();
+    let mut context = Context::with_env(Arc::new(environment));
+    for (_, name, function) in REPLACEMENTS {
+        // Fails only if the crate declares the name, which it does not.
+        let _ = context.add_function(name, move |This(operand): This<Value>| function(operand));
+    }
+    context
+});
+
+/// `+` on timestamps and durations.
+pub const ADD: LibraryFunction = LibraryFunction { name: operators::ADD, is_method: false };
+/// `-` on timestamps and durations.
+pub const SUBTRACT: LibraryFunction =
+    LibraryFunction { name: operators::SUBSTRACT, is_method: false };
+
+/// The cost of calling into the crate, besides one step for each byte of a string operand.
+const CALL_STEPS: u64 = 16;
+
+/// A function in [`FUNCTIONS`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LibraryFunction {
+    name: &'static str,
+    is_method: bool,
+}
+
+impl LibraryFunction {
+    /// Returns the conversion or time accessor that `call` names.
+    pub fn of(call: &CallExpr) -> Option<Self> {
+        let replacements = REPLACEMENTS.map(|(_, internal, _)| internal);
+        let names = [&["int", "string"][..], &replacements, &DATE_ACCESSORS, &CLOCK_ACCESSORS];
+
+        let name = names.into_iter().flatten().find(|name| **name == call.func_name)?;
+        Some(Self { name, is_method: call.target.is_some() })
+    }
+
+    /// Returns the name that a condition's author wrote.
+    pub fn symbol(self) -> &'static str {
+        self.name.trim_start_matches('@')
+    }
+
+    /// Calls the function with one or two operands.
+    pub fn call<'a>(
+        self,
+        operands: &[&Operand<'_>],
+        meter: &mut Meter,
+    ) -> Result<Operand<'a>, Cause> {
+        meter.charge(CALL_STEPS)?;
+
+        let mut context = FUNCTIONS.new_inner_scope();
+        let mut args = Vec::with_capacity(operands.len());
+        for (name, operand) in ["first", "second"].into_iter().zip(operands) {
+            context.add_variable_from_value(name, exported(operand, meter)?);
+            args.push(IdedExpr { id: 0, expr: Expr::Ident(name.to_owned()) });
+        }
+
+        let target = self.is_method.then(|| Box::new(args.remove(0)));
+        let call = Expr::Call(CallExpr { func_name: self.name.to_owned(), target, args });
+
+        // The crate's errors contain values, so only their class is kept.
+        match Value::resolve(&IdedExpr { id: 0, expr: call }, &context) {
+            Ok(value) => imported(value),
+            Err(ExecutionError::NoSuchOverload(_)) if let [operand, ..] = operands => {
+                Err(Cause::Operand(operand.type_name()))
+            }
+            Err(_) => Err(Cause::NoResult),
+        }
+    }
+}
+
+fn exported(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
+    match operand {
+        Operand::Bool(truth) => Ok(Value::Bool(*truth)),
+        Operand::Int(integer) => Ok(Value::Int(*integer)),
+        Operand::Double(fraction) => Ok(Value::Float(*fraction)),
+        Operand::Timestamp(time) => Ok(Value::Timestamp(*time)),
+        Operand::Duration(duration) => Ok(Value::Duration(*duration)),
+        Operand::Text(text) => {
+            meter.charge(text.len() as u64)?;
+            Ok(Value::from(&**text))
+        }
+        Operand::Null | Operand::List(_) | Operand::Object(_) | Operand::Metadata(_) => {
+            Err(Cause::Operand(operand.type_name()))
+        }
+    }
+}
+
+fn imported<'a>(value: Value) -> Result<Operand<'a>, Cause> {
+    match value {
+        Value::Int(integer) => Ok(Operand::Int(integer)),
+        Value::Float(fraction) => Ok(Operand::Double(fraction)),
+        Value::String(text) => Ok(Operand::from(Arc::unwrap_or_clone(text))),
+        Value::Timestamp(time) => Ok(Operand::Timestamp(time)),
+        Value::Duration(duration) => Ok(Operand::Duration(duration)),
+        _ => Err(Cause::Internal),
+    }
+}
 
 type Evaluated = Result<Value, ExecutionError>;
 
@@ -38,14 +150,6 @@ const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_4
 /// Returns the internal name that replaces the unary function `name`.
 pub fn replacement(name: &str) -> Option<&'static str> {
     REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, own, _)| *own)
-}
-
-/// Adds the functions to `context`.
-pub fn add_to(context: &mut Context<'static, 'static>) {
-    for (_, name, function) in REPLACEMENTS {
-        // Fails only if the crate declares the name, which it does not.
-        let _ = context.add_function(name, move |This(operand): This<Value>| function(operand));
-    }
 }
 
 /// Requires the whole string to be a duration. The crate ignores trailing garbage.

@@ -2,75 +2,88 @@
 //!
 //! An expression is accepted only if it parses, uses known names and valid operand types, returns a
 //! bool, and costs at most [`limits::CONDITION_STEPS_MAX`] steps for every possible agent and
-//! request. The `cel` crate parses and evaluates; [`check`] proves these properties. Remaining
-//! runtime errors (a missing metadata key, division by zero, a panic in the crate) are returned as
-//! error values.
+//! request, and for arguments of a nominal size. The `cel` crate parses it, and [`check`] proves
+//! these properties.
 //!
-//! Where the crate deviates from the CEL language definition, [`functions`] and [`re2`] correct it.
+//! The [`interpreter`] is our own, because the crate's copies what it reads, cannot be stopped, and
+//! puts values into its errors. Ours borrows the arguments, pays a [`meter`] before each operation,
+//! and reports a [`Failure`] that names the argument. It leaves conversions and time arithmetic to
+//! the crate. Where that deviates from the CEL language definition, [`functions`] and [`re2`]
+//! correct it.
 
 mod arguments;
 mod call;
 mod check;
 mod dynamic;
+mod failure;
 mod fields;
 mod functions;
-mod hidden;
+mod interpreter;
 mod literals;
+mod lower;
+mod meter;
+mod operators;
 mod parse;
+mod program;
 mod re2;
 mod rewrite;
 mod rounding;
 mod shape;
-mod strict;
+mod spelling;
 mod tool;
+mod value;
 mod variables;
 mod wildcards;
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::atomic::Ordering,
-};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use cel::{IdedExpr, Value};
-
-pub use self::parse::{ConditionError, on_parser_stack};
-pub use self::{
-    call::Patterns,
-    fields::{Reads, Stage},
-    literals::compared_literals,
-    variables::Variables,
-};
 use authrai_core::limits;
+
+pub use self::{
+    arguments::parse_large,
+    failure::Failure,
+    fields::Stage,
+    literals::compared_literals,
+    parse::{ConditionError, on_parser_stack},
+};
+use self::{
+    failure::{Cause, Fault},
+    interpreter::Interpreter,
+    meter::Meter,
+    program::Node,
+    spelling::Spellings,
+    value::Value,
+};
+use crate::PolicyInput;
 
 /// A compiled expression.
 #[derive(Debug)]
 pub struct Condition {
-    expression: IdedExpr,
-    /// The condition's compiled regular expressions, which [`Variables`] needs for evaluation.
-    pub patterns: Patterns,
-    /// The worst-case evaluation cost, in steps.
+    root: Node,
+    /// The worst-case evaluation cost for arguments of the nominal size, in steps.
     pub steps: u64,
-    /// The variables that the expression reads.
-    pub reads: Reads,
+    /// False if the expression certainly does not read `call.arguments`.
+    pub(crate) may_read_arguments: bool,
 }
 
-/// Why an expression could not be evaluated.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
-    pub why: String,
-    /// Whether the expression read an argument that conditions cannot see.
-    pub is_blind: bool,
+/// What the conditions of one request share: its remaining steps, and an index of its arguments.
+/// It must not be used for another request.
+#[derive(Debug)]
+pub struct Session {
+    pub(crate) meter: Meter,
+    spellings: Spellings,
 }
 
-impl Failure {
-    /// Truncates `why`, which may contain large values.
-    pub(crate) fn new(why: impl Into<String>) -> Self {
-        let mut why = why.into();
-        if let Some((end, _)) = why.char_indices().nth(limits::MATCH_ERROR_MAX_CHARS) {
-            why.truncate(end);
-            why.push('…');
-        }
-        Self { why, is_blind: false }
+impl Session {
+    /// Starts an attempt that is abandoned instead of taking more than `steps`.
+    pub(crate) fn within(steps: u64) -> Self {
+        Self { meter: Meter::new(steps), spellings: Spellings::default() }
+    }
+}
+
+impl Default for Session {
+    fn default() -> Self {
+        Self::within(u64::MAX)
     }
 }
 
@@ -100,48 +113,50 @@ impl Condition {
         let (mut expression, places) = parse::parse(text)?;
         let checked = check::check(&expression, stage, steps_max);
         let checked = checked.and_then(|it| tool::check(&mut expression).map(|()| it));
-        let check::Checked { patterns, steps, reads, dynamic } =
+        let check::Checked { patterns, steps } =
             checked.map_err(|error| parse::locate(text, &places, error))?;
         if stage == Stage::Cost {
             rounding::away_from_zero(&mut expression);
         }
         rewrite::rewrite(&mut expression);
-        arguments::resolve_paths(&mut expression);
         wildcards::guard(&mut expression, None);
-        strict::enforce(&mut expression, &dynamic);
-        Ok(Self { expression, patterns, steps, reads })
+
+        let root = lower::lower(&expression, &patterns).ok_or_else(|| ConditionError {
+            position: None,
+            message: "uses a form of CEL that is not supported; simplify it".to_owned(),
+        })?;
+        Ok(Self { root, steps, may_read_arguments: text.contains("arguments") })
     }
 
     /// Evaluates the condition, or returns why it failed.
-    pub fn evaluate(&self, variables: &Variables) -> Result<bool, Failure> {
-        match self.resolve(variables)? {
-            Value::Bool(value) => Ok(value),
-            other => Err(Failure::new(format!("returned a {} instead of a bool", other.type_of()))),
-        }
+    pub fn evaluate(
+        &self,
+        input: &PolicyInput<'_>,
+        session: &mut Session,
+    ) -> Result<bool, Failure> {
+        contain_panic(|| Interpreter::new(input, session).truth(&self.root))
     }
 
     /// Evaluates a throttle's `cost`, or returns why it failed.
-    pub(super) fn evaluate_cost(&self, variables: &Variables) -> Result<u64, Failure> {
-        match self.resolve(variables)? {
+    pub(super) fn evaluate_cost(
+        &self,
+        input: &PolicyInput<'_>,
+        session: &mut Session,
+    ) -> Result<u64, Failure> {
+        contain_panic(|| match Interpreter::new(input, session).value(&self.root)? {
             Value::Int(cost) => u64::try_from(cost)
                 .ok()
                 .filter(|cost| *cost <= limits::THROTTLE_LIMIT_MAX)
-                .ok_or_else(|| {
-                    Failure::new(format!("the cost is {cost}, which is negative or too large"))
-                }),
-            other => Err(Failure::new(format!(
-                "the cost is a {} instead of an integer",
-                other.type_of()
-            ))),
-        }
+                .ok_or(Cause::CostOutOfRange.at(&self.root)),
+            other => Err(Cause::expected("an integer", &other).at(&self.root)),
+        })
     }
+}
 
-    fn resolve(&self, Variables { context, hidden }: &Variables) -> Result<Value, Failure> {
-        let outcome = catch_unwind(AssertUnwindSafe(|| Value::resolve(&self.expression, context)));
-        let is_blind = hidden.is_blind.swap(false, Ordering::Relaxed);
-        let outcome = outcome.map_err(|_| Failure::new("could not be evaluated"))?;
-        outcome.map_err(|error| Failure { is_blind, ..Failure::new(error.to_string()) })
-    }
+/// Turns a panic in the `cel` crate's functions into a failure.
+fn contain_panic<'a, T>(evaluate: impl FnOnce() -> Result<T, Fault<'a>>) -> Result<T, Failure> {
+    let outcome = catch_unwind(AssertUnwindSafe(evaluate)).map_err(|_| Failure::internal())?;
+    outcome.map_err(Failure::from)
 }
 
 #[cfg(test)]
@@ -149,6 +164,12 @@ mod argument_tests;
 #[cfg(test)]
 mod definition_tests;
 #[cfg(test)]
+mod error_tests;
+#[cfg(test)]
 mod reference_tests;
+#[cfg(test)]
+mod signature_tests;
+#[cfg(test)]
+mod size_tests;
 #[cfg(test)]
 mod tests;

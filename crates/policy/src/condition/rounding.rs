@@ -3,15 +3,12 @@
 //! CEL's `/` and `int` round toward zero. With a cost of `cents / 100`, an agent could then split any
 //! amount into calls of 99 cents, each of which is free.
 
-use cel::{
-    Context, Value,
-    common::ast::{CallExpr, Expr, IdedExpr, operators},
-};
+use cel::common::ast::{CallExpr, Expr, IdedExpr, operators};
 
 use super::rewrite::{children, wrap};
 
-const DIVIDE: &str = "@divideAwayFromZero";
-const ROUND: &str = "@roundAwayFromZero";
+pub const DIVIDE: &str = "@divideAwayFromZero";
+pub const ROUND: &str = "@roundAwayFromZero";
 
 /// Replaces every operation in `node` whose rounding would lower the cost.
 pub fn away_from_zero(node: &mut IdedExpr) {
@@ -36,24 +33,16 @@ fn replace(node: &mut IdedExpr, raises_cost: bool) {
     }
 }
 
-/// Adds the replacements to `context`.
-pub fn add_to(context: &mut Context<'static, 'static>) {
-    // Fails only if the crate declares these names, which it does not.
-    let _ = context.add_function(DIVIDE, |a: Value, b: Value| match (&a, &b) {
-        (Value::Int(x), Value::Int(y)) if x.checked_rem(*y).is_some_and(|rest| rest != 0) => {
-            Ok(Value::Int(x / y + x.signum() * y.signum()))
-        }
-        _ => a / b,
-    });
-    let _ = context.add_function(ROUND, |value: Value| match value {
-        Value::Float(number) => Ok(Value::Float(rounded(number))),
-        other => Ok(other),
-    });
+/// Divides and rounds away from zero. Returns `None` on overflow or a division by zero.
+pub fn divided(dividend: i64, divisor: i64) -> Option<i64> {
+    let quotient = dividend.checked_div(divisor)?;
+    let is_exact = dividend % divisor == 0;
+    Some(if is_exact { quotient } else { quotient + dividend.signum() * divisor.signum() })
 }
 
 /// Rounds away from zero, but ignores the error of binary fractions: `1.1 * 100.0` is slightly more
 /// than 110.
-fn rounded(number: f64) -> f64 {
+pub fn rounded(number: f64) -> f64 {
     let nearest = number.round();
     match (number - nearest).abs() <= nearest.abs() * 2.0 * f64::EPSILON {
         true => nearest,

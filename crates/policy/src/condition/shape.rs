@@ -1,7 +1,8 @@
 //! A value's type and maximum size.
 //!
 //! Types are the subset of CEL's that conditions can use. Sizes are upper bounds over every agent
-//! and request the API accepts, so two shapes can share a type but differ in size.
+//! and request the API accepts, so two shapes can share a type but differ in size. Only a call's
+//! arguments can be larger than their shape, and [`super::meter`] bounds the work on those.
 
 use std::fmt;
 
@@ -13,9 +14,9 @@ const CHAR_MAX_BYTES: u64 = 4;
 const SCALAR_BYTES: u64 = 8;
 /// The shortest JSON list item, including its comma.
 const JSON_ITEM_MIN: &str = "0,";
-/// The longest JSON list that a loop accepts. Charging for the 1,024 items that fit in the
-/// arguments would leave too few steps for a useful loop body.
-pub const JSON_LOOP_ITEMS_MAX: u64 = 256;
+/// The length of a JSON list for which a loop's cost is computed. Charging for the 1,024 items that
+/// fit in the nominal arguments would leave too few steps for a useful loop body.
+const NOMINAL_LOOP_ITEMS: u64 = 256;
 
 /// A value's type and maximum size.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,11 +82,6 @@ impl Shape {
         matches!(self, Self::Dynamic(..))
     }
 
-    /// Whether the value, or any item in it, has a type that is only known at runtime.
-    pub fn has_dynamic(&self) -> bool {
-        self.is_dynamic() || matches!(self, Self::List(_, Some(item)) if item.has_dynamic())
-    }
-
     /// Returns the maximum total bytes of all strings in the value.
     pub fn text_bytes(&self) -> u64 {
         match self {
@@ -147,7 +143,7 @@ impl Shape {
             Self::List(most, Some(item)) => Some((*most, (**item).clone())),
             Self::Map(most, key, _) => Some((*most, Self::Text(*key))),
             Self::Dynamic(most, bytes) => {
-                let most = (*most).clamp(1, JSON_LOOP_ITEMS_MAX);
+                let most = (*most).clamp(1, NOMINAL_LOOP_ITEMS);
                 Some((most, Self::json(bytes.div_ceil(most))))
             }
             _ => None,

@@ -1,6 +1,6 @@
 //! Tests for condition values, errors and limits. No condition may block or crash a node.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use authrai_core::{Role, agent::Agent, id::PersonId, person::PersonFacts};
 use proptest::prelude::*;
@@ -44,8 +44,7 @@ pub(super) fn evaluate_for(scope: [&str; 2], condition: &Condition) -> Result<bo
         now_ms: NOW_MS,
         ..request(&agent, &scope)
     };
-    let variables = Variables::new(&input, &Arc::new(condition.patterns.clone()));
-    condition.evaluate(&variables).map_err(|failure| failure.why)
+    condition.evaluate(&input, &mut Session::default()).map_err(|failure| failure.detail)
 }
 
 #[test]
@@ -119,7 +118,7 @@ fn no_detour_hides_a_wildcard_from_a_comparison() {
         let (agent, condition) = (agent(), compile(text).expect(text));
         let results = ["pay", "mail", "any"].map(|target_service| {
             let input = PolicyInput { target_service, ..request(&agent, &[]) };
-            condition.evaluate(&Variables::new(&input, &Arc::default())).ok()
+            condition.evaluate(&input, &mut Session::default()).ok()
         });
         assert_eq!(results, [Some(true), Some(false), None], "{text}");
     }
@@ -197,7 +196,7 @@ fn the_fields_of_the_person_are_empty_without_one() {
         let (agent, condition) = (agent(), compile(text).expect(text));
         for person in [Some(&person), None] {
             let input = PolicyInput { person, ..request(&agent, &[]) };
-            let result = condition.evaluate(&Variables::new(&input, &Arc::default()));
+            let result = condition.evaluate(&input, &mut Session::default());
             assert_eq!(result, Ok(person.is_some()), "{text}");
         }
     }
@@ -384,6 +383,10 @@ const FRAGMENTS: &str = r#"
     call.tool call.arguments call.arguments.cents call.arguments.to ` é //
 "#;
 
+fn is_type_error(why: &str) -> bool {
+    why.contains("wrong type") || why.contains(", not a")
+}
+
 fn fragment() -> impl Strategy<Value = &'static str> {
     let fragments = FRAGMENTS.split_whitespace().chain([" in ", "\n", " "]);
     prop::sample::select(fragments.collect::<Vec<_>>())
@@ -406,9 +409,9 @@ proptest! {
             prop_assert!(condition.steps <= limits::CONDITION_STEPS_MAX);
             if let Err(why) = evaluate(&condition) {
                 // Only an argument's type is unknown before evaluation.
-                let is_typed = !why.starts_with("returned a") || condition.reads.contains("call");
+                let is_typed = !is_type_error(&why) || why.contains("call.arguments");
                 prop_assert!(is_typed, "{}: {}", pieces.concat(), why);
-                prop_assert!(why != "could not be evaluated", "{}", pieces.concat());
+                prop_assert!(why != Failure::internal().detail, "{}", pieces.concat());
             }
         }
     }
@@ -449,8 +452,8 @@ proptest! {
         match compile(&text) {
             Ok(condition) => {
                 if let Err(why) = evaluate(&condition) {
-                    prop_assert!(!why.starts_with("returned a"), "{}: {}", text, why);
-                    prop_assert!(why != "could not be evaluated", "{}", text);
+                    prop_assert!(!is_type_error(&why), "{}: {}", text, why);
+                    prop_assert!(why != Failure::internal().detail, "{}", text);
                 }
             }
             Err(error) => prop_assert!(

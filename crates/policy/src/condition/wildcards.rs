@@ -12,19 +12,19 @@
 //! Some servers ignore the case of a tool's name, so a comparison with `call.tool` fails too if case
 //! alone decides it.
 
-use std::{mem, slice, sync::Arc};
+use std::mem;
 
 use authrai_core::token::ANY_TARGET;
 use authrai_token::scope;
-use cel::{
-    Context, ExecutionError, Value,
-    common::ast::{CallExpr, ComprehensionExpr, Expr, IdedExpr, LiteralValue, operators},
-};
+use cel::common::ast::{CallExpr, ComprehensionExpr, Expr, IdedExpr, LiteralValue, operators};
 
 use super::{
-    call::MATCHES,
+    call::{MATCHES, scan_cost},
+    failure::Cause,
+    meter::Meter,
     rewrite::{is_field, is_target},
     shape::Shape,
+    value::{Text, Value},
 };
 
 const CHECK_SCOPE: &str = "@scope";
@@ -159,85 +159,144 @@ pub fn is_plain(node: &IdedExpr) -> bool {
     }
 }
 
-/// Adds the checks to `context`. Each returns its first argument, or fails.
-pub fn add_to(context: &mut Context<'static, 'static>) {
-    // Fails only if the crate declares these names, which it does not.
-    let _ = context.add_function(CHECK_SCOPE, |scopes: Value, by: Arc<String>, other: Value| {
-        check_scopes(&scopes, &by, &other)?;
-        check_lists(&scopes, &by, &other).map(|()| scopes)
-    });
-    let _ = context.add_function(CHECK_TARGET, |target: Value, _: Arc<String>, other: Value| {
-        let is_any = |value| strings(value).any(|it| it == ANY_TARGET);
-        match is_any(&target) && !is_any(&other) {
-            true => Err(too_wide("request.target_service", ANY_TARGET)),
-            false => Ok(target.clone()),
-        }
-    });
-    let _ = context.add_function(CHECK_TOOL, |tool: Value, by: Arc<String>, other: Value| {
-        check_case(&tool, &by, &other).map(|()| tool)
-    });
+/// One of the checks that [`guard`] inserts.
+#[derive(Debug, Clone, Copy)]
+pub enum Guard {
+    Scope,
+    Target,
+    Tool,
 }
 
-fn check_case(tool: &Value, comparison: &str, other: &Value) -> Result<(), ExecutionError> {
-    let holds = |name: &str, text: &str| match comparison {
+impl Guard {
+    /// Returns the check with this internal function name.
+    pub fn named(name: &str) -> Option<Self> {
+        match name {
+            CHECK_SCOPE => Some(Self::Scope),
+            CHECK_TARGET => Some(Self::Target),
+            CHECK_TOOL => Some(Self::Tool),
+            _ => None,
+        }
+    }
+
+    /// Fails if applying `function` to `operand` and `other` could give a misleading result. `other`
+    /// is `null` if there is no second operand, or if it is not known.
+    pub fn check(
+        self,
+        operand: &Value<'_>,
+        function: &str,
+        other: &Value<'_>,
+        meter: &mut Meter,
+    ) -> Result<(), Cause> {
+        if let Value::List(list) = other {
+            meter.charge(list.len() as u64)?;
+        }
+
+        let own = strings(operand);
+        let others = strings(other);
+        let scan: u64 = others.iter().map(|text| scan_cost(text.len() as u64)).sum();
+        meter.charge(scan.saturating_mul(own.len() as u64))?;
+
+        match self {
+            Self::Scope => {
+                let is_known = matches!(other, Value::Text(_) | Value::List(_));
+                check_scopes(&own, function, is_known.then_some(others.as_slice()))?;
+                check_lists(operand, function, other)
+            }
+            Self::Target if has(&own, ANY_TARGET) && !has(&others, ANY_TARGET) => {
+                Err(Cause::Wildcard)
+            }
+            Self::Target => Ok(()),
+            Self::Tool => own.iter().try_for_each(|tool| check_case(tool, function, &others)),
+        }
+    }
+}
+
+fn check_case(tool: &str, comparison: &str, others: &[Text<'_>]) -> Result<(), Cause> {
+    // A longer string cannot be part of the name in any case.
+    let mut texts = others.iter().filter(|text| text.len() <= tool.len());
+    if texts.clone().any(|text| holds(comparison, tool, text)) {
+        return Ok(());
+    }
+
+    let lowercase = tool.to_ascii_lowercase();
+    if texts.any(|text| holds(comparison, &lowercase, &text.to_ascii_lowercase())) {
+        return Err(Cause::ToolCase);
+    }
+    Ok(())
+}
+
+fn holds(comparison: &str, name: &str, text: &str) -> bool {
+    match comparison {
         "startsWith" => name.starts_with(text),
         "endsWith" => name.ends_with(text),
         "contains" => name.contains(text),
         _ => name == text,
-    };
-    let holds_as = |spell: fn(&str) -> String| {
-        strings(tool).any(|name| strings(other).any(|text| holds(&spell(name), &spell(text))))
-    };
-    match holds_as(str::to_owned) == holds_as(str::to_ascii_lowercase) {
-        true => Ok(()),
-        false => Err(ExecutionError::function_error("call.tool", "matches only in another case")),
     }
 }
 
-fn check_scopes(scopes: &Value, comparison: &str, other: &Value) -> Result<(), ExecutionError> {
-    let is_ambiguous = |wildcard: &str| {
-        !matches!(other, Value::String(_) | Value::List(_))
-            || strings(other).any(|text| match comparison {
-                "endsWith" => !text.ends_with('*'),
-                "contains" => !text.contains('*') && !wildcard.contains(text),
-                MATCHES => !text.contains(r"\*") && !text.contains("[*]"),
-                _ => scope::covers(wildcard, text),
-            })
+/// Fails if a wildcard among `scopes` may include one of `others`, or if those are unknown.
+fn check_scopes(
+    scopes: &[Text<'_>],
+    comparison: &str,
+    others: Option<&[Text<'_>]>,
+) -> Result<(), Cause> {
+    let mut wildcards = scopes.iter().filter(|one| one.ends_with('*'));
+    let is_misleading = match others {
+        None => wildcards.next().is_some(),
+        Some(others) => {
+            wildcards
+                .any(|wildcard| others.iter().any(|text| may_include(wildcard, comparison, text)))
+                && !scopes.iter().any(|one| has(others, one))
+        }
     };
-    let is_named = || strings(scopes).any(|one| strings(other).any(|text| text == one));
-    match strings(scopes).find(|one| one.ends_with('*') && is_ambiguous(one)) {
-        Some(wildcard) if !is_named() => Err(too_wide("request.scope", wildcard)),
-        Some(_) | None => Ok(()),
+
+    if is_misleading { Err(Cause::Wildcard) } else { Ok(()) }
+}
+
+fn may_include(wildcard: &str, comparison: &str, text: &str) -> bool {
+    match comparison {
+        "endsWith" => !text.ends_with('*'),
+        "contains" => !text.contains('*') && !wildcard.contains(text),
+        MATCHES => !text.contains(r"\*") && !text.contains("[*]"),
+        _ => scope::covers(wildcard, text),
     }
 }
 
 /// Fails if the requested scopes cover every item in the list they are compared with, but do not
 /// equal that list.
-fn check_lists(scopes: &Value, comparison: &str, other: &Value) -> Result<(), ExecutionError> {
-    let lists = match (scopes, other) {
-        (Value::List(_), Value::List(all)) if comparison == operators::IN => all.as_slice(),
-        (Value::List(_), Value::List(_)) => slice::from_ref(other),
+fn check_lists(requested: &Value<'_>, comparison: &str, other: &Value<'_>) -> Result<(), Cause> {
+    let lists: Vec<_> = match (requested, other) {
+        (Value::List(_), Value::List(all)) if comparison == operators::IN => {
+            all.items().map(|list| strings(&list)).collect()
+        }
+        (Value::List(_), Value::List(_)) => vec![strings(other)],
         _ => return Ok(()),
     };
-    let is_included = |list: &Value| {
-        let is_covered = |text| strings(scopes).any(|one| scope::covers(one, text));
-        strings(list).next().is_some() && strings(list).all(is_covered)
-    };
-    if lists.contains(scopes) || !lists.iter().any(is_included) {
+
+    let scopes = strings(requested);
+    if lists.contains(&scopes) {
         return Ok(());
     }
-    let message = "includes all the scopes the condition lists, but does not equal that list; request \
-         exactly those scopes";
-    Err(ExecutionError::function_error("request.scope", message))
+
+    let is_included = lists.iter().any(|list| {
+        !list.is_empty()
+            && list.iter().all(|text| scopes.iter().any(|one| scope::covers(one, text)))
+    });
+    if is_included { Err(Cause::CoversList) } else { Ok(()) }
 }
 
-fn strings(value: &Value) -> impl Iterator<Item = &str> {
-    let items = if let Value::List(all) = value { all.as_slice() } else { slice::from_ref(value) };
-    items.iter().filter_map(|it| if let Value::String(it) = it { Some(it.as_str()) } else { None })
+fn has(texts: &[Text<'_>], wanted: &str) -> bool {
+    texts.iter().any(|text| &**text == wanted)
 }
 
-fn too_wide(variable: &str, value: &str) -> ExecutionError {
-    let message =
-        format!("'{value}' may include what the condition tests for; request something narrower");
-    ExecutionError::function_error(variable, message)
+/// Returns a string, or the strings in a list.
+fn strings<'a>(value: &Value<'a>) -> Vec<Text<'a>> {
+    match value {
+        Value::Text(text) => vec![text.clone()],
+        Value::List(list) => list
+            .items()
+            .filter_map(|item| if let Value::Text(text) = item { Some(text) } else { None })
+            .collect(),
+        _ => Vec::new(),
+    }
 }

@@ -57,17 +57,17 @@ fn oracle(rules: &[(RuleRef, u16, Effect)], default: DefaultEffect) -> PolicyRes
         here.sort_by_key(|(at, ..)| *at);
         let first = |name: &str| here.iter().find(|(.., e)| e.as_str() == name).map(|(at, ..)| *at);
         if let Some(at) = first("deny") {
-            return PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at)) };
+            return PolicyResult::new(throttles, PolicyDecision::Deny(Some(at)));
         }
         let approvals = here.iter().filter(|(.., effect)| effect.as_str() == "require_approval");
         if let Some(rules) = ApprovalRules::of(approvals.map(|(at, ..)| *at)) {
-            return PolicyResult { throttles, decision: PolicyDecision::RequireApproval(rules) };
+            return PolicyResult::new(throttles, PolicyDecision::RequireApproval(rules));
         }
         throttles.extend(
             here.iter().filter(|(.., e)| e.as_str() == "throttle").map(|(at, ..)| charge(*at)),
         );
         if let Some(at) = first("allow") {
-            return PolicyResult { throttles, decision: PolicyDecision::Allow(Some(at)) };
+            return PolicyResult::new(throttles, PolicyDecision::Allow(Some(at)));
         }
         left.retain(|(_, priority, _)| *priority != highest);
     }
@@ -75,7 +75,7 @@ fn oracle(rules: &[(RuleRef, u16, Effect)], default: DefaultEffect) -> PolicyRes
         DefaultEffect::Allow => PolicyDecision::Allow(None),
         DefaultEffect::Deny => PolicyDecision::Deny(None),
     };
-    PolicyResult { throttles, decision }
+    PolicyResult::new(throttles, decision)
 }
 
 #[test]
@@ -277,10 +277,9 @@ fn a_request_that_matches_too_many_throttles_is_denied() {
     };
     let at = |place: usize| RuleRef { policy: PolicyId::from_ulid(1), rule: place as u16 };
     let throttles: Vec<_> = (0..most).map(at).map(charge).collect();
-    let result =
-        PolicyResult { throttles: throttles.clone(), decision: PolicyDecision::Allow(None) };
+    let result = PolicyResult::new(throttles.clone(), PolicyDecision::Allow(None));
     assert_eq!(decide(most), result);
-    let result = PolicyResult { throttles, decision: PolicyDecision::Deny(Some(at(most))) };
+    let result = PolicyResult::new(throttles, PolicyDecision::Deny(Some(at(most))));
     assert_eq!(decide(most + 1), result);
     assert_eq!(decide(100), result);
 }
@@ -399,7 +398,7 @@ fn adding_a_scope_that_needs_an_approval_escapes_no_throttle() {
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     assert_eq!(
         set.decide(&request(&agent, &scope), DefaultEffect::Allow),
-        PolicyResult { throttles: vec![charge(at(1))], decision: held_by([at(0)]) }
+        PolicyResult::new(vec![charge(at(1))], held_by([at(0)]))
     );
 }
 

@@ -1,0 +1,236 @@
+//! Runs a compiled condition.
+//!
+//! As in CEL, `&&`, `||`, `all` and `exists` absorb an error if its value could not have changed
+//! their result. Every other operation fails if an operand does.
+
+use super::{
+    Session, arguments,
+    failure::{Cause, Fault},
+    operators::{self, BUILT_ITEM_STEPS},
+    program::{Access, Body, Guarded, Loop, Node},
+    value::{List, Value},
+};
+use crate::PolicyInput;
+
+type Evaluated<'a, T> = Result<T, Fault<'a>>;
+
+/// One evaluation of one condition.
+pub struct Interpreter<'a, 's> {
+    input: &'a PolicyInput<'a>,
+    session: &'s mut Session,
+    /// The current item of the running loop.
+    item: Value<'a>,
+}
+
+impl<'a, 's> Interpreter<'a, 's> {
+    pub const fn new(input: &'a PolicyInput<'a>, session: &'s mut Session) -> Self {
+        session.meter.start_condition();
+        Self { input, session, item: Value::Null }
+    }
+
+    /// Evaluates `node`, which must be present and not `null`.
+    pub fn value(&mut self, node: &'a Node) -> Evaluated<'a, Value<'a>> {
+        match self.optional(node)? {
+            None => Err(Cause::Missing.at(node)),
+            Some(Value::Null) => Err(Cause::Null.at(node)),
+            Some(value) => Ok(value),
+        }
+    }
+
+    /// Evaluates `node`, which must be a bool.
+    pub fn truth(&mut self, node: &'a Node) -> Evaluated<'a, bool> {
+        match self.value(node)? {
+            Value::Bool(truth) => Ok(truth),
+            other => Err(Cause::expected("a bool", &other).at(node)),
+        }
+    }
+
+    /// Evaluates `node`. Returns `None` if it is a member that its object lacks.
+    fn optional(&mut self, node: &'a Node) -> Evaluated<'a, Option<Value<'a>>> {
+        self.charge(1, node)?;
+
+        let value = match node {
+            Node::Bool(truth) => Value::Bool(*truth),
+            Node::Int(integer) => Value::Int(*integer),
+            Node::Double(fraction) => Value::Double(*fraction),
+            Node::Text(text) => Value::from(&**text),
+            Node::List(items) => {
+                items.iter().map(|item| self.value(item)).collect::<Result<_, _>>()?
+            }
+            Node::Variable(variable) => variable
+                .read(self.input, &mut self.session.meter)
+                .map_err(|cause| cause.at(node))?,
+            Node::Arguments => arguments::of_call(self.input).map_err(|cause| cause.at(node))?,
+            Node::Item(_) => self.item.clone(),
+            Node::Member(access) => return self.member(access, node),
+            Node::Has(access) => match self.member(access, node)? {
+                Some(Value::Null) => return Err(Cause::Null.at(node)),
+                member => Value::Bool(member.is_some()),
+            },
+            Node::IsNull(operand) => {
+                Value::Bool(matches!(self.optional(operand)?, None | Some(Value::Null)))
+            }
+            Node::Not(operand) => Value::Bool(!self.truth(operand)?),
+            Node::And(operands) => Value::Bool(self.connective(operands, false)?),
+            Node::Or(operands) => Value::Bool(self.connective(operands, true)?),
+            Node::Choice(operands) => {
+                let [test, yes, no] = &**operands;
+                let branch = if self.truth(test)? { yes } else { no };
+                self.value(branch)?
+            }
+            Node::Loop(of) => self.run_loop(of)?,
+            Node::Matches(operand, pattern) => match self.value(operand)? {
+                Value::Text(text) => {
+                    self.charge(pattern.search_cost(text.len() as u64), operand)?;
+                    Value::Bool(pattern.regex.is_match(&*text))
+                }
+                other => return Err(Cause::expected("a string", &other).at(operand)),
+            },
+            Node::Guarded(guarded) => self.guarded(guarded)?,
+            Node::Unary(function, operand) => {
+                let operand = self.value(operand)?;
+                operators::unary(*function, &operand, self.session)
+                    .map_err(|cause| cause.at(node))?
+            }
+            Node::Binary(function, operands) => {
+                let left = self.value(&operands[0])?;
+                let right = self.value(&operands[1])?;
+                operators::binary(*function, &left, &right, self.session)
+                    .map_err(|cause| cause.at(node))?
+            }
+        };
+        Ok(Some(value))
+    }
+
+    fn charge(&mut self, steps: u64, node: &'a Node) -> Evaluated<'a, ()> {
+        self.session.meter.charge(steps).map_err(|cause| cause.at(node))
+    }
+
+    fn member(&mut self, access: &'a Access, node: &'a Node) -> Evaluated<'a, Option<Value<'a>>> {
+        let of = self.value(&access.of)?;
+        let key = self.value(&access.key)?;
+
+        match (&of, &key) {
+            (Value::Object(object), Value::Text(name)) => {
+                object.member(name, self.session).map_err(|cause| cause.at(node))
+            }
+            (Value::Metadata(entries), Value::Text(name)) => {
+                Ok(entries.get(&**name).map(|text| Value::from(text.as_str())))
+            }
+            // An index past the end is an error even for `== null`: only a member can be omitted.
+            (Value::List(list), Value::Int(index)) => {
+                let item = usize::try_from(*index).ok().and_then(|index| list.get(index));
+                item.map(Some).ok_or(Cause::Missing.at(node))
+            }
+            (Value::Object(_) | Value::Metadata(_), _) if !matches!(access.key, Node::Int(_)) => {
+                Err(Cause::expected("a string", &key).at(&access.key))
+            }
+            (Value::List(_), _) if !matches!(access.key, Node::Text(_)) => {
+                Err(Cause::expected("an integer", &key).at(&access.key))
+            }
+            (_, Value::Int(_)) => Err(Cause::expected("a list", &of).at(&access.of)),
+            _ => Err(Cause::expected("an object", &of).at(&access.of)),
+        }
+    }
+
+    /// Evaluates `&&` or `||`. An operand that is `decisive` is the result, whatever the other is.
+    fn connective(&mut self, operands: &'a [Node; 2], decisive: bool) -> Evaluated<'a, bool> {
+        let mut undecided = Ok(!decisive);
+        for operand in operands {
+            match self.truth(operand) {
+                Ok(truth) if truth == decisive => return Ok(decisive),
+                Ok(_) => {}
+                Err(fault) => undecided = Err(fault.after(undecided.err())),
+            }
+        }
+        undecided
+    }
+
+    fn guarded(&mut self, guarded: &'a Guarded) -> Evaluated<'a, Value<'a>> {
+        let operand = self.value(&guarded.operand)?;
+        let other = match &guarded.other {
+            Some(other) => self.value(other)?,
+            None => Value::Null,
+        };
+
+        match guarded.guard.check(&operand, &guarded.function, &other, &mut self.session.meter) {
+            Ok(()) => Ok(operand),
+            Err(cause) => Err(cause.at(&guarded.operand)),
+        }
+    }
+
+    fn run_loop(&mut self, of: &'a Loop) -> Evaluated<'a, Value<'a>> {
+        // An object is not a list of its names: a tool may read it as a list of its values.
+        let list = match self.value(&of.range)? {
+            Value::List(list) => list,
+            Value::Metadata(entries) => {
+                self.charge(entries.len() as u64, &of.range)?;
+                List::Built(entries.keys().map(|key| Value::from(key.as_str())).collect())
+            }
+            other => return Err(Cause::expected("a list", &other).at(&of.range)),
+        };
+
+        let result = match &of.body {
+            Body::All(test) => self.search(&list, test, false).map(Value::Bool),
+            Body::Exists(test) => self.search(&list, test, true).map(Value::Bool),
+            Body::ExistsOne(test) => self.count(&list, test).map(|count| Value::Bool(count == 1)),
+            Body::Collect { test, transform } => {
+                self.collect(&of.range, &list, test.as_ref(), transform.as_ref())
+            }
+        };
+
+        // Whichever operation was the last, it is the list that used up the steps.
+        result
+            .map_err(|fault| if fault.cause.is_limit() { fault.cause.at(&of.range) } else { fault })
+    }
+
+    /// Evaluates `all` or `exists`. An item for which `test` is `decisive` ends the search.
+    fn search(&mut self, list: &List<'a>, test: &'a Node, decisive: bool) -> Evaluated<'a, bool> {
+        let mut undecided = Ok(!decisive);
+        for item in list.items() {
+            self.charge(1, test)?;
+            self.item = item;
+
+            match self.truth(test) {
+                Ok(truth) if truth == decisive => return Ok(decisive),
+                Ok(_) => {}
+                Err(fault) => undecided = Err(fault.after(undecided.err())),
+            }
+        }
+        undecided
+    }
+
+    fn count(&mut self, list: &List<'a>, test: &'a Node) -> Evaluated<'a, u64> {
+        let mut count = 0;
+        for item in list.items() {
+            self.item = item;
+            count += u64::from(self.truth(test)?);
+        }
+        Ok(count)
+    }
+
+    fn collect(
+        &mut self,
+        range: &'a Node,
+        list: &List<'a>,
+        test: Option<&'a Node>,
+        transform: Option<&'a Node>,
+    ) -> Evaluated<'a, Value<'a>> {
+        let mut collected = Vec::new();
+        for item in list.items() {
+            self.item = item;
+            if let Some(test) = test
+                && !self.truth(test)?
+            {
+                continue;
+            }
+
+            self.charge(BUILT_ITEM_STEPS, range)?;
+            collected.push(match transform {
+                Some(transform) => self.value(transform)?,
+                None => self.item.clone(),
+            });
+        }
+        Ok(Value::List(List::Built(collected.into())))
+    }
+}

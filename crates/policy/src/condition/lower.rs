@@ -1,0 +1,186 @@
+//! Turns a checked and rewritten syntax tree into a [`Node`].
+//!
+//! Every function returns `None` for a tree that the checker should have rejected.
+
+use std::sync::Arc;
+
+use cel::common::ast::{
+    CallExpr, ComprehensionExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators,
+};
+
+use super::{
+    call::{MATCHES, Patterns},
+    fields::record,
+    operators::Function,
+    program::{ARGUMENTS, Access, Body, Guarded, Loop, Node, Source},
+    variables,
+    wildcards::Guard,
+};
+
+/// Compiles `tree`, whose regular expressions are `patterns`.
+pub fn lower(tree: &IdedExpr, patterns: &Patterns) -> Option<Node> {
+    Scope { patterns, item: None }.node(tree)
+}
+
+struct Scope<'a> {
+    patterns: &'a Patterns,
+    item: Option<LoopVariable<'a>>,
+}
+
+struct LoopVariable<'a> {
+    name: &'a str,
+    source: Option<Source>,
+}
+
+impl Scope<'_> {
+    fn node(&self, tree: &IdedExpr) -> Option<Node> {
+        match &tree.expr {
+            Expr::Literal(literal) => constant(literal),
+            Expr::Ident(name) => match &self.item {
+                Some(item) if item.name == name => Some(Node::Item(item.source.clone())),
+                Some(_) | None => variables::named(name).map(Node::Variable),
+            },
+            Expr::Select(select) => self.select(select),
+            Expr::List(list) => {
+                let items: Option<_> = list.elements.iter().map(|item| self.node(item)).collect();
+                items.map(Node::List)
+            }
+            Expr::Call(call) => self.call(call),
+            Expr::Comprehension(of) => self.comprehension(of),
+            Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => None,
+        }
+    }
+
+    fn select(&self, select: &SelectExpr) -> Option<Node> {
+        if let Some((record, _)) = record(&select.operand.expr) {
+            // `rewrite` has replaced the tests of fields that can be empty.
+            if select.test {
+                return Some(Node::Bool(true));
+            }
+
+            let name = format!("{record}.{}", select.field);
+            if name == ARGUMENTS {
+                return Some(Node::Arguments);
+            }
+            return variables::named(&name).map(Node::Variable);
+        }
+
+        let key = Node::Text(select.field.as_str().into());
+        let access = Box::new(Access { of: self.node(&select.operand)?, key });
+        Some(if select.test { Node::Has(access) } else { Node::Member(access) })
+    }
+
+    fn call(&self, call: &CallExpr) -> Option<Node> {
+        let name = call.func_name.as_str();
+        let operands: Vec<&IdedExpr> =
+            call.target.as_deref().into_iter().chain(&call.args).collect();
+
+        match *operands.as_slice() {
+            [operand] if name == operators::LOGICAL_NOT => {
+                Some(Node::Not(Box::new(self.node(operand)?)))
+            }
+            [operand] => Some(Node::Unary(Function::of(call)?, Box::new(self.node(operand)?))),
+            [left, right] => self.binary(call, left, right),
+            [test, yes, no] if name == operators::CONDITIONAL => {
+                Some(Node::Choice(Box::new([self.node(test)?, self.node(yes)?, self.node(no)?])))
+            }
+            [operand, function, other] => Some(Node::Guarded(Box::new(Guarded {
+                guard: Guard::named(name)?,
+                operand: self.node(operand)?,
+                function: text(function)?.into(),
+                other: if is_null(other) { None } else { Some(self.node(other)?) },
+            }))),
+            _ => None,
+        }
+    }
+
+    fn binary(&self, call: &CallExpr, left: &IdedExpr, right: &IdedExpr) -> Option<Node> {
+        let name = call.func_name.as_str();
+        if let Some(operand) = compared_with_null(call) {
+            let is_null = Node::IsNull(Box::new(self.node(operand)?));
+            return Some(if name == operators::EQUALS {
+                is_null
+            } else {
+                Node::Not(is_null.into())
+            });
+        }
+        if name == MATCHES {
+            let pattern = self.patterns.get(text(right)?)?;
+            return Some(Node::Matches(Box::new(self.node(left)?), Arc::clone(pattern)));
+        }
+
+        let left = self.node(left)?;
+        let right = self.node(right)?;
+        Some(match name {
+            operators::LOGICAL_AND => Node::And(Box::new([left, right])),
+            operators::LOGICAL_OR => Node::Or(Box::new([left, right])),
+            operators::INDEX => Node::Member(Box::new(Access { of: left, key: right })),
+            operators::IN if matches!(right, Node::Arguments) => {
+                Node::Has(Box::new(Access { of: right, key: left }))
+            }
+            _ => Node::Binary(Function::of(call)?, Box::new([left, right])),
+        })
+    }
+
+    /// Recognizes the macro that the parser expanded by its accumulator.
+    fn comprehension(&self, of: &ComprehensionExpr) -> Option<Node> {
+        let range = self.node(&of.iter_range)?;
+        let source = range.source().map(|source| source.extended("[]"));
+        let item = Some(LoopVariable { name: &of.iter_var, source });
+        let inner = Scope { patterns: self.patterns, item };
+
+        let Expr::Call(step) = &of.loop_step.expr else { return None };
+        let body = match (&of.accu_init.expr, step.func_name.as_str(), step.args.as_slice()) {
+            (_, operators::LOGICAL_AND, [_, test]) => Body::All(inner.node(test)?),
+            (_, operators::LOGICAL_OR, [_, test]) => Body::Exists(inner.node(test)?),
+            (Expr::List(_), operators::ADD, _) => inner.collect(None, &of.loop_step)?,
+            (Expr::List(_), operators::CONDITIONAL, [test, append, _]) => {
+                inner.collect(Some(inner.node(test)?), append)?
+            }
+            (_, operators::CONDITIONAL, [test, _, _]) => Body::ExistsOne(inner.node(test)?),
+            _ => return None,
+        };
+        Some(Node::Loop(Box::new(Loop { range, body })))
+    }
+
+    /// `append` has the form `@result + [item]`.
+    fn collect(&self, test: Option<Node>, append: &IdedExpr) -> Option<Body> {
+        let Expr::Call(call) = &append.expr else { return None };
+        let Expr::List(appended) = &call.args.last()?.expr else { return None };
+
+        let item = self.node(appended.elements.first()?)?;
+        let transform = if matches!(item, Node::Item(_)) { None } else { Some(item) };
+        Some(Body::Collect { test, transform })
+    }
+}
+
+/// Returns `x` if `call` is `x == null` or `x != null`, in either order.
+pub fn compared_with_null(call: &CallExpr) -> Option<&IdedExpr> {
+    match (call.func_name.as_str(), call.args.as_slice()) {
+        (operators::EQUALS | operators::NOT_EQUALS, [left, right]) if is_null(right) => Some(left),
+        (operators::EQUALS | operators::NOT_EQUALS, [left, right]) if is_null(left) => Some(right),
+        _ => None,
+    }
+}
+
+fn constant(literal: &LiteralValue) -> Option<Node> {
+    match literal {
+        LiteralValue::Boolean(truth) => Some(Node::Bool(*truth.inner())),
+        LiteralValue::Int(integer) => Some(Node::Int(*integer.inner())),
+        LiteralValue::Double(fraction) => Some(Node::Double(*fraction.inner())),
+        LiteralValue::String(text) => Some(Node::Text(text.inner().into())),
+        LiteralValue::UInt(_) | LiteralValue::Bytes(_) | LiteralValue::Null => None,
+    }
+}
+
+fn text(tree: &IdedExpr) -> Option<&str> {
+    if let Expr::Literal(LiteralValue::String(text)) = &tree.expr {
+        Some(text.inner())
+    } else {
+        None
+    }
+}
+
+const fn is_null(tree: &IdedExpr) -> bool {
+    matches!(tree.expr, Expr::Literal(LiteralValue::Null))
+}

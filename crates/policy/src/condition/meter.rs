@@ -1,0 +1,60 @@
+//! Charges evaluation by the actual size of its operands.
+//!
+//! The checker's costs assume small arguments, but a call may carry a megabyte. So every operation
+//! pays here before it does its work, and fails if it cannot.
+
+use authrai_core::limits;
+
+use super::{call::scan_cost, failure::Cause};
+
+/// The steps that are left for one request.
+#[derive(Debug)]
+pub struct Meter {
+    condition_left: u64,
+    call_left: u64,
+    /// What the current thread can still afford, or `None` once the attempt has been abandoned.
+    /// Unlike the other two limits, this one never decides a rule.
+    attempt_left: Option<u64>,
+}
+
+impl Meter {
+    /// Creates a meter that abandons the evaluation instead of exceeding `attempt_steps`.
+    pub const fn new(attempt_steps: u64) -> Self {
+        Self {
+            condition_left: limits::CONDITION_RUN_STEPS_MAX,
+            call_left: limits::CALL_RUN_STEPS_MAX,
+            attempt_left: Some(attempt_steps),
+        }
+    }
+
+    /// Whether the attempt ran out of steps. All results since then must be discarded.
+    pub const fn is_abandoned(&self) -> bool {
+        self.attempt_left.is_none()
+    }
+
+    pub(super) const fn start_condition(&mut self) {
+        self.condition_left = limits::CONDITION_RUN_STEPS_MAX;
+    }
+
+    /// Pays for an operation. One that a limit rejects does not run, and so costs nothing.
+    pub(super) fn charge(&mut self, steps: u64) -> Result<(), Cause> {
+        let condition_left = self.condition_left.checked_sub(steps).ok_or(Cause::ConditionLimit)?;
+        let call_left = self.call_left.checked_sub(steps).ok_or(Cause::CallLimit)?;
+        self.charge_attempt(steps)?;
+
+        self.condition_left = condition_left;
+        self.call_left = call_left;
+        Ok(())
+    }
+
+    /// Pays for reading `bytes` bytes.
+    pub(super) fn charge_scan(&mut self, bytes: usize) -> Result<(), Cause> {
+        self.charge(scan_cost(bytes as u64))
+    }
+
+    /// Pays for work that is bounded without the limits, and so must not fail a condition.
+    pub fn charge_attempt(&mut self, steps: u64) -> Result<(), Cause> {
+        self.attempt_left = self.attempt_left.and_then(|left| left.checked_sub(steps));
+        if self.is_abandoned() { Err(Cause::CallLimit) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,300 @@
+//! Operators and functions on values.
+//!
+//! A test on JSON of an unexpected type fails instead of returning false. In CEL, `"13" == 13` is
+//! false, and an object that is searched or appended to a list yields its names. Web frameworks
+//! convert between these types, so an agent could evade a deny rule by quoting a number or by
+//! wrapping a list in an object.
+
+use std::cmp::Ordering;
+
+use cel::common::ast::{CallExpr, operators as op};
+
+use super::{
+    Session,
+    arguments::Object,
+    failure::Cause,
+    functions::{self, LibraryFunction},
+    meter::Meter,
+    rounding,
+    value::{List, Value},
+};
+
+/// The cost of an item in a new list. Building costs more than reading, which bounds memory.
+pub const BUILT_ITEM_STEPS: u64 = 3;
+/// Bytes of a new string per step.
+const BUILT_BYTES_PER_STEP: usize = 16;
+
+/// An operator or function that evaluates all of its operands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Function {
+    Equals,
+    NotEquals,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    In,
+    Add,
+    Subtract,
+    Multiply,
+    Divide,
+    DivideAwayFromZero,
+    Remainder,
+    Negate,
+    RoundAwayFromZero,
+    Size,
+    Contains,
+    StartsWith,
+    EndsWith,
+    /// A conversion or a time accessor.
+    Library(LibraryFunction),
+}
+
+impl Function {
+    /// Returns the function that `call` names.
+    pub fn of(call: &CallExpr) -> Option<Self> {
+        Some(match call.func_name.as_str() {
+            op::EQUALS => Self::Equals,
+            op::NOT_EQUALS => Self::NotEquals,
+            op::LESS => Self::Less,
+            op::LESS_EQUALS => Self::LessOrEqual,
+            op::GREATER => Self::Greater,
+            op::GREATER_EQUALS => Self::GreaterOrEqual,
+            op::IN => Self::In,
+            op::ADD => Self::Add,
+            op::SUBSTRACT => Self::Subtract,
+            op::MULTIPLY => Self::Multiply,
+            op::DIVIDE => Self::Divide,
+            op::MODULO => Self::Remainder,
+            op::NEGATE => Self::Negate,
+            rounding::DIVIDE => Self::DivideAwayFromZero,
+            rounding::ROUND => Self::RoundAwayFromZero,
+            "size" => Self::Size,
+            "contains" => Self::Contains,
+            "startsWith" => Self::StartsWith,
+            "endsWith" => Self::EndsWith,
+            _ => Self::Library(LibraryFunction::of(call)?),
+        })
+    }
+
+    /// Returns the name that a condition's author wrote.
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Self::Equals => "==",
+            Self::NotEquals => "!=",
+            Self::Less => "<",
+            Self::LessOrEqual => "<=",
+            Self::Greater => ">",
+            Self::GreaterOrEqual => ">=",
+            Self::In => "in",
+            Self::Add => "+",
+            Self::Subtract | Self::Negate => "-",
+            Self::Multiply => "*",
+            Self::Divide | Self::DivideAwayFromZero => "/",
+            Self::Remainder => "%",
+            Self::RoundAwayFromZero => "int",
+            Self::Size => "size",
+            Self::Contains => "contains",
+            Self::StartsWith => "startsWith",
+            Self::EndsWith => "endsWith",
+            Self::Library(function) => function.symbol(),
+        }
+    }
+}
+
+/// Applies a function of one operand.
+pub fn unary<'a>(
+    function: Function,
+    operand: &Value<'a>,
+    session: &mut Session,
+) -> Result<Value<'a>, Cause> {
+    let meter = &mut session.meter;
+    match (function, operand) {
+        (Function::Negate, Value::Int(integer)) => checked(integer.checked_neg()),
+        (Function::Negate, Value::Double(fraction)) => Ok(Value::Double(-fraction)),
+        (Function::RoundAwayFromZero, Value::Double(fraction)) => {
+            Ok(Value::Double(rounding::rounded(*fraction)))
+        }
+        (Function::RoundAwayFromZero, other) => Ok(other.clone()),
+        (Function::Size, Value::Text(text)) => {
+            meter.charge_scan(text.len())?;
+            size(text.chars().count())
+        }
+        (Function::Size, Value::List(list)) => size(list.len()),
+        (Function::Size, Value::Object(object)) => size(object.size(meter)?),
+        (Function::Size, Value::Metadata(entries)) => size(entries.len()),
+        (Function::Library(function), _) => function.call(&[operand], meter),
+        _ => Err(Cause::Operand(operand.type_name())),
+    }
+}
+
+/// Applies a function of two operands.
+pub fn binary<'a>(
+    function: Function,
+    left: &Value<'a>,
+    right: &Value<'a>,
+    session: &mut Session,
+) -> Result<Value<'a>, Cause> {
+    let meter = &mut session.meter;
+    let truth = match (function, left, right) {
+        (Function::Equals, ..) => equals(left, right, session)?,
+        (Function::NotEquals, ..) => !equals(left, right, session)?,
+        (Function::In, ..) => is_in(left, right, session)?,
+        (Function::Less, ..) => order(left, right, meter)?.is_lt(),
+        (Function::LessOrEqual, ..) => order(left, right, meter)?.is_le(),
+        (Function::Greater, ..) => order(left, right, meter)?.is_gt(),
+        (Function::GreaterOrEqual, ..) => order(left, right, meter)?.is_ge(),
+        (Function::Contains, Value::Text(text), Value::Text(part)) => {
+            meter.charge_scan(text.len() + part.len())?;
+            text.contains(&**part)
+        }
+        (Function::StartsWith, Value::Text(text), Value::Text(part)) => {
+            meter.charge_scan(part.len())?;
+            text.starts_with(&**part)
+        }
+        (Function::EndsWith, Value::Text(text), Value::Text(part)) => {
+            meter.charge_scan(part.len())?;
+            text.ends_with(&**part)
+        }
+        (Function::Library(function), ..) => return function.call(&[left, right], meter),
+        _ => return arithmetic(function, left, right, meter),
+    };
+    Ok(Value::Bool(truth))
+}
+
+fn arithmetic<'a>(
+    function: Function,
+    left: &Value<'a>,
+    right: &Value<'a>,
+    meter: &mut Meter,
+) -> Result<Value<'a>, Cause> {
+    use Value::{Double, Duration, Int, Timestamp};
+
+    match (function, left, right) {
+        (Function::Add, Int(a), Int(b)) => checked(a.checked_add(*b)),
+        (Function::Subtract, Int(a), Int(b)) => checked(a.checked_sub(*b)),
+        (Function::Multiply, Int(a), Int(b)) => checked(a.checked_mul(*b)),
+        (Function::Divide, Int(a), Int(b)) => checked(a.checked_div(*b)),
+        (Function::DivideAwayFromZero, Int(a), Int(b)) => checked(rounding::divided(*a, *b)),
+        (Function::Remainder, Int(a), Int(b)) => checked(a.checked_rem(*b)),
+        (Function::Add, Double(a), Double(b)) => Ok(Double(a + b)),
+        (Function::Subtract, Double(a), Double(b)) => Ok(Double(a - b)),
+        (Function::Multiply, Double(a), Double(b)) => Ok(Double(a * b)),
+        (Function::Divide | Function::DivideAwayFromZero, Double(a), Double(b)) => {
+            Ok(Double(a / b))
+        }
+        (Function::Add, Timestamp(_) | Duration(_), Timestamp(_) | Duration(_)) => {
+            functions::ADD.call(&[left, right], meter)
+        }
+        (Function::Subtract, Timestamp(_) | Duration(_), Timestamp(_) | Duration(_)) => {
+            functions::SUBTRACT.call(&[left, right], meter)
+        }
+        (Function::Add, Value::Text(a), Value::Text(b)) => {
+            meter.charge(1 + ((a.len() + b.len()) / BUILT_BYTES_PER_STEP) as u64)?;
+            Ok(Value::from([&**a, &**b].concat()))
+        }
+        (Function::Add, Value::List(a), Value::List(b)) => {
+            meter.charge((a.len() + b.len()) as u64 * BUILT_ITEM_STEPS)?;
+            Ok(a.items().chain(b.items()).collect())
+        }
+        _ => Err(Cause::mismatch(left, right)),
+    }
+}
+
+fn checked(result: Option<i64>) -> Result<Value<'static>, Cause> {
+    result.map(Value::Int).ok_or(Cause::NoResult)
+}
+
+fn size(count: usize) -> Result<Value<'static>, Cause> {
+    checked(i64::try_from(count).ok())
+}
+
+fn order(left: &Value<'_>, right: &Value<'_>, meter: &mut Meter) -> Result<Ordering, Cause> {
+    let ordering = match (left, right) {
+        (Value::Bool(a), Value::Bool(b)) => a.partial_cmp(b),
+        (Value::Int(a), Value::Int(b)) => a.partial_cmp(b),
+        (Value::Int(a), Value::Double(b)) => (*a as f64).partial_cmp(b),
+        (Value::Double(a), Value::Int(b)) => a.partial_cmp(&(*b as f64)),
+        (Value::Double(a), Value::Double(b)) => a.partial_cmp(b),
+        (Value::Timestamp(a), Value::Timestamp(b)) => a.partial_cmp(b),
+        (Value::Duration(a), Value::Duration(b)) => a.partial_cmp(b),
+        (Value::Text(a), Value::Text(b)) => {
+            meter.charge_scan(a.len().min(b.len()))?;
+            (**a).partial_cmp(&**b)
+        }
+        _ => return Err(Cause::mismatch(left, right)),
+    };
+    ordering.ok_or(Cause::NoResult)
+}
+
+/// Compares two values. A difference does not end the comparison, since a later part may have the
+/// wrong type.
+fn equals<'a>(left: &Value<'a>, right: &Value<'a>, session: &mut Session) -> Result<bool, Cause> {
+    session.meter.charge(1)?;
+
+    match (left, right) {
+        (Value::Null, _) | (_, Value::Null) => Err(Cause::ContainsNull),
+        (Value::List(one), Value::List(other)) => lists_equal(one, other, session),
+        (Value::Object(one), Value::Object(other)) => objects_equal(one, other, session),
+        (Value::Metadata(one), Value::Metadata(other)) => {
+            session
+                .meter
+                .charge_scan(one.iter().map(|(key, text)| key.len() + text.len()).sum())?;
+            Ok(one == other)
+        }
+        _ => match order(left, right, &mut session.meter) {
+            // NaN equals nothing.
+            Err(Cause::NoResult) => Ok(false),
+            ordering => ordering.map(Ordering::is_eq),
+        },
+    }
+}
+
+fn lists_equal<'a>(one: &List<'a>, other: &List<'a>, session: &mut Session) -> Result<bool, Cause> {
+    let mut is_equal = one.len() == other.len();
+    for (left, right) in one.items().zip(other.items()) {
+        is_equal &= equals(&left, &right, session)?;
+    }
+    Ok(is_equal)
+}
+
+fn objects_equal<'a>(
+    one: &Object<'a>,
+    other: &Object<'a>,
+    session: &mut Session,
+) -> Result<bool, Cause> {
+    // The tool may ignore an extra name, or the spelling of a name.
+    let names = one.names(&mut session.meter)?;
+    if names != other.names(&mut session.meter)? {
+        return Err(Cause::DifferentNames);
+    }
+
+    let mut is_equal = true;
+    for name in names {
+        let left = one.member(name, session)?.ok_or(Cause::DifferentNames)?;
+        let right = other.member(name, session)?.ok_or(Cause::DifferentNames)?;
+        is_equal &= equals(&left, &right, session)?;
+    }
+    Ok(is_equal)
+}
+
+fn is_in<'a>(item: &Value<'a>, of: &Value<'a>, session: &mut Session) -> Result<bool, Cause> {
+    match (item, of) {
+        (_, Value::List(list)) => {
+            let mut is_found = false;
+            for other in list.items() {
+                is_found |= equals(item, &other, session)?;
+            }
+            Ok(is_found)
+        }
+        (Value::Text(key), Value::Metadata(entries)) => Ok(entries.contains_key(&**key)),
+        // Without a declaration, the rule's author may have expected a list.
+        (Value::Text(name), Value::Object(object)) if object.is_declared() => {
+            match object.member(name, session)? {
+                Some(Value::Null) => Err(Cause::ContainsNull),
+                member => Ok(member.is_some()),
+            }
+        }
+        _ => Err(Cause::mismatch(item, of)),
+    }
+}

@@ -1,0 +1,79 @@
+//! Tests for what a tool's declaration adds to the arguments that conditions see.
+
+use authrai_core::protected_resource::{Signature, Tool};
+use serde_json::{Value, json};
+
+use super::argument_tests::{compile, with_input};
+use crate::fixtures::visible;
+
+fn tool() -> Tool {
+    let options = json!({"type": "object", "properties": {
+        "depth": {"type": "integer", "default": 3}, "tag": {"type": "string"},
+    }});
+    let mut preset = options.clone();
+    preset["default"] = json!({"tag": "a"});
+
+    let schema = json!({"type": "object", "properties": {
+        "force": {"type": "boolean", "default": true},
+        "ratio": {"type": "number", "default": 2.0},
+        "cc": {"type": ["array", "null"], "default": null},
+        "to": {"type": "array", "items": {"type": "string"}, "default": ["all"]},
+        "options": options,
+        "preset": preset,
+        "rows": {"type": "array", "items": options},
+    }});
+    let signature = Some(Signature::from_schema(&schema).expect("a valid schema"));
+    Tool { signature, ..Tool::new("refund", "pay") }
+}
+
+#[track_caller]
+fn assert_results(arguments: Value, cases: &[(&str, Option<bool>)]) {
+    let tool = tool();
+    let arguments = visible(arguments);
+
+    for (text, expected) in cases {
+        let condition = compile(text);
+        let result = with_input(Some(&tool), &arguments, |input, session| {
+            condition.evaluate(input, session)
+        });
+        assert_eq!(result.clone().ok(), *expected, "{text}: {result:?}");
+    }
+}
+
+#[test]
+fn an_omitted_argument_has_its_declared_default() {
+    assert_results(
+        json!({"options": {}, "rows": [{"depth": 9}, {}, {"depth": 3}]}),
+        &[
+            ("$.force && has($.force) && 'force' in $ && $.force != null", Some(true)),
+            ("$.ratio * 2 == 4 && $.to == ['all']", Some(true)),
+            ("$.options.depth == 3 && !has($.options.tag) && size($.options) == 1", Some(true)),
+            ("$.preset.tag == 'a' && $.preset.depth == 3", Some(true)),
+            ("$.rows.map(row, row.depth) == [9, 3, 3]", Some(true)),
+            ("$.rows[1] == $.rows[2]", Some(true)),
+            ("!has($.cc) && $.cc == null", Some(true)),
+            ("size($.cc) > 0", None),
+        ],
+    );
+}
+
+#[test]
+fn a_default_never_replaces_what_the_call_says() {
+    assert_results(json!({"force": false}), &[("$.force", Some(false))]);
+    assert_results(json!({"force": null}), &[("$.force", None), ("$.force == null", Some(true))]);
+    assert_results(json!({"Force": false}), &[("$.force", None), ("has($.force)", None)]);
+    // The tool may treat a missing object differently from an empty one.
+    assert_results(json!({}), &[("$.options.depth == 3", None)]);
+}
+
+#[test]
+fn a_declared_object_can_be_tested_for_a_name() {
+    assert_results(
+        json!({"options": {"tag": "a"}, "preset": {"Tag": "a"}, "rows": [{"tag": null}]}),
+        &[
+            ("'tag' in $.options && 'depth' in $.options && !('x' in $.options)", Some(true)),
+            ("'tag' in $.preset", None),
+            ("'tag' in $.rows[0]", None),
+        ],
+    );
+}

@@ -1,0 +1,44 @@
+//! The cost of matching a rule's lists against a request.
+
+use authrai_core::{limits, policy::Rule};
+
+/// Tool patterns, or pieces of them between stars, that are compared in one step.
+const TOOL_SEARCHES_PER_STEP: u64 = 4;
+
+/// Returns the worst-case cost of `rule` without its expressions.
+///
+/// Each piece between two stars requires a search and costs as much as a star-free pattern. Scope
+/// patterns repeat this for every requested scope, and a person's groups are charged the same way.
+pub fn selector_steps(rule: &Rule) -> u64 {
+    let plain_lists = [
+        &rule.tools,
+        &rule.except_tools,
+        &rule.except_scopes,
+        &rule.agents,
+        &rule.owners,
+        &rule.target_services,
+        &rule.model_providers,
+        &rule.model_names,
+        &rule.frameworks,
+    ];
+    let plain: u64 = plain_lists.into_iter().map(|list| searches(list.as_deref(), 1)).sum();
+    let scopes = searches(rule.scopes.as_deref(), limits::SCOPE_SEARCHES);
+    let groups = searches(rule.groups.as_deref(), limits::SCOPE_SEARCHES)
+        * limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64;
+
+    let resources = rule.resources.as_ref().map_or(0, Vec::len) as u64;
+    limits::RULE_STEPS + (plain + scopes + groups) * limits::PATTERN_STEPS + resources
+}
+
+/// Returns the cost of finding out that a call's tool is not among the rule's `tools`.
+pub fn tool_steps(rule: &Rule) -> u64 {
+    searches(rule.tools.as_deref(), 1).div_ceil(TOOL_SEARCHES_PER_STEP)
+}
+
+fn searches(patterns: Option<&[String]>, per_star: u64) -> u64 {
+    let inner_pieces = patterns
+        .into_iter()
+        .flatten()
+        .map(|pattern| pattern.matches('*').count().saturating_sub(1));
+    inner_pieces.map(|pieces| 1 + per_star * pieces as u64).sum()
+}
