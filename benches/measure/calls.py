@@ -1,9 +1,14 @@
-"""Tool calls under a condition and a budget: how fast they are decided, and whether memory levels off."""
+"""Tool calls: how fast they are decided, also beside a caller with huge arguments, and whether memory levels off."""
 
 from __future__ import annotations
 
+import json
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from functools import partial
+from http.client import HTTPConnection
+from threading import Event
 
 import issue
 import retention
@@ -14,7 +19,7 @@ from figures import Row, Spread, Unit, compared, repeat
 from node import Node
 from progress import say
 from session import Session
-from tenant import AGENTS, SCOPE, TARGET, Tenant
+from tenant import AGENTS, SCOPE, TARGET, Tenant, resource_name
 from wrk import RequestFile
 
 TIMES = 5
@@ -23,7 +28,7 @@ RULES = [
     {
         "effect": "throttle",
         "name": "daily-refunds",
-        "target_services": [TARGET],
+        "resources": [resource_name(TARGET)],
         "tools": ["refund"],
         "per": "agent",
         "cost": "call.arguments.cents",
@@ -31,6 +36,15 @@ RULES = [
         "window_seconds": 86_400,
     },
 ]
+#: Nearly an environment's whole quota of steps, spent on the slowest regular expression that a condition may have.
+COSTLIEST_RULES = [
+    {"effect": "deny", "tools": ["*"], "condition": f"call.arguments.reason.matches('(?:a?){{43}}a{{43}}[0-9]{end}')"}
+    for end in "abcdefghijklmnopqrstuvwx"
+]
+#: The longest string that one of those rules searches, beside values that fill the rest of a 1 MiB request.
+MAXIMAL_ARGUMENTS = {"cents": 1, "reason": "a" * 110_000, "rows": [{"n": 0}] * 20_000, "padding": "x" * 770_000}
+#: The number of such calls that one caller keeps in flight.
+HEAVY_CONNECTIONS = 8
 #: The number of clients that make calls at a constant rate.
 STEADY_CONNECTIONS = 128
 
@@ -38,12 +52,12 @@ STEADY_CONNECTIONS = 128
 class Callers:
     """An organization with call rules, in which each agent has a token."""
 
-    def __init__(self, session: Session, node: Node | Cluster) -> None:
+    def __init__(self, session: Session, node: Node | Cluster, rules: Sequence[object] = RULES) -> None:
         self._port = node.port
         self._tenant = Tenant(node, session.client, "callers")
         self._tenant.fill(AGENTS)
-        self._tenant.api.call("POST", "/v1/policies", {"name": "refunds", "rules": RULES})
-        body = {
+        self._tenant.api.call("POST", "/v1/policies", {"name": "refunds", "rules": rules})
+        self._body = {
             "tool": "refund",
             "arguments": {"order": 8, "cents": 4_900, "reason": "Damaged in transit"},
             "target_service": TARGET,
@@ -52,7 +66,8 @@ class Callers:
             "organization_id": self._tenant.id,
             "attempt_id": wrk.UNIQUE,
         }
-        requests = (wrk.post("/v1/calls", body, token) for token in self._tenant.tokens(AGENTS))
+        self._heavy_token, *tokens = self._tenant.tokens(AGENTS)
+        requests = (wrk.post("/v1/calls", self._body, token) for token in tokens)
         self._requests = RequestFile.write(node.directory / "calls", requests)
 
     def rate(self, connections: int, seconds: int, pause_ms: int = 0) -> float:
@@ -62,6 +77,36 @@ class Callers:
         if (admitted := self._admitted() - before) < load.requests:
             raise RuntimeError(f"only {admitted} of {load.requests} calls were admitted")
         return load.rate
+
+    def rate_beside_heavy_caller(self, connections: int, seconds: int) -> float:
+        """Like `rate`, while another agent of the organization sends maximal arguments."""
+        done = Event()
+        with ThreadPoolExecutor(HEAVY_CONNECTIONS) as threads:
+            floods = [threads.submit(self._send_maximal_calls, done) for _ in range(HEAVY_CONNECTIONS)]
+            try:
+                rate = self.rate(connections, seconds)
+            finally:
+                done.set()
+
+        if not sum(flood.result() for flood in floods):
+            raise RuntimeError("no call with maximal arguments used up its steps")
+        return rate
+
+    def _send_maximal_calls(self, done: Event) -> int:
+        """Sends calls until `done`, and returns how many used up their steps. The node may shed others with a 429."""
+        body = json.dumps({**self._body, "arguments": MAXIMAL_ARGUMENTS}, separators=(",", ":")).encode()
+        headers = {"Authorization": f"Bearer {self._heavy_token}", "Content-Type": "application/json"}
+
+        exhausted = 0
+        while not done.is_set():
+            with closing(HTTPConnection("127.0.0.1", self._port, timeout=120)) as connection:
+                try:
+                    connection.request("POST", "/v1/calls", body, headers)
+                    exhausted += b"steps for all rules of one call" in connection.getresponse().read()
+                except ConnectionError:
+                    # A node that sheds a request does not read its body.
+                    continue
+        return exhausted
 
     def _admitted(self) -> int:
         return int(self._tenant.api.call("GET", "/v1/billing")["usage"]["tokens_this_month"])
@@ -82,6 +127,24 @@ def versus_issue(session: Session) -> list[Row]:
     sides = Spread(calls, Unit.PER_SECOND), Spread(tokens, Unit.PER_SECOND)
     what = f"Calls with a condition and a budget, {issue.CONNECTIONS} clients vs. issue"
     return [compared(what, sides, ("≥", 1), [sync_note(session.directory)])]
+
+
+def beside_heavy_caller(session: Session) -> list[Row]:
+    """Compares an organization's small calls with and without one of its agents sending maximal arguments."""
+    say("deciding calls beside a caller with maximal arguments")
+    node = session.node("heavy-calls")
+    node.start()
+    callers = Callers(session, node, [*RULES, *COSTLIEST_RULES])
+
+    beside, alone = repeat(
+        TIMES,
+        partial(callers.rate_beside_heavy_caller, issue.CONNECTIONS, issue.SECONDS),
+        partial(callers.rate, issue.CONNECTIONS, issue.SECONDS),
+    )
+    node.stop()
+
+    sides = Spread(beside, Unit.PER_SECOND), Spread(alone, Unit.PER_SECOND)
+    return [compared("Calls under the costliest rules, beside 1 MiB calls vs. alone", sides, ("≥", 0.5))]
 
 
 def memory(session: Session) -> list[Row]:

@@ -28,21 +28,25 @@ TOKEN_RULES = [
     {"effect": "throttle", "scopes": ["*.export"], "per": "owner", "limit": 10**6, "window_seconds": 60},
     {"effect": "require_approval", "condition": "has(agent.metadata.tier) && agent.metadata.tier == 'untrusted'"},
 ]
-CALL_RULES = [
-    {"effect": "deny", "tools": ["delete_*"]},
-    {"effect": "require_approval", "tools": ["pay"], "condition": f"call.arguments.cents > {CENTS_MAX}"},
-    {"effect": "deny", "tools": ["send_mail"], "condition": "!call.arguments.to.endsWith('@example.com')"},
-    {
-        "effect": "throttle",
-        "name": "payments",
-        "tools": ["pay"],
-        "target_services": ["*"],
-        "per": "owner",
-        "cost": "call.arguments.cents",
-        "limit": 10**12,
-        "window_seconds": 3_600,
-    },
-]
+
+
+def _call_rules(resources: list[str]) -> list[dict[str, Any]]:
+    """Returns call rules with a budget for the resources with these IDs."""
+    return [
+        {"effect": "deny", "tools": ["delete_*"]},
+        {"effect": "require_approval", "tools": ["pay"], "condition": f"call.arguments.cents > {CENTS_MAX}"},
+        {"effect": "deny", "tools": ["send_mail"], "condition": "!call.arguments.to.endsWith('@example.com')"},
+        {
+            "effect": "throttle",
+            "name": "payments",
+            "tools": ["pay"],
+            "resources": resources,
+            "per": "owner",
+            "cost": "call.arguments.cents",
+            "limit": 10**12,
+            "window_seconds": 3_600,
+        },
+    ]
 
 
 def _some(fields: dict[str, Any], share: float) -> dict[str, Any]:
@@ -92,7 +96,8 @@ class Customer:
         self.services = [self._register(area) for area in random.sample(AREAS, 1 + number % 3)]
         self._token_rules = TOKEN_RULES[: (2, 3, 0, len(TOKEN_RULES), 2, 5)[number % 6]]
         self.has_call_rules = number % 2 == 1
-        for name, rules in ("Tokens", self._token_rules), ("Calls", CALL_RULES if self.has_call_rules else []):
+        call_rules = _call_rules([service.id for service in self.services]) if self.has_call_rules else []
+        for name, rules in ("Tokens", self._token_rules), ("Calls", call_rules):
             if rules:
                 self.api.call("POST", "/v1/policies", {"name": name, "rules": rules})
         reviewer = {"name": "reviewer", "environment": "live", "permissions": ["approvals:read", "approvals:write"]}
@@ -164,6 +169,7 @@ class Customer:
     def consume(self, token: Token) -> Request:
         """Consumes a single-use token."""
         body = {"token": token.text, "target_service": token.service.url, "attempt_id": uuid.uuid4().hex}
+        body |= {"environment": "live", "organization_id": self.id}
         return request("POST /v1/tokens/consume", body, expected='"valid":true')
 
     def _verification(self, token: Token) -> dict[str, Any]:
@@ -240,7 +246,7 @@ class Customer:
 
     def _call(self, token: Token, call: dict[str, Any], decision: str, then: Any = None) -> Request:
         body = {**call, "target_service": token.service.url, "required_scope": token.scopes[:1]}
-        body |= {"attempt_id": uuid.uuid4().hex, **_some({"environment": "live", "organization_id": self.id}, 0.9)}
+        body |= {"attempt_id": uuid.uuid4().hex, "environment": "live", "organization_id": self.id}
         return request("POST /v1/calls", body, key=token.text, expected=f'"decision":"{decision}"', then=then)
 
     def read(self) -> Request:

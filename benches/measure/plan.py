@@ -60,6 +60,7 @@ GROUPS = {
     "ceiling": Group("tokens issued by one node and by three, compared with the ceiling", ceiling.issue),
     "baseline": Group("speed compared with an older binary (needs --baseline)", baseline.compare, "baseline"),
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
+    "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
     "gateway": Group("tool calls through the gateway, compared with nginx and FastMCP's proxy", gateway.speed),
     "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and relaying 1 GB", gateway.memory),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -35,10 +36,15 @@ POLICY = {
 }
 
 
+def resource_name(url: str) -> str:
+    """Returns the name of the resource at `url`. A name must not look like a URL."""
+    return re.sub(r"\W+", "-", url.partition("://")[2])
+
+
 def resource(url: str, agent: str, scope: Iterable[str] = SCOPE) -> dict[str, object]:
     """Returns the body that registers a resource run by `agent`."""
     scopes = [{"name": name} for name in scope]
-    body = {"identifier": url, "name": url, "agent_id": agent, "scopes": scopes, "token_ttl": LONG_TTL_S}
+    body = {"identifier": url, "name": resource_name(url), "agent_id": agent, "scopes": scopes, "token_ttl": LONG_TTL_S}
     return {**body, "allowed_people": "everyone"}
 
 

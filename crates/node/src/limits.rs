@@ -37,6 +37,11 @@ capacities! {
     EVALUATIONS { total: 4_096, per_key: 1_024 }
     /// Policy threads. An organization also gets at most half the CPUs. The rest wait.
     POLICY_THREADS { total: 4, per_key: 2 }
+    /// Threads for call rules on very large arguments. The rest wait.
+    HEAVY_POLICY_THREADS { total: 2, per_key: 1 }
+    /// Evaluations of calls that are queued for a policy thread or run on one, per person or agent.
+    /// The rest wait.
+    CALL_EVALUATIONS { total: 2 * EVALUATIONS.total, per_key: 2 }
     /// Replays, each of which holds two compiled policy sets.
     REPLAYS { total: 8, per_key: 2 }
     /// Requests waiting on another server, for each kind of document and for calls to identity
@@ -92,6 +97,8 @@ pub const FREED_INLINE_MAX_TOKENS: u64 = 20_000;
 
 /// Policy steps per cost unit in the policy thread queue.
 pub const POLICY_STEPS_PER_COST_UNIT: u64 = 1_000;
+/// Maximum steps that call rules may take on a request thread.
+pub const INLINE_CALL_STEPS_MAX: u64 = 2_000;
 /// Bytes of a call's arguments per cost unit in that queue. Smaller calls are handled inline.
 pub const ARGUMENT_BYTES_PER_COST_UNIT: u64 = 16 * 1024;
 /// The compiled policy cache's capacity, in steps. A step takes about 100 bytes of memory.

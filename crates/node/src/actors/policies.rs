@@ -1,14 +1,15 @@
 //! The policies actor, which caches this node's compiled policies.
 //!
 //! Compiling is expensive, so the actor caches compiled policies per tenant, up to a total size,
-//! and replaces them when they change. Most tenants have few rules, which the request task
-//! evaluates inline because switching threads would cost far more. Large rule sets and their
-//! conditions can be slow, so they run on dedicated policy threads and never block request threads.
+//! and replaces them when they change. Most evaluations are cheap, and the request task runs them
+//! inline because switching threads would cost far more. Large rule sets and large arguments can be
+//! slow, so they run on dedicated policy threads and never block request threads (see `scheduling`).
 //! Those threads also compile policies and validate new rules. The core makes the final decision,
 //! and rejects an evaluation if the policies have since changed.
 
 mod drafts;
 pub mod replay;
+mod scheduling;
 mod scopes;
 mod turns;
 
@@ -36,13 +37,14 @@ use authrai_policy::{
 };
 use authrai_sys::{
     clock,
-    fair::{Limiter, Permit, Threads, half_the_cpus},
+    fair::{Limiter, Permit},
 };
 use authrai_token::{target, visible::Visible};
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 
+use self::scheduling::{Lane, Lanes};
 use super::{
     CommandError,
     slot::{Slot, call},
@@ -117,6 +119,18 @@ impl ResolvedRequest {
         Ok(self)
     }
 
+    /// Returns the ID of the person whose share pays for the request or, without one, the agent's.
+    fn caller(&self) -> [u8; 16] {
+        self.parties.person.as_ref().map_or(self.parties.agent.id.0, |person| person.id.0)
+    }
+
+    /// Decides the request and lists the matching rules, however long that takes.
+    fn explain(&self, set: &PolicySet) -> Explanation {
+        let mut explanation = set.explain(&self.input(), self.baseline.effect());
+        self.baseline.enforce(&mut explanation.result);
+        explanation
+    }
+
     fn input(&self) -> PolicyInput<'_> {
         let Self { request, parties, origin, at, normal_target, .. } = self;
         let request = request.to_ref();
@@ -165,9 +179,8 @@ pub struct Policies {
     limiter: Limiter<OrgId>,
     /// Limits concurrent replays.
     replays: Limiter<OrgId>,
-    /// The thread pool that evaluates and validates policies. Conditions can take milliseconds, so
-    /// expensive ones never run on request threads.
-    threads: Threads<OrgId>,
+    /// Conditions can be slow, so expensive ones never run on request threads.
+    lanes: Lanes,
     /// Orders the writes that the checker must see.
     pub write_turns: turns::WriteTurns,
     /// The cache entries published by the actor.
@@ -175,16 +188,14 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// Creates a node's handle. Fails if [`Threads::new`] does.
+    /// Creates a node's handle. Fails if [`Lanes::new`] does.
     pub(super) fn new(views: Views) -> io::Result<Self> {
-        // With two or more CPUs, one organization cannot occupy them all.
-        let threads = limits::POLICY_THREADS.per_key_at_most(half_the_cpus());
         Ok(Self {
             slot: Slot::default(),
             views,
             limiter: Limiter::new(limits::EVALUATIONS),
             replays: Limiter::new(limits::REPLAYS),
-            threads: Threads::new("policies", threads)?,
+            lanes: Lanes::new()?,
             write_turns: turns::WriteTurns::default(),
             published: Arc::default(),
         })
@@ -206,7 +217,7 @@ impl Policies {
         let tenant = resolved.tenant;
         let decision = authrai_policy::default_decision(resolved.baseline.effect());
         let evaluation = Evaluation {
-            result: PolicyResult { throttles: Vec::new(), decision },
+            result: PolicyResult::new(Vec::new(), decision),
             has_unlisted_name: false,
             policy_epoch: state.policies.epoch(tenant),
             agent: state.agents.policy_digest_of(&resolved.parties.agent),
@@ -222,9 +233,8 @@ impl Policies {
             return Ok((evaluation, resolved.parties));
         }
         let parties = resolved.parties.clone();
-        let inline = self.inline_policies(tenant, evaluation.policy_epoch);
-        let result = match inline.filter(|_| parties.delegators.len() <= INLINE_DELEGATORS_MAX) {
-            Some(policies) => evaluate(&policies.set, &resolved, false).result,
+        let result = match self.evaluate_inline(&resolved) {
+            Some(explanation) => explanation.result,
             None => Box::pin(self.request_evaluation(resolved, false)).await?.result,
         };
         // Timestamp the result now, so that time spent queued does not count toward its age. This
@@ -266,27 +276,14 @@ impl Policies {
         ResolvedRequest::new(view, request, parties).checked()
     }
 
-    /// Returns a tenant's compiled policies at this epoch, if they are cheap enough to evaluate
-    /// inline.
-    fn inline_policies(&self, tenant: Tenant, epoch: u64) -> Option<Arc<CompiledPolicies>> {
-        let entries = self.published.load();
-        let entry = entries.get(&tenant).filter(|entry| entry.cost() <= QUICK_COST_MAX)?;
-        // If the lock is held, another thread is compiling the policies.
-        let latest = entry.latest.try_lock().ok()?;
-        latest.as_ref().filter(|policies| policies.epoch == epoch).cloned()
-    }
-
-    /// Runs `work` on a policy thread via [`Threads::run`]. Fails if `work` panics.
+    /// Runs `work` on an ordinary policy thread. Fails if `work` panics.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         org: OrgId,
         cost: u64,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        self.threads
-            .run(org, cost, work)
-            .await
-            .map_err(|error| CommandError::Failed(format!("policy evaluation panicked: {error}")))
+        self.lanes.run(Lane::Ordinary, org, cost, work).await
     }
 
     async fn request_evaluation(
@@ -299,12 +296,6 @@ impl Policies {
         call(&self.slot, message).await?
     }
 }
-
-/// The maximum cost of policies evaluated inline, which is also the lowest possible cost.
-const QUICK_COST_MAX: u64 = cost_of(0);
-
-/// Call rules run once more for each delegator, so longer chains go to a policy thread.
-const INLINE_DELEGATORS_MAX: usize = 1;
 
 /// Converts evaluation steps to cost units of the policy thread queue.
 const fn cost_of(steps: u64) -> u64 {
@@ -328,14 +319,17 @@ type LatestPolicies = Arc<Mutex<Option<Arc<CompiledPolicies>>>>;
 #[derive(Debug, Clone)]
 struct CacheEntry {
     epoch: u64,
-    /// The maximum number of steps per evaluation.
+    /// The cost of all rules, for arguments of the nominal size.
     steps: u64,
     latest: LatestPolicies,
 }
 
 impl CacheEntry {
-    const fn cost(&self) -> u64 {
-        cost_of(self.steps)
+    /// Returns the compiled policies if they are those of `epoch`.
+    fn compiled_at(&self, epoch: u64) -> Option<Arc<CompiledPolicies>> {
+        // If the lock is held, another thread is compiling the policies.
+        let latest = self.latest.try_lock().ok()?;
+        latest.as_ref().filter(|policies| policies.epoch == epoch).cloned()
     }
 
     const fn size(&self) -> u64 {
@@ -372,22 +366,21 @@ impl Actor for PoliciesActor {
     async fn handle(
         &self,
         _myself: ActorRef<PoliciesMessage>,
-        PoliciesMessage { permit, resolved, lists_rules, reply }: PoliciesMessage,
+        PoliciesMessage { permit, resolved, lists_rules, mut reply }: PoliciesMessage,
         state: &mut PoliciesState,
     ) -> Result<(), ActorProcessingErr> {
-        let (entry, cost) = state.entry(&resolved);
-        // Listing the matching rules evaluates them a second time.
-        let cost = if lists_rules { cost.saturating_mul(2) } else { cost };
-        let cost = cost.saturating_mul(1 + resolved.parties.delegators.len() as u64);
+        let entry = state.entry(&resolved);
         let handle = state.handle.clone();
+
         tokio::spawn(async move {
-            let tenant = resolved.tenant;
-            let evaluation = handle.run(tenant.org, cost, move || {
-                let policies = compiled(&entry.latest, &resolved.view, tenant);
-                evaluate(&policies.set, &resolved, lists_rules)
-            });
-            // Fails if the caller is no longer waiting.
-            let _ = reply.send(evaluation.await);
+            tokio::select! {
+                explanation = handle.evaluate_queued(entry, resolved, lists_rules) => {
+                    // Fails if the caller has just stopped waiting.
+                    let _ = reply.send(explanation);
+                }
+                // A caller that disconnects must not leave its work in the queue.
+                () = reply.closed() => {}
+            }
             drop(permit);
         });
         Ok(())
@@ -395,15 +388,14 @@ impl Actor for PoliciesActor {
 }
 
 impl PoliciesState {
-    /// Returns the request's cache entry and its cost. The first request after a change costs
-    /// double, because it compiles the policies.
-    fn entry(&mut self, resolved: &ResolvedRequest) -> (CacheEntry, u64) {
+    /// Returns the request's cache entry, which may not be compiled yet.
+    fn entry(&mut self, resolved: &ResolvedRequest) -> CacheEntry {
         let tenant = resolved.tenant;
         let state = &resolved.view.state;
         let epoch = state.policies.epoch(tenant);
         let known = self.entries.get(&tenant);
         if let Some(entry) = known.filter(|entry| entry.epoch == epoch) {
-            return (entry.clone(), entry.cost());
+            return entry.clone();
         }
         let latest = known.map(|entry| Arc::clone(&entry.latest));
         let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
@@ -411,7 +403,7 @@ impl PoliciesState {
         let entry = CacheEntry { epoch, steps, latest: latest.unwrap_or_default() };
         self.evict_deleted(state);
         self.insert(tenant, entry.clone());
-        (entry, cost_of(steps).saturating_mul(2))
+        entry
     }
 
     /// Replaces the tenant's entry, evicting others to stay within the size limit.
@@ -466,16 +458,6 @@ fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<Compile
     }
     let new = CompiledPolicies::new(epoch, view.state.policies.list(&tenant), latest.as_deref());
     Arc::clone(latest.insert(Arc::new(new)))
-}
-
-fn evaluate(set: &PolicySet, resolved: &ResolvedRequest, lists_rules: bool) -> Explanation {
-    let (input, default) = (resolved.input(), resolved.baseline.effect());
-    let mut explanation = match lists_rules {
-        true => set.explain(&input, default),
-        false => Explanation { result: set.decide(&input, default), matched: Vec::new(), more: 0 },
-    };
-    resolved.baseline.enforce(&mut explanation.result);
-    explanation
 }
 
 impl CompiledPolicies {

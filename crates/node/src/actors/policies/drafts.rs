@@ -13,7 +13,7 @@ use authrai_policy::{PolicySet, RuleError, ValidationCost, on_parser_stack};
 use authrai_sys::clock;
 
 use super::{
-    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, evaluate,
+    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, scheduling::Lane,
 };
 use crate::actors::CommandError;
 
@@ -61,12 +61,22 @@ impl Policies {
         let _permit = self.limiter.enter(tenant.org)?;
         let view = self.preview(Arc::clone(&resolved.view), tenant, changes).await?;
         let draft = Arc::clone(&view);
-        let explain = move |set| {
-            let explanation = evaluate(&set, &resolved, true);
+
+        // The cost covers one compilation and two evaluations.
+        let mut cost = 3 * cost_of_rules(&draft, tenant);
+        let mut lane = Lane::Ordinary;
+        let call = resolved.request.to_ref().call();
+        if call.is_some_and(|call| call.bytes > limits::NOMINAL_ARGUMENTS_BYTES) {
+            cost += cost_of(limits::CALL_RUN_STEPS_MAX);
+            lane = Lane::Heavy;
+        }
+
+        let compile = self.compiler(draft, tenant);
+        let explain = move || {
+            let explanation = resolved.explain(&compile());
             Explained { explanation, view, agent: resolved.parties.agent }
         };
-        // The cost covers one compilation and two evaluations.
-        self.with_compiled(draft, tenant, 3, explain).await
+        self.lanes.run(lane, tenant.org, cost, explain).await
     }
 
     /// Returns `present` with `tenant`'s `changes` applied, or the reason they would be rejected.
@@ -85,26 +95,27 @@ impl Policies {
         self.run(tenant.org, cost, preview).await?.map_err(CommandError::Refused)
     }
 
-    /// Compiles `tenant`'s policies in `view`, bypassing the cache, and passes them to `work`. The
-    /// total cost is charged as `evaluations` evaluations.
-    pub(super) async fn with_compiled<T: Send + 'static>(
+    /// Returns a function that compiles `tenant`'s policies in `view`, bypassing the cache. It must
+    /// run on a policy thread.
+    pub(super) fn compiler(
         &self,
         view: Arc<View>,
         tenant: Tenant,
-        evaluations: u64,
-        work: impl FnOnce(PolicySet) -> T + Send + 'static,
-    ) -> Result<T, CommandError> {
-        let active = view.state.policies.list(&tenant).filter(|policy| policy.is_active);
-        let cost = evaluations * cost_of(active.map(|policy| policy.steps).sum());
+    ) -> impl FnOnce() -> PolicySet + Send + use<> {
         let entry = self.published.load().get(&tenant).cloned();
-        let compile = move || {
+        move || {
             let older = entry.and_then(|entry| {
                 entry.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
             });
-            let (epoch, all) =
-                (view.state.policies.epoch(tenant), view.state.policies.list(&tenant));
-            work(CompiledPolicies::new(epoch, all, older.as_deref()).set)
-        };
-        self.run(tenant.org, cost, compile).await
+            let policies = &view.state.policies;
+            CompiledPolicies::new(policies.epoch(tenant), policies.list(&tenant), older.as_deref())
+                .set
+        }
     }
+}
+
+/// Returns the cost of compiling `tenant`'s policies in `view`, or of evaluating all their rules.
+pub(super) fn cost_of_rules(view: &View, tenant: Tenant) -> u64 {
+    let active = view.state.policies.list(&tenant).filter(|policy| policy.is_active);
+    cost_of(active.map(|policy| policy.steps).sum())
 }

@@ -6,16 +6,16 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    policy::PolicyDecision,
+    policy::PolicyResult,
     token::{Parties, TokenRequest},
 };
 
-use super::{Policies, ResolvedRequest, evaluate};
+use super::{Policies, ResolvedRequest};
 use crate::actors::CommandError;
 
 impl Policies {
-    /// Returns, for each scope, the decision these parties would get for a token with only that
-    /// scope. Throttles are ignored, and the agent need not exist yet.
+    /// Returns, for each scope, the result these parties would get for a token with only that
+    /// scope. The agent need not exist yet.
     ///
     /// # Errors
     ///
@@ -24,7 +24,7 @@ impl Policies {
         &self,
         request: &TokenRequest,
         parties: &Parties,
-    ) -> Result<Vec<(String, PolicyDecision)>, CommandError> {
+    ) -> Result<Vec<(String, PolicyResult)>, CommandError> {
         let (view, tenant) = (self.views.load_full(), parties.agent.tenant);
         let policies = &view.state.policies;
         let has_policies = policies.list(&tenant).any(|policy| policy.is_active);
@@ -35,17 +35,21 @@ impl Policies {
         if !has_policies {
             let decision =
                 authrai_policy::default_decision(resolve(without_scope)?.baseline.effect());
-            return Ok(request.scope.iter().map(|scope| (scope.clone(), decision)).collect());
+            return Ok(request
+                .scope
+                .iter()
+                .map(|scope| (scope.clone(), PolicyResult::new(Vec::new(), decision)))
+                .collect());
         }
         let mut decisions = Vec::with_capacity(request.scope.len());
         for scope in &request.scope {
             let one =
                 resolve(TokenRequest { scope: vec![scope.clone()], ..without_scope.clone() })?;
-            let explanation = match self.inline_policies(tenant, policies.epoch(tenant)) {
-                Some(policies) => evaluate(&policies.set, &one, false),
+            let explanation = match self.evaluate_inline(&one) {
+                Some(explanation) => explanation,
                 None => self.request_evaluation(one, false).await?,
             };
-            decisions.push((scope.clone(), explanation.result.decision));
+            decisions.push((scope.clone(), explanation.result));
             tokio::task::yield_now().await;
         }
         Ok(decisions)

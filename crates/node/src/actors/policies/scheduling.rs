@@ -1,0 +1,148 @@
+//! Decides on which thread an evaluation runs, and what the caller pays for it.
+//!
+//! The cost of token rules is known in advance. That of call rules depends on the arguments, and
+//! ranges over five orders of magnitude. So a call is attempted with a small allowance first, and
+//! again with a larger one if that does not suffice. Every operation is paid for before it runs, so
+//! an attempt never takes longer than its allowance, which is also its cost in the fair queue.
+//!
+//! The first attempt runs inline, and the last on threads of its own. A caller with huge arguments
+//! therefore delays neither requests nor the ordinary calls of its own organization.
+
+use std::{io, sync::Arc};
+
+use authrai_core::{id::OrgId, limits::CALL_RUN_STEPS_MAX};
+use authrai_policy::{Explanation, PolicySet};
+use authrai_sys::fair::{FairQueue, Threads, half_the_cpus};
+
+use super::{CacheEntry, ExplanationResult, Policies, ResolvedRequest, compiled, cost_of};
+use crate::{actors::CommandError, limits};
+
+/// A pool of policy threads.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Lane {
+    /// For work that takes milliseconds.
+    Ordinary,
+    /// For call rules on very large arguments, which can take most of a second.
+    Heavy,
+}
+
+/// The attempts that follow the inline one, and the steps that each allows the call rules.
+const ATTEMPTS: [(Lane, u64); 3] =
+    [(Lane::Ordinary, 20_000), (Lane::Ordinary, 150_000), (Lane::Heavy, u64::MAX)];
+
+/// The threads that evaluate and validate policies.
+#[derive(Clone)]
+pub(super) struct Lanes {
+    ordinary: Threads<OrgId>,
+    heavy: Threads<OrgId>,
+    /// An organization's evaluations run in order of arrival. Admitting only a few per person or
+    /// agent makes its callers take turns.
+    callers: FairQueue<[u8; 16]>,
+}
+
+impl Lanes {
+    /// Fails if [`Threads::new`] does.
+    pub(super) fn new() -> io::Result<Self> {
+        // With two or more CPUs, one organization cannot occupy them all with either kind of work.
+        let ordinary = limits::POLICY_THREADS.per_key_at_most(half_the_cpus());
+        Ok(Self {
+            ordinary: Threads::new("policies", ordinary)?,
+            heavy: Threads::new("policies-heavy", limits::HEAVY_POLICY_THREADS)?,
+            callers: FairQueue::new(limits::CALL_EVALUATIONS),
+        })
+    }
+
+    /// Runs `work` via [`Threads::run`]. Fails if `work` panics.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        lane: Lane,
+        org: OrgId,
+        cost: u64,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, CommandError> {
+        let threads = match lane {
+            Lane::Ordinary => &self.ordinary,
+            Lane::Heavy => &self.heavy,
+        };
+
+        let outcome = threads.run(org, cost, work).await;
+        outcome
+            .map_err(|error| CommandError::Failed(format!("policy evaluation panicked: {error}")))
+    }
+}
+
+impl Policies {
+    /// Decides the request on this thread, if its policies are compiled and that takes few steps.
+    pub(super) fn evaluate_inline(&self, resolved: &ResolvedRequest) -> Option<Explanation> {
+        let epoch = resolved.view.state.policies.epoch(resolved.tenant);
+        let policies = self.published.load().get(&resolved.tenant)?.compiled_at(epoch)?;
+
+        if policies.set.token_steps(&resolved.input()) >= limits::POLICY_STEPS_PER_COST_UNIT {
+            return None;
+        }
+        attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)
+    }
+
+    /// Evaluates the request on policy threads, and compiles the policies in `entry` if necessary.
+    pub(super) async fn evaluate_queued(
+        &self,
+        entry: CacheEntry,
+        resolved: ResolvedRequest,
+        lists_rules: bool,
+    ) -> ExplanationResult {
+        let resolved = Arc::new(resolved);
+        let has_call = resolved.request.to_ref().call().is_some();
+        let _turn =
+            if has_call { Some(self.lanes.callers.take(resolved.caller(), 1).await) } else { None };
+
+        for (lane, call_steps) in ATTEMPTS {
+            let call_cost = if has_call { cost_of(call_steps.min(CALL_RUN_STEPS_MAX)) } else { 0 };
+            let cost = call_cost + fixed_cost(&entry, &resolved, lists_rules);
+            let org = resolved.tenant.org;
+
+            let latest = Arc::clone(&entry.latest);
+            let resolved = Arc::clone(&resolved);
+            let work = move || {
+                let policies = compiled(&latest, &resolved.view, resolved.tenant);
+                attempt(&policies.set, &resolved, lists_rules, call_steps)
+            };
+            if let Some(explanation) = self.lanes.run(lane, org, cost, work).await? {
+                return Ok(explanation);
+            }
+        }
+        Err(CommandError::Failed("the last attempt to evaluate the policies gave up".into()))
+    }
+}
+
+/// Returns the cost of everything but the call rules.
+fn fixed_cost(entry: &CacheEntry, resolved: &ResolvedRequest, lists_rules: bool) -> u64 {
+    let epoch = resolved.view.state.policies.epoch(resolved.tenant);
+    let cost = match entry.compiled_at(epoch) {
+        Some(policies) => cost_of(policies.set.token_steps(&resolved.input())),
+        // Compiling costs as much as evaluating every rule.
+        None => 2 * cost_of(entry.steps),
+    };
+
+    // Listing the matching rules evaluates them a second time.
+    if lists_rules { 2 * cost } else { cost }
+}
+
+/// Evaluates `set`, or returns `None` if its call rules need more than `call_steps`.
+fn attempt(
+    set: &PolicySet,
+    resolved: &ResolvedRequest,
+    lists_rules: bool,
+    call_steps: u64,
+) -> Option<Explanation> {
+    let input = resolved.input();
+    let default = resolved.baseline.effect();
+
+    let mut explanation = if lists_rules {
+        set.explain_within(&input, default, call_steps)?
+    } else {
+        let result = set.decide_within(&input, default, call_steps)?;
+        Explanation { result, matched: Vec::new(), more: 0 }
+    };
+    resolved.baseline.enforce(&mut explanation.result);
+    Some(explanation)
+}
