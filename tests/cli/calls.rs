@@ -263,3 +263,18 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
     }
     shop.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_for_a_budget_of_one_cent_gives_no_verdict() {
+    let shop = Shop::open().await;
+    assert_eq!(shop.call("refund", r#"{"cents": 4900}"#, &[]).await.0, 0);
+    let path = shop.admin.path("policies.yaml");
+    std::fs::write(&path, POLICIES.replace("limit: 50000", "limit: 1")).expect("written");
+
+    let output = output_of(shop.admin.command(&["plan", "-f", &path])).await;
+
+    let plan = String::from_utf8(output.stdout).expect("UTF-8");
+    assert_has(&plan, "No verdict on 1 rule that the replay cannot evaluate: refunds, rule 1: ");
+    assert!(!plan.contains("None of"), "{plan}");
+    shop.node.stop().await;
+}

@@ -177,7 +177,9 @@ export function ConfigurationPage() {
               {isEdited ? result : <Text c="dimmed">Edit the document or open a file to see what would change.</Text>}
             </Stack>
           </Panel>
-          {plan?.policy_changes[0] && <ReplayPanel changes={plan.policy_changes} isValid isInvalid={false} />}
+          {plan?.policy_changes[0] && (
+            <ReplayPanel changes={plan.policy_changes} planned={plan.changes} isValid isInvalid={false} />
+          )}
         </Stack>
       </div>
     </Page>

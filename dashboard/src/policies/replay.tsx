@@ -25,13 +25,23 @@ export type DraftChanges = { changes: Change[] | undefined; isValid: boolean; is
 const QUICK_LIMIT = 10_000;
 const GROUPS_SHOWN = 5;
 
-export function ReplayPanel({ changes, isValid, isInvalid }: DraftChanges) {
+/** `planned` lists all changes of the plan that `changes` belong to, if there is one. */
+type ReplayProps = DraftChanges & { planned?: Schema<"PlannedChange">[] };
+
+/** The kinds of objects besides policies whose changes can affect decisions. */
+const DECIDING_KINDS = ["agent", "resource", "settings"];
+
+export function ReplayPanel({ changes, isValid, isInvalid, planned = [] }: ReplayProps) {
+  const changed_resources = planned.flatMap(({ kind, id }) => (kind === "resource" && id ? [id] : []));
+  const changesMore = planned.some(({ kind, action }) => action !== "create" && DECIDING_KINDS.includes(kind));
   const canReplay = useCan()("audit:read");
   const [thorough, setThorough] = useState("");
   const isQuick = thorough !== JSON.stringify(changes);
   const isIdle = changes?.every((it) => it.action === "update" && Object.keys(it.policy).length === 0);
   const body =
-    canReplay && changes && isValid && !isIdle ? { changes, limit: isQuick ? QUICK_LIMIT : undefined } : undefined;
+    canReplay && changes && isValid && !isIdle
+      ? { changes, changed_resources, limit: isQuick ? QUICK_LIMIT : undefined }
+      : undefined;
   const replay = useDebouncedQuery("replay", body, 400, (request) => (api) => api.POST("/v1/policies/replay", request));
   const instead =
     (!canReplay && "Replaying past requests requires the audit:read permission.") ||
@@ -46,7 +56,13 @@ export function ReplayPanel({ changes, isValid, isInvalid }: DraftChanges) {
           <Loaded query={replay} what="the replay">
             {(result) => (
               <Stack gap="sm">
-                <Summary replay={result} />
+                <Skipped replay={result} changes={changes} />
+                {changesMore && (
+                  <Text>
+                    <b>No verdict</b> on the changes to agents, resources and settings: a replay uses the current ones.
+                  </Text>
+                )}
+                <Summary replay={result} isComplete={!changesMore && result.verdict !== "incomplete"} />
                 <Groups groups={result.groups} changes={changes} />
                 <Caveats replay={result} />
                 {isQuick && result.stopped?.reason === "limit" && (
@@ -70,9 +86,41 @@ const OUTCOMES: Record<keyof Replay["changed_to"], string> = {
   other_scopes: "received different scopes",
 };
 
-function Summary({ replay: { examined, changed, changed_to, stopped } }: { replay: Replay }) {
+const SKIP_REASONS: Record<Schema<"SkippedRule">["reason"], string> = {
+  throttle: "a replay does not count throttles and budgets",
+  unrecorded_argument: "the outcome depends on an argument that the audit log does not record",
+  shortened_target: "the outcome depends on a part of a URL that the audit log does not record",
+  resource: "it covers a resource that is new, changes too, or has moved",
+  approvers: "the same requests would need approval, but on other terms",
+};
+
+/** Names the rules that the replay could not evaluate. It comes first, so that no count is misread. */
+function Skipped({ replay: { skipped_rules, more_skipped_rules }, changes }: { replay: Replay; changes?: Change[] }) {
+  if (!skipped_rules.length) return null;
+  const total = skipped_rules.length + more_skipped_rules;
+  return (
+    <div>
+      <Text>
+        <b>No verdict</b> on {count(total, "rule")} that the replay cannot evaluate:
+      </Text>
+      <List size="sm">
+        {skipped_rules.slice(0, GROUPS_SHOWN).map(({ policy_id, policy_name, rule, reason, is_proposed }) => (
+          <List.Item key={`${policy_id} ${rule}`}>
+            <RuleLink id={policy_id} name={policy_name} rule={rule} changes={changes} />
+            {!is_proposed && " (before the change)"}: {SKIP_REASONS[reason]}
+          </List.Item>
+        ))}
+        {total > GROUPS_SHOWN && <List.Item>and {count(total - GROUPS_SHOWN, "more rule")}</List.Item>}
+      </List>
+    </div>
+  );
+}
+
+function Summary({ replay, isComplete }: { replay: Replay; isComplete: boolean }) {
+  const { examined, changed, changed_to, stopped } = replay;
   const requests = `${stopped ? "the newest " : ""}${count(examined, "request")}`;
   if (!examined) return <Text>No requests could be replayed.</Text>;
+  if (!changed && !isComplete) return null;
   if (!changed)
     return (
       <Text>
@@ -158,7 +206,7 @@ function Groups({ groups, changes }: { groups: Replay["groups"]; changes?: Chang
 
 /** Lists what the replay skipped or could not determine. */
 function Caveats({ replay }: { replay: Replay }) {
-  const { stopped, pruned, uncertain, unjudged, ungrouped, skipped_rules, not_replayed } = replay;
+  const { stopped, pruned, uncertain, unjudged, ungrouped, not_replayed } = replay;
   const { summarized, ...lostAccess } = not_replayed;
   const skipped = Object.values(lostAccess).reduce((sum, n) => sum + n, 0);
   const notes: Record<string, ReactNode> = {
@@ -173,9 +221,6 @@ function Caveats({ replay }: { replay: Replay }) {
         Events from before <Time at={pruned.at} /> have been pruned.
       </>
     ),
-    throttles:
-      skipped_rules.some(({ reason }) => reason === "throttle") &&
-      "The limits of throttles and budgets are not enforced in a replay.",
     uncertain:
       uncertain > 0 &&
       `The outcome of ${count(uncertain, "request")} is uncertain: a rule reads parts of a URL that events do not record.`,

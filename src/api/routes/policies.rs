@@ -357,6 +357,7 @@ async fn simulate(
 ///
 /// Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
 /// on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+/// If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
 ///
 /// A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
 /// what was left out.
@@ -379,8 +380,8 @@ async fn replay(
     catch_up(app, Client::Organization(tenant.org)).await?;
     let extent = body.extent(clock::now_ms().max(caller.view().state.clock), begun)?;
     let changes = check_changes(&caller, body.changes).await?;
-    let replayed = app.policies.replay(&app.audit, tenant, changes, extent).await?;
-    let shown =
-        app.pages.render(tenant.org, move || Replay::new(&replayed, tenant, extent)).await?;
+    let resources = body.changed_resources.into_iter().flatten().collect();
+    let replayed = app.policies.replay(&app.audit, tenant, changes, resources, extent).await?;
+    let shown = app.pages.render(tenant.org, move || Replay::new(&replayed, extent)).await?;
     Ok((Extension(ChangesNothing), shown).into_response())
 }

@@ -3,13 +3,13 @@
 
 use std::{
     cmp::Reverse,
-    collections::BTreeSet,
     time::{Duration, Instant},
 };
 
 use authrai_core::{
     Millis, State,
-    id::Tenant,
+    id::ResourceId,
+    limits::RESOURCES_PER_TENANT_MAX,
     policy::{Effect, RuleRef},
     rfc3339,
 };
@@ -19,7 +19,7 @@ use authrai_http::{
     problem::Problem,
 };
 use authrai_node::actors::replay::{
-    Change, Decision, Example, Group, Outcome, ReplayBounds, Replayed, StopReason,
+    Change, Decision, Example, Group, Outcome, ReplayBounds, Replayed, SkipReason, StopReason,
 };
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -36,6 +36,12 @@ request_body! {
         /// The changes, at most one per policy. They are not applied.
         #[schema(max_items = 1000)]
         required changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
+        /// The IDs of resources that will be updated or deleted together with these changes. A replay
+        /// knows only their current definitions, so it skips the changed rules that cover them.
+        optional changed_resources: Vec<ResourceId> as Vec<schema::ResourceId> = rules::array(
+            0..=RESOURCES_PER_TENANT_MAX,
+            rules::parsed("a resource ID (res_ followed by 26 characters)"),
+        ),
         /// The start of the period. Defaults to 7 days before its end.
         optional from: Millis as schema::GivenTimestamp = timestamp,
         /// The end of the period, exclusive. By default, the period includes the latest request.
@@ -71,6 +77,8 @@ impl ReplayPolicies {
 /// How policy changes would have affected the token requests and calls in a period.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Replay {
+    /// What the replay concludes. Do not infer this from `changed`.
+    pub verdict: ReplayVerdict,
     /// The start of the period.
     pub from: schema::Timestamp,
     /// The end of the period, exclusive.
@@ -104,10 +112,23 @@ pub struct Replay {
     pub groups: Vec<ReplayGroup>,
     /// The number of changed requests whose groups did not fit in the response.
     pub ungrouped: u64,
-    /// Active rules that a replay cannot evaluate, proposed ones first. At most 200.
+    /// The rules that the changes affect and that the replay could not evaluate, proposed ones first.
+    /// At most 200.
     pub skipped_rules: Vec<SkippedRule>,
     /// The number of additional skipped rules.
     pub more_skipped_rules: u64,
+}
+
+/// What a replay concludes about the requests that it covers.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ReplayVerdict {
+    /// Every changed rule was evaluated, and no outcome differs.
+    Unchanged,
+    /// Every changed rule was evaluated, and some outcomes differ.
+    Changed,
+    /// The `skipped_rules` could not be evaluated, so more may change than the counts show.
+    Incomplete,
 }
 
 /// A limit that cut a replay short.
@@ -147,7 +168,7 @@ pub struct NotReplayed {
     /// Requests whose agent is revoked, paused or suspended.
     pub agent_inactive: u64,
     /// Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-    /// now reject.
+    /// now reject, and calls to a resource that has since moved or been deleted.
     pub agent_restricted: u64,
     /// Requests on behalf of a person who is erased or suspended, or has no role.
     pub person_inactive: u64,
@@ -230,7 +251,12 @@ pub struct SkippedRule {
     /// The zero-based index of the rule in the policy.
     #[schema(maximum = 99)]
     pub rule: u16,
-    /// `throttle`: a replay does not know what was spent, so no request exceeds the rule's limit.
+    /// - `throttle`: a replay does not know what was spent, so no request exceeds the rule's limit.
+    /// - `unrecorded_argument`: a call's outcome depends on an argument that its event lacks.
+    /// - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
+    /// - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
+    ///   or may have been at another URL.
+    /// - `approvers`: a request needs approval either way, but on other terms.
     pub reason: schema::SkipReason,
     /// Whether the rule is active after the changes. If false, it exists only in the current
     /// policies.
@@ -247,14 +273,23 @@ fn policy_name(state: &State, rule: RuleRef) -> String {
 
 impl Replay {
     /// Converts a replay's result.
-    pub fn new(replayed: &Replayed, tenant: Tenant, extent: ReplayBounds) -> Self {
+    pub fn new(replayed: &Replayed, extent: ReplayBounds) -> Self {
         let Replayed { tally, views, stopped, pruned, .. } = replayed;
         let states = views.each_ref().map(|view| &view.state);
         let mut groups: Vec<_> =
             tally.groups.iter().map(|(key, group)| ReplayGroup::new(key, group, states)).collect();
         groups.sort_by_key(|group| Reverse(group.requests));
-        let (skipped_rules, more_skipped_rules) = SkippedRule::all(replayed, tenant);
+
+        let skipped_rules = SkippedRule::first(replayed);
+        let more_skipped_rules = (replayed.skipped.len() - skipped_rules.len()) as u64;
+        let verdict = match tally.changed() {
+            _ if !skipped_rules.is_empty() => ReplayVerdict::Incomplete,
+            0 => ReplayVerdict::Unchanged,
+            1.. => ReplayVerdict::Changed,
+        };
+
         Self {
+            verdict,
             from: precise(extent.from),
             to: precise(extent.to),
             limit: schema::ReplayLimit(extent.requests_max),
@@ -336,33 +371,28 @@ impl ReplayOutcome {
 }
 
 impl SkippedRule {
-    /// Returns the first skipped rules from both policy sets, deduplicated, and the number omitted.
-    fn all(replayed: &Replayed, tenant: Tenant) -> (Vec<Self>, u64) {
-        let (mut listed, mut seen) = (Vec::new(), BTreeSet::new());
-        for side in [1, 0] {
-            let state = &replayed.views[side].state;
-            for rule in throttles(state, tenant).collect::<BTreeSet<_>>() {
-                if seen.insert(rule) && listed.len() < REPLAY_SKIPPED_MAX_RULES {
-                    listed.push(Self {
-                        policy_id: schema::PolicyId(rule.policy.to_string()),
-                        policy_name: policy_name(state, rule),
-                        rule: rule.rule,
-                        reason: schema::SkipReason("throttle"),
-                        is_proposed: side == 1,
-                    });
-                }
-            }
-        }
-        let more = (seen.len() - listed.len()) as u64;
-        (listed, more)
-    }
-}
+    /// Returns as many of the skipped rules as a response lists, proposed ones first.
+    fn first(replayed: &Replayed) -> Vec<Self> {
+        let mut rules: Vec<_> = replayed.skipped.iter().collect();
+        rules.sort_by_key(|(_, skipped)| !skipped.is_proposed);
+        rules.truncate(REPLAY_SKIPPED_MAX_RULES);
 
-/// Returns the throttles in the tenant's active policies.
-fn throttles(state: &State, tenant: Tenant) -> impl Iterator<Item = RuleRef> {
-    state.policies.list(&tenant).filter(|policy| policy.is_active).flat_map(|policy| {
-        let rules = policy.rules.iter().zip(0..);
-        let throttles = rules.filter(|(rule, _)| matches!(rule.effect, Effect::Throttle(_)));
-        throttles.map(|(_, rule)| RuleRef { policy: policy.id, rule })
-    })
+        let listed = rules.into_iter().map(|(rule, skipped)| Self {
+            policy_id: schema::PolicyId(rule.policy.to_string()),
+            policy_name: policy_name(
+                &replayed.views[usize::from(skipped.is_proposed)].state,
+                *rule,
+            ),
+            rule: rule.rule,
+            reason: schema::SkipReason(match skipped.reason {
+                SkipReason::Throttle => "throttle",
+                SkipReason::UnrecordedArgument => "unrecorded_argument",
+                SkipReason::ShortenedTarget => "shortened_target",
+                SkipReason::Resource => "resource",
+                SkipReason::Approvers => "approvers",
+            }),
+            is_proposed: skipped.is_proposed,
+        });
+        listed.collect()
+    }
 }

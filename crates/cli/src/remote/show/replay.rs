@@ -45,6 +45,18 @@ const OBSTACLES: [(&str, &str); 4] = [
     ("summarized", "a flood of denials was counted without details"),
 ];
 
+/// The reasons in `skipped_rules`, with their explanations.
+const SKIP_REASONS: [(&str, &str); 5] = [
+    ("throttle", "a replay does not count throttles and budgets"),
+    ("unrecorded_argument", "the outcome depends on an argument that is not logged"),
+    ("shortened_target", "the outcome depends on a part of a URL that is not logged"),
+    ("resource", "it covers a resource that is new, changes too, or has moved"),
+    ("approvers", "the same requests would need approval, but on other terms"),
+];
+
+/// The kinds of objects besides policies whose changes can affect decisions.
+const DECIDING_KINDS: [&str; 3] = ["agent", "resource", "settings"];
+
 /// Returns the flags `--since` and `--no-replay`.
 pub fn flags() -> [Arg; 2] {
     let help = "Replay token requests and calls from this period, such as 12h or 30d";
@@ -58,21 +70,32 @@ pub fn flags() -> [Arg; 2] {
     ]
 }
 
-/// Replays the period in `flags` against `changes` and returns the output lines. A failure is
-/// reported as a line too, because the plan is valid without a replay.
-pub async fn show(client: &Client, flags: &ArgMatches, changes: &[Value]) -> Vec<Text> {
+/// Replays the period in `flags` against the policy changes in `plan` and returns the output lines.
+/// A failure is reported as a line too, because the plan is valid without a replay.
+pub async fn show(client: &Client, flags: &ArgMatches, plan: &Value) -> Vec<Text> {
     let Some(&period_s) = flags.get_one::<u64>("since").filter(|_| !flags.get_flag("no-replay"))
     else {
         return Vec::new();
     };
     let now_s = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-    let body =
-        json!({"changes": changes, "from": rfc3339::seconds(now_s.saturating_sub(period_s))});
+    let changes = items(&plan["changes"]);
+    let resources = changes.iter().filter(|change| change["kind"] == "resource");
+    let changed_resources: Vec<_> = resources.filter_map(|change| change["id"].as_str()).collect();
+    let body = json!({
+        "changes": plan["policy_changes"],
+        "changed_resources": changed_resources,
+        "from": rfc3339::seconds(now_s.saturating_sub(period_s)),
+    });
+
+    // A new agent or resource has no past requests.
+    let changes_more = changes.iter().any(|change| {
+        change["action"] != "create" && DECIDING_KINDS.iter().any(|kind| change["kind"] == *kind)
+    });
     let room = styled::columns();
     let failed =
         |why: &str| Text::from(format!("Past requests were not replayed: {why}")).wrapped(room);
     let lines = match client.send(&Request::post("/v1/policies/replay", body)).await {
-        Ok(replay) => lines(&replay, &period(period_s), room),
+        Ok(replay) => formatted(&replay, &period(period_s), changes_more, room),
         Err(failure) if failure.message.contains("audit:read") => failed(
             "this key lacks the permission audit:read. Use a key that has it, or pass --no-replay.",
         ),
@@ -83,8 +106,17 @@ pub async fn show(client: &Client, flags: &ArgMatches, changes: &[Value]) -> Vec
 
 /// Formats a replay in at most `room` columns. `period` is worded to follow "requests from".
 pub fn lines(replay: &Value, period: &str, room: usize) -> Vec<Text> {
-    let parts =
-        [(summary(replay, period), 0), (groups(replay), COUNT_COLUMNS + 2), (gaps(replay), 0)];
+    formatted(replay, period, false, room)
+}
+
+/// `changes_more` says whether the plan also changes other things on which decisions depend.
+fn formatted(replay: &Value, period: &str, changes_more: bool, room: usize) -> Vec<Text> {
+    let parts = [
+        (headline(replay, changes_more), 2),
+        (summary(replay, period, changes_more), 0),
+        (groups(replay), COUNT_COLUMNS + 2),
+        (gaps(replay), 0),
+    ];
     let fitted = |(lines, indent): (Vec<String>, usize)| {
         lines.into_iter().flat_map(move |line| Text::from(line).hanging(indent, room))
     };
@@ -105,8 +137,36 @@ fn period(seconds: u64) -> String {
     format!("the last {}", period.strip_prefix("1 ").unwrap_or(&period))
 }
 
+/// Says what the replay gives no verdict about. It comes first, so that no count is misread.
+fn headline(replay: &Value, changes_more: bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    let skipped = items(&replay["skipped_rules"]);
+    let total = skipped.len() as u64 + count(&replay["more_skipped_rules"]);
+
+    if total > 0 {
+        lines.push(format!(
+            "No verdict on {} that the replay cannot evaluate:",
+            counted(total, "rule")
+        ));
+    }
+    for one in skipped.iter().take(SHOWN_MAX) {
+        let known = SKIP_REASONS.iter().find(|(reason, _)| one["reason"] == *reason);
+        let reason = known.map_or_else(|| text(&one["reason"]), |(_, why)| (*why).to_owned());
+        let removed = if one["is_proposed"] == false { " (before the change)" } else { "" };
+        lines.push(format!("  {}{removed}: {reason}", rule(one)));
+    }
+    if total > SHOWN_MAX as u64 {
+        lines.push(format!("  and {}", counted(total - SHOWN_MAX as u64, "more rule")));
+    }
+
+    if changes_more {
+        lines.push("No verdict on the changes to agents, resources and settings: a replay uses the current ones.".to_owned());
+    }
+    lines
+}
+
 /// Returns one sentence per kind of change.
-fn summary(replay: &Value, period: &str) -> Vec<String> {
+fn summary(replay: &Value, period: &str, changes_more: bool) -> Vec<String> {
     let examined = count(&replay["examined"]);
     let all = match replay["stopped"].is_null() {
         true => format!("{} from {period}", requests(examined)),
@@ -119,6 +179,9 @@ fn summary(replay: &Value, period: &str) -> Vec<String> {
         return vec![format!("There are no requests from {period} to replay.")];
     }
     if count(&replay["changed"]) == 0 {
+        if changes_more || replay["verdict"] == "incomplete" {
+            return Vec::new();
+        }
         return vec![format!("None of {all} would now be decided differently.")];
     }
     let sentence = |(kind, meaning): (&str, &str)| {
@@ -205,12 +268,6 @@ fn gaps(replay: &Value) -> Vec<String> {
         lines
             .extend((passed > 0).then(|| format!("Not replayed: {}; {reason}.", requests(passed))));
     }
-    let skipped = items(&replay["skipped_rules"]);
-    let throttles = skipped.iter().take(SHOWN_MAX);
-    lines.extend(throttles.map(|one| format!("Skipped: {}, a throttle.", rule(one))));
-    let more =
-        skipped.len().saturating_sub(SHOWN_MAX) as u64 + count(&replay["more_skipped_rules"]);
-    lines.extend((more > 0).then(|| format!("Skipped: {}.", counted(more, "more rule"))));
     let uncertain = count(&replay["uncertain"]);
     lines.extend((uncertain > 0).then(|| {
         let reason = "a rule reads a part of their URL that is not logged";
@@ -239,7 +296,7 @@ mod tests {
             let to = json!({"deny": denied});
             let replay =
                 json!({"examined": 12_480, "changed": denied, "changed_to": to, "groups": [group]});
-            summary(&replay, &period(7 * 86_400)).concat()
+            summary(&replay, &period(7 * 86_400), false).concat()
         };
         let all = "of 12,480 requests from the last 7 days would now be denied";
         assert_eq!(said(37), format!("37 {all}, all of them by mailer."));

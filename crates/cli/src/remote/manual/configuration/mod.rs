@@ -88,7 +88,7 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
     if format != Format::Table {
         print(&plan.response, format)?;
     } else if !policy_changes.is_empty() {
-        styled::show(&replay::show(client, flags, policy_changes).await)?;
+        styled::show(&replay::show(client, flags, &plan.response).await)?;
     }
 
     findings::enforce_strict(plan.warnings(), flags)?;

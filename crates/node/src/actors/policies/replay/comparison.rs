@@ -7,13 +7,16 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    policy::{PolicyDecision, RuleRef},
+    policy::{PolicyDecision, PolicyResult, RuleRef},
     token::TokenRequest,
     verify::View,
 };
 use authrai_policy::PolicySet;
 
-use super::past::Ineligible;
+use super::{
+    past::Ineligible,
+    skipped::{SkipReason, Skipped},
+};
 use crate::actors::policies::ResolvedRequest;
 
 /// The current or the proposed policies.
@@ -54,6 +57,14 @@ pub struct Compared {
     pub is_uncertain: bool,
 }
 
+/// What one side makes of a request.
+struct Judged {
+    outcome: Outcome,
+    result: PolicyResult,
+    /// See [`Compared::is_uncertain`].
+    is_uncertain: bool,
+}
+
 /// A comparison in progress.
 pub struct Comparison {
     pub resolved: ResolvedRequest,
@@ -67,11 +78,11 @@ impl Side {
         Self { view, set }
     }
 
-    fn decide(&self, resolved: &ResolvedRequest) -> Result<PolicyDecision, Ineligible> {
+    fn decide(&self, resolved: &ResolvedRequest) -> Result<PolicyResult, Ineligible> {
         let result = self.set.decide_recorded(&resolved.input(), resolved.baseline.effect());
         let mut result = result.ok_or(Ineligible::Unjudged)?;
         resolved.baseline.enforce(&mut result);
-        Ok(result.decision)
+        Ok(result)
     }
 
     /// Returns how the core would act on a policy decision for the whole request.
@@ -97,23 +108,70 @@ impl Comparison {
         Self { resolved, is_target_shortened, by_scope: Vec::new() }
     }
 
-    /// Runs one evaluation per side. Returns the result after the last step.
-    pub fn step(&mut self, sides: &[Side; 2]) -> Result<Option<Compared>, Ineligible> {
+    /// Runs one evaluation per side. Returns the result after the last step, and adds the changed
+    /// rules that it could not evaluate to `skipped`.
+    pub fn step(
+        &mut self,
+        sides: &[Side; 2],
+        skipped: &mut Skipped,
+    ) -> Result<Option<Compared>, Ineligible> {
+        // The resource has moved or was deleted, so no rule can tell whether it is the one meant.
+        if self.resolved.request.to_ref().call().is_some() && self.resolved.resource.is_none() {
+            self.skip_candidates(sides, skipped, SkipReason::Resource);
+            return Err(Ineligible::AgentRestricted);
+        }
+
+        let result = self.compare(sides, skipped);
+        match &result {
+            Err(_) => self.skip_candidates(sides, skipped, SkipReason::UnrecordedArgument),
+            Ok(Some(Compared { is_uncertain: true, .. })) => {
+                self.skip_candidates(sides, skipped, SkipReason::ShortenedTarget);
+            }
+            Ok(_) => {}
+        }
+        result
+    }
+
+    /// Withholds the verdict on every changed rule that could apply to the request.
+    fn skip_candidates(&self, sides: &[Side; 2], skipped: &mut Skipped, reason: SkipReason) {
+        let input = self.resolved.input();
+        for (index, side) in sides.iter().enumerate() {
+            let rules = if reason == SkipReason::UnrecordedArgument {
+                side.set.matching_rules(&input)
+            } else {
+                side.set.rules_for_any_target(&input)
+            };
+            skipped.add_changed(index, rules, reason);
+        }
+    }
+
+    fn compare(
+        &mut self,
+        sides: &[Side; 2],
+        skipped: &mut Skipped,
+    ) -> Result<Option<Compared>, Ineligible> {
         let request = self.resolved.request.to_ref();
         let is_by_scope = request.token().is_some_and(TokenRequest::is_decided_by_scope);
         let next = request.scope().get(self.by_scope.len()).filter(|_| is_by_scope);
         if let Some(scope) = next {
             let one = self.with_scope(vec![scope.clone()]);
-            self.by_scope.push([sides[0].decide(&one)?, sides[1].decide(&one)?]);
+            self.by_scope.push([sides[0].decide(&one)?.decision, sides[1].decide(&one)?.decision]);
             return Ok(None);
         }
-        let (current, one) = self.outcome(&sides[0], 0)?;
-        let (proposed, other) = self.outcome(&sides[1], 1)?;
-        Ok(Some(Compared { outcomes: [current, proposed], is_uncertain: one || other }))
+
+        let current = self.judge(&sides[0], 0)?;
+        let proposed = self.judge(&sides[1], 1)?;
+        let states = sides.each_ref().map(|side| &side.view.state);
+        skipped.compare(states, &[current.result, proposed.result]);
+
+        Ok(Some(Compared {
+            outcomes: [current.outcome, proposed.outcome],
+            is_uncertain: current.is_uncertain || proposed.is_uncertain,
+        }))
     }
 
-    /// Returns the outcome for the side at index `at`, and whether it is uncertain.
-    fn outcome(&self, side: &Side, at: usize) -> Result<(Outcome, bool), Ineligible> {
+    /// Decides the request for the side at index `at`.
+    fn judge(&self, side: &Side, at: usize) -> Result<Judged, Ineligible> {
         let rejected = |decisions: &[PolicyDecision; 2], at: usize| {
             !matches!(decisions[at], PolicyDecision::Allow(_))
         };
@@ -122,15 +180,17 @@ impl Comparison {
         let names = |scopes: &[(&String, _)]| scopes.iter().map(|it| it.0.clone()).collect();
         let only_here = withheld.iter().find(|(_, it)| !rejected(it, 1 - at));
         if let Some((_, first)) = only_here.or(withheld.first()).filter(|_| granted.is_empty()) {
-            let (decision, rule) = (Decision::Deny, first[at].rule());
-            return Ok((
-                Outcome { decision, rule, withheld: Vec::new() },
-                self.is_target_shortened,
-            ));
+            let rule = first[at].rule();
+            return Ok(Judged {
+                outcome: Outcome { decision: Decision::Deny, rule, withheld: Vec::new() },
+                result: PolicyResult::new(Vec::new(), PolicyDecision::Deny(rule)),
+                is_uncertain: self.is_target_shortened,
+            });
         }
         let part = (!withheld.is_empty()).then(|| self.with_scope(names(&granted)));
         let resolved = part.as_ref().unwrap_or(&self.resolved);
-        let decided = side.decide(resolved)?;
+        let result = side.decide(resolved)?;
+        let decided = result.decision;
         let is_uncertain =
             self.is_target_shortened && side.set.depends_on_target(&resolved.input(), decided);
         let decision = side.conclude(resolved, decided);
@@ -143,7 +203,7 @@ impl Comparison {
                 Outcome { decision, rule: decided.rule(), withheld: Vec::new() }
             }
         };
-        Ok((outcome, is_uncertain))
+        Ok(Judged { outcome, result, is_uncertain })
     }
 
     fn with_scope(&self, scope: Vec<String>) -> ResolvedRequest {

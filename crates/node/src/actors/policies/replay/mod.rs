@@ -1,18 +1,22 @@
 //! Replays token requests and calls from the audit log under the current and proposed policies.
 //!
 //! A replay reads requests newest first (`past`), evaluates each like a live request
-//! (`comparison`), and counts the differences (`tally`). It runs in short time slices on the policy
-//! threads, and each slice goes through the fair queue like any of the organization's evaluations.
+//! (`comparison`), counts the differences (`tally`), and names the changed rules that it could not
+//! evaluate (`skipped`). It runs in short time slices on the policy threads, and each slice goes
+//! through the fair queue like any of the organization's evaluations.
 //! No task outlives its caller, so the work stops when the client disconnects.
 
 mod comparison;
 mod past;
+mod skipped;
 mod tally;
 
 pub use comparison::{Decision, Outcome};
+pub use skipped::{SkipReason, SkippedRule};
 pub use tally::{Change, Example, Group, Tally};
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::{Duration, Instant},
     vec,
@@ -20,11 +24,15 @@ use std::{
 
 use authrai_audit::Entry;
 use authrai_core::{
-    Millis, id::Tenant, limits::POLICY_STEPS_PER_TENANT_MAX, policy::ApplyPolicies, verify::View,
+    Millis,
+    id::{ResourceId, Tenant},
+    limits::POLICY_STEPS_PER_TENANT_MAX,
+    policy::{ApplyPolicies, RuleRef},
+    verify::View,
 };
 use authrai_sys::fair::Full;
 
-use super::{Policies, ResolvedRequest, cost_of};
+use super::{Policies, ResolvedRequest, cost_of, drafts::cost_of_rules};
 use crate::{
     actors::CommandError,
     audit::{AuditError, AuditLog, RetainedFrom},
@@ -33,6 +41,7 @@ use crate::{
 
 use comparison::{Comparison, Side};
 use past::{Ineligible, PastRequest, Recorded};
+use skipped::Skipped;
 
 const TURN: Duration = Duration::from_millis(REPLAY_TURN_MS);
 /// The cost of one [`TURN`] in the policy thread queue.
@@ -64,6 +73,8 @@ pub enum StopReason {
 pub struct Replayed {
     /// The counts and groups.
     pub tally: Tally,
+    /// The rules about which the replay gives no verdict.
+    pub skipped: BTreeMap<RuleRef, SkippedRule>,
     /// The states containing the current and the proposed policies.
     pub views: [Arc<View>; 2],
     /// The limit that cut the replay short, and the timestamp of the oldest request counted.
@@ -88,7 +99,7 @@ pub enum ReplayError {
 
 impl Policies {
     /// Replays `tenant`'s requests from `audit` under its current policies and with `changes`
-    /// applied.
+    /// applied. It gives no verdict about changed rules for `changed_resources`.
     ///
     /// # Errors
     ///
@@ -98,6 +109,7 @@ impl Policies {
         audit: &AuditLog,
         tenant: Tenant,
         changes: ApplyPolicies,
+        changed_resources: BTreeSet<ResourceId>,
         extent: ReplayBounds,
     ) -> Result<Replayed, ReplayError> {
         let _permit = self.replays.enter(tenant.org).map_err(ReplayError::Busy)?;
@@ -108,7 +120,8 @@ impl Policies {
         let current = self.views.load_full();
         let proposed = self.preview(Arc::clone(&current), tenant, changes).await?;
         let sides = [self.side(current, tenant).await?, self.side(proposed, tenant).await?];
-        let mut replay = Box::new(Replay::new(tenant, sides, extent));
+        let start = move || Box::new(Replay::new(tenant, sides, &changed_resources, extent));
+        let mut replay = self.run(tenant.org, TURN_COST, start).await?;
         replay.entries = unwritten.into_iter();
         let mut cost = TURN_COST;
         while replay.stopped.is_none() {
@@ -130,8 +143,9 @@ impl Policies {
     }
 
     async fn side(&self, view: Arc<View>, tenant: Tenant) -> Result<Side, CommandError> {
-        let kept = Arc::clone(&view);
-        self.with_compiled(view, tenant, 1, move |set| Side::new(kept, set)).await
+        let cost = cost_of_rules(&view, tenant);
+        let set = self.run(tenant.org, cost, self.compiler(Arc::clone(&view), tenant)).await?;
+        Ok(Side::new(view, set))
     }
 }
 
@@ -148,10 +162,19 @@ struct Replay {
     reached: Millis,
     stopped: Option<StopReason>,
     tally: Tally,
+    skipped: Skipped,
 }
 
 impl Replay {
-    fn new(tenant: Tenant, sides: [Side; 2], extent: ReplayBounds) -> Self {
+    fn new(
+        tenant: Tenant,
+        sides: [Side; 2],
+        changed_resources: &BTreeSet<ResourceId>,
+        extent: ReplayBounds,
+    ) -> Self {
+        let states = sides.each_ref().map(|side| &side.view.state);
+        let skipped = Skipped::new(states, tenant, changed_resources);
+
         Self {
             tenant,
             sides,
@@ -161,6 +184,7 @@ impl Replay {
             reached: extent.to,
             stopped: None,
             tally: Tally::default(),
+            skipped,
         }
     }
 
@@ -177,7 +201,7 @@ impl Replay {
                 self.begin(&entry)?;
                 continue;
             };
-            let Some(result) = comparison.step(&self.sides).transpose() else {
+            let Some(result) = comparison.step(&self.sides, &mut self.skipped).transpose() else {
                 self.open = Some((example, comparison));
                 continue;
             };
@@ -229,6 +253,7 @@ impl Replay {
     fn finish(self, pruned: Option<RetainedFrom>) -> Replayed {
         Replayed {
             tally: self.tally,
+            skipped: self.skipped.rules,
             views: self.sides.map(|side| side.view),
             stopped: self.stopped.map(|bound| (bound, self.reached)),
             pruned,

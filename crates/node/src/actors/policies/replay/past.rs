@@ -102,7 +102,7 @@ pub enum Recorded {
 pub enum Ineligible {
     /// The agent is paused, suspended or revoked.
     AgentInactive,
-    /// The agent is no longer allowed these scopes, or this tool, or must now sign its requests.
+    /// The agent is no longer allowed these scopes, this tool or this resource, or must now sign its requests.
     AgentRestricted,
     /// The person is suspended or erased, or has no role.
     PersonInactive,
@@ -120,7 +120,8 @@ impl PastRequest {
             return Ok(Recorded::Summary(count));
         }
         let is_collection = data.approved_by.is_some()
-            || data.request.approval_id.is_some() && reason != Some("policy_denied");
+            || data.request.approval_id.is_some()
+                && !matches!(reason, Some("policy_denied" | "evaluation_error"));
         if is_collection || data.rejected.is_some() {
             return Ok(Recorded::Nothing);
         }
@@ -244,7 +245,7 @@ impl Data {
                 true => decoded(),
                 false => Some(value.clone()).filter(|_| !self.truncated_arguments.contains(name)),
             };
-            (name.clone(), value.map_or(Visible::Omitted, Visible::Whole))
+            (name.clone(), value.map_or(Visible::NotRecorded, Visible::Whole))
         };
         let mut members = BTreeMap::new();
         for (path, value) in self.arguments.iter().map(visible) {

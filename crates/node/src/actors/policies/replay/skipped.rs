@@ -1,0 +1,177 @@
+//! Collects the rules about which a replay can give no verdict.
+//!
+//! "Nothing would have changed" is true only if every changed rule was evaluated. A rule that could
+//! not be is named instead, so that its silence is not mistaken for a result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_core::{
+    State,
+    id::{ResourceId, Tenant},
+    policy::{Effect, EvaluationErrorKind, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+};
+
+/// Why a replay cannot tell what a change to a rule would have done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SkipReason {
+    /// A replay does not know what was spent.
+    Throttle,
+    /// The outcome of a call depends on an argument that its event does not record.
+    UnrecordedArgument,
+    /// The outcome of a request depends on a part of its target that events do not record.
+    ShortenedTarget,
+    /// The rule covers a resource that does not exist yet, is about to change, or has moved.
+    Resource,
+    /// A request needs approval either way, but on other terms.
+    Approvers,
+}
+
+/// A rule without a verdict.
+#[derive(Debug, Clone, Copy)]
+pub struct SkippedRule {
+    pub reason: SkipReason,
+    /// Whether it is one of the proposed rules, rather than one that they remove.
+    pub is_proposed: bool,
+}
+
+/// The rules that differ between the two sides of a replay, and those without a verdict so far.
+#[derive(Debug, Default)]
+pub struct Skipped {
+    /// The rules that only the current policies have, and those that only the proposed ones have.
+    changed: [BTreeSet<RuleRef>; 2],
+    /// If both sides have a skipped rule at one position, this has the proposed one.
+    pub rules: BTreeMap<RuleRef, SkippedRule>,
+}
+
+const PROPOSED: usize = 1;
+
+impl Skipped {
+    /// Compares the current and the proposed state. `changed_resources` are about to change in ways
+    /// that neither state shows.
+    pub fn new(
+        states: [&State; 2],
+        tenant: Tenant,
+        changed_resources: &BTreeSet<ResourceId>,
+    ) -> Self {
+        let mut skipped = Self::default();
+
+        for (side, state) in states.into_iter().enumerate() {
+            for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
+                let other = states[1 - side].policies.get(&policy.id).map(AsRef::as_ref);
+
+                for (at, rule) in changed_rules(policy, other) {
+                    skipped.changed[side].insert(at);
+                    if rule.throttle().is_some() {
+                        skipped.add(side, at, SkipReason::Throttle);
+                    } else if covers_changing_resource(rule, state, changed_resources, side) {
+                        skipped.add(side, at, SkipReason::Resource);
+                    }
+                }
+            }
+        }
+        skipped
+    }
+
+    /// Withholds the verdict on those of `rules` that the change adds to `side`, or removes from it.
+    pub fn add_changed(&mut self, side: usize, rules: Vec<RuleRef>, reason: SkipReason) {
+        for at in rules {
+            if self.changed[side].contains(&at) {
+                self.add(side, at, reason);
+            }
+        }
+    }
+
+    /// Records what the decisions on one request do not show: that it is counted by other throttles,
+    /// or approved on other terms.
+    pub fn compare(&mut self, states: [&State; 2], results: &[PolicyResult; 2]) {
+        let is_denied =
+            results.iter().any(|result| matches!(result.decision, PolicyDecision::Deny(_)));
+        let is_held = results
+            .iter()
+            .all(|result| matches!(result.decision, PolicyDecision::RequireApproval(_)));
+
+        for (side, result) in results.iter().enumerate() {
+            let errors =
+                result.errors().filter(|error| error.kind == EvaluationErrorKind::NotRecorded);
+            self.add_changed(
+                side,
+                errors.map(|error| error.rule).collect(),
+                SkipReason::UnrecordedArgument,
+            );
+            if is_denied {
+                continue;
+            }
+
+            let others: Vec<&Effect> =
+                applied(states[1 - side], &results[1 - side]).map(|(_, effect)| effect).collect();
+            for (at, effect) in applied(states[side], result) {
+                match effect {
+                    _ if others.contains(&effect) => {}
+                    Effect::Throttle(_) => self.add(side, at, SkipReason::Throttle),
+                    Effect::RequireApproval(_) if is_held => {
+                        self.add(side, at, SkipReason::Approvers)
+                    }
+                    Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) => {}
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, side: usize, at: RuleRef, reason: SkipReason) {
+        let new = SkippedRule { reason, is_proposed: side == PROPOSED };
+        let known = self.rules.entry(at).or_insert(new);
+        if new.is_proposed && !known.is_proposed {
+            *known = new;
+        }
+    }
+}
+
+/// Returns the rules of `policy` that its `other` version does not apply in the same way.
+fn changed_rules<'a>(policy: &'a Policy, other: Option<&Policy>) -> Vec<(RuleRef, &'a Rule)> {
+    let other = other.filter(|other| other.is_active);
+    if other == Some(policy) {
+        return Vec::new();
+    }
+
+    let mut changed = Vec::new();
+    for (rule, index) in policy.rules.iter().zip(0..) {
+        // Call rules ignore priority.
+        let is_kept = other.is_some_and(|other| {
+            other.rules.contains(rule)
+                && (rule.tools.is_some() || other.priority == policy.priority)
+        });
+        if !is_kept {
+            changed.push((RuleRef { policy: policy.id, rule: index }, rule));
+        }
+    }
+    changed
+}
+
+fn covers_changing_resource(
+    rule: &Rule,
+    state: &State,
+    changed_resources: &BTreeSet<ResourceId>,
+    side: usize,
+) -> bool {
+    let Some(named) = &rule.resources else {
+        return rule.tools.is_some() && !changed_resources.is_empty();
+    };
+
+    named.iter().any(|id| {
+        changed_resources.contains(id) || side == PROPOSED && state.resources.get(id).is_none()
+    })
+}
+
+/// Returns the throttles and approval rules in `result`, with their effects.
+fn applied<'a>(
+    state: &'a State,
+    result: &'a PolicyResult,
+) -> impl Iterator<Item = (RuleRef, &'a Effect)> {
+    let approvals = match &result.decision {
+        PolicyDecision::RequireApproval(rules) => rules.as_slice(),
+        PolicyDecision::Allow(_) | PolicyDecision::Deny(_) => &[],
+    };
+
+    let rules = result.throttles.iter().map(|charge| charge.rule).chain(approvals.iter().copied());
+    rules.filter_map(|at| Some((at, &state.policies.rule_at(at)?.effect)))
+}
