@@ -117,6 +117,11 @@ export function Card({ approval, hasLeft = false, recent, menu, children }: Prop
       <Requested of={approval} title={isOpen ? offer : "What it requested"} />
       <Text c="dimmed" component="div" className="grounds">
         <Requirements of={approval} />
+        {approval.evaluation_error && (
+          <div>
+            <b>A rule applies only because it could not be evaluated:</b> {approval.evaluation_error.detail}.
+          </div>
+        )}
         {(status === "pending" || children) && recent.isSuccess && todaysDecisions(approval, recent.data)}
       </Text>
       {children}

@@ -60,13 +60,12 @@ const DENIALS: Record<Effect, string> = {
     "requires an approval this request could not get: either nobody could confirm it, or other rules require a different approval.",
 };
 
-const BAD_COST =
-  "denied this call: its cost was missing, negative or a fraction, or it matched more budgets than one call may.";
-
 function verdictOf(event: Stopped, rule: Rule | undefined): string {
+  const error = event.data.evaluation_error;
+  if (error) return `could not be evaluated, and therefore matched: ${error.detail}.`;
   if (event.event === "approval.requested") return "held this request for approval.";
   const wait = event.data.retry_after;
-  if (event.data.reason !== "policy_throttled") return rule?.cost ? BAD_COST : DENIALS[rule?.effect ?? "deny"];
+  if (event.data.reason !== "policy_throttled") return DENIALS[rule?.effect ?? "deny"];
   const verdict = rule?.cost ? "denied this call for exceeding its budget." : "had reached its limit.";
   return wait === undefined ? verdict : `${verdict} The agent could retry after ${duration(wait)}.`;
 }
@@ -106,7 +105,7 @@ function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: s
             </div>
             {rule && (
               <div className="quote">
-                <RuleLine rule={rule} />
+                <RuleLine rule={event.data.evaluation_error ? { ...rule, message: undefined } : rule} />
               </div>
             )}
             <Text c="dimmed" size="xs">
@@ -136,7 +135,8 @@ const REASONS: Record<string, string> = {
 };
 
 export function Cause({ event, log }: { event: Stopped; log: Log }) {
-  const { agent_id, policy_id, data } = event;
+  const { agent_id, data } = event;
+  const { policy_id, rule } = data.evaluation_error ?? { policy_id: event.policy_id, rule: data.rule };
   const explanation = isDenial(event) && REASONS[event.data.reason];
   const { scope, target_service, tool } = data;
   const ttl = "ttl" in data && !tool ? String(data.ttl) : undefined;
@@ -148,8 +148,8 @@ export function Cause({ event, log }: { event: Stopped; log: Log }) {
   );
   return (
     <Panel title={isDenial(event) ? "Why it was denied" : "Why it needed approval"} action={!explanation && retry}>
-      {!explanation && policy_id && data.rule !== null ? (
-        <DecidingRule event={event} policy={policy_id} index={data.rule} log={log} />
+      {!explanation && policy_id && rule !== null ? (
+        <DecidingRule event={event} policy={policy_id} index={rule} log={log} />
       ) : (
         <Text>
           {explanation ||

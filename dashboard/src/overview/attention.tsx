@@ -121,6 +121,29 @@ const blockedCalls = ({ groups }: Stats) =>
       </Item>
     ));
 
+function EvaluationErrors({ policy: { key, evaluation_errors } }: { policy: Stats["groups"][number] }) {
+  const search = { about: key, event: `${ALL_DENIALS},approval.requested` };
+  const query = { ...search, order: "desc", limit: 20 } as const;
+  const events = useGet("/v1/audit", { query }, { extra: "the latest evaluation errors" }).data?.data ?? [];
+  const [latest] = events.flatMap(({ seq, data }) =>
+    "evaluation_error" in data && data.evaluation_error ? { seq, ...data.evaluation_error } : [],
+  );
+  const link: LinkProps = latest
+    ? { to: "/audit/$id", params: { id: String(latest.seq) } }
+    : { to: "/policies/$id", params: { id: key } };
+  return (
+    <Item icon={IconAlertTriangle} verb="Inspect" link={link}>
+      A rule of <Name id={key} /> could not be evaluated for <b>{count(evaluation_errors, "request")}</b> in the last 24
+      hours{latest && `: ${latest.detail}`}
+    </Item>
+  );
+}
+
+const evaluationErrors = ({ groups }: Stats) =>
+  groups
+    .filter(({ evaluation_errors }) => evaluation_errors > 0)
+    .map((policy) => <EvaluationErrors key={`errors ${policy.key}`} policy={policy} />);
+
 const webhooks = ({ data }: { data: Schema<"Webhook">[] }) =>
   data
     .filter(({ failing_since, enabled, disabled_reason }) =>
@@ -241,6 +264,7 @@ function truncated<Data>(rows: (data: Data) => ReactNode[], others: string, link
 }
 
 const LISTS = {
+  errors: truncated(evaluationErrors, "policies could not be evaluated", { to: "/policies" }),
   denials: truncated(denials, "agents were denied repeatedly", { to: "/audit", search: { event: "token.denied" } }),
   calls: truncated(blockedCalls, "agents had calls denied", { to: "/audit", search: { event: ALL_DENIALS } }),
   authFailures: truncated(authFailures, "agents had failed authentications", { to: "/agents" }),
@@ -284,6 +308,11 @@ export function Attention() {
   const sources = [
     rowsOf("the node", useGet("/readyz"), warnings),
     rowsOf("the approvals", useWaiting(), approvals),
+    rowsOf(
+      "the evaluation errors",
+      useStats({ group_by: "policy", order_by: "evaluation_errors", limit: ROWS_MAX + 1 }),
+      LISTS.errors,
+    ),
     rowsOf("the denials", useStats({ group_by: "agent", order_by: "denied", limit: ROWS_MAX + 1 }), LISTS.denials),
     rowsOf("the denied calls", useStats({ group_by: "agent", order_by: "calls", limit: GROUPS_MAX }), LISTS.calls),
     rowsOf("the failed authentications", useAuthFailures(), LISTS.authFailures),

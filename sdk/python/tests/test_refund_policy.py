@@ -144,7 +144,7 @@ def test_finance_approves_large_refunds_and_the_budget_caps_their_sum(
     refund: Refund, paid: list[int], node: DevNode, finance: AuthRAI
 ) -> None:
     assert refund(10000) == "Paid."
-    assert "cannot be charged" in refund(-99999)
+    assert "negative or too large for a cost" in refund(-99999)
 
     approval = approval_in(refund("14900"))
     with pytest.raises(PermissionDenied):

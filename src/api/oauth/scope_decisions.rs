@@ -4,7 +4,7 @@
 //! allowed subset of its scopes.
 
 use authrai_core::{
-    policy::PolicyDecision,
+    policy::PolicyResult,
     token::{Parties, TokenRequest},
 };
 use authrai_http::{app::App, problem::ApiResult};
@@ -18,6 +18,6 @@ pub async fn decide_scopes(
     app: &App,
     request: &TokenRequest,
     parties: &Parties,
-) -> ApiResult<Vec<(String, PolicyDecision)>> {
+) -> ApiResult<Vec<(String, PolicyResult)>> {
     Ok(Box::pin(app.policies.decide_each_scope(request, parties)).await?)
 }

@@ -132,7 +132,10 @@ async fn answer(
             (None, None) => denial::not_granted(agent),
             (None, Some(_)) => denial::by_rule(&client.view(app).state, rule),
         }),
-        TokenOutcome::Throttled(by) => Err(denial::by_throttle(&client.view(app).state, &by)),
+        TokenOutcome::Unevaluated(error) => Err(denial::by_evaluation_error(&error)),
+        TokenOutcome::Throttled(by, error) => {
+            Err(denial::by_throttle(&client.view(app).state, &by, error.as_deref()))
+        }
         TokenOutcome::Unlisted(name) => {
             Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
         }

@@ -25,7 +25,7 @@ use super::{
     audit::filter::one_tool,
     call_details::{Amount, AssumedArgument},
     description,
-    policy::approvers::Approvers,
+    policy::{approvers::Approvers, evaluation_error::EvaluationError},
     schema, target_of, time,
     token::details::shown,
 };
@@ -42,12 +42,17 @@ pub struct PendingApproval {
     pub approval_url: String,
     /// The deadline for approving the request and collecting the token.
     pub expires_at: schema::Timestamp,
+    /// Present if a rule requires the approval only because it could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub evaluation_error: Option<EvaluationError>,
 }
 
 impl From<&authrai_core::approval::Approval> for PendingApproval {
     fn from(approval: &authrai_core::approval::Approval) -> Self {
         Self {
             status: "pending_approval",
+            evaluation_error: approval.error.as_deref().map(Into::into),
             approval_id: schema::ApprovalId(approval.id.to_string()),
             approval_url: approval.url.clone(),
             expires_at: time(approval.expires_at),
@@ -321,6 +326,10 @@ pub struct Approval {
     pub approval_url: String,
     /// Who must approve, according to the matching rules. All requirements must be met.
     pub requirements: Vec<ApprovalRequirement>,
+    /// Present if a rule requires the approval only because it could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub evaluation_error: Option<EvaluationError>,
     /// The open requirements in words, or null if all are met.
     #[schema(required, examples("1 reviewer in dba"))]
     pub waiting_for: Option<String>,
@@ -382,6 +391,7 @@ impl Approval {
             rule: approval.rule.rule,
             approval_url: approval.url.clone(),
             requirements: progress.iter().map(Into::into).collect(),
+            evaluation_error: approval.error.as_deref().map(Into::into),
             waiting_for,
             reviews: reviews.collect(),
             asked_by: asked_by.into_iter().map(id).collect(),

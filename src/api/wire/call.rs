@@ -8,7 +8,7 @@ use authrai_core::{
     call::Call,
     id::{ApprovalId, Environment, OrgId},
     limits::SCOPES_MAX,
-    policy::RuleRef,
+    policy::{self, RuleRef},
     reply::Throttled,
     verify::VerifyRequest,
 };
@@ -18,7 +18,7 @@ use authrai_http::{
         request_body, rules,
     },
     limits::{ATTEMPT_ID_MAX_CHARS, ATTEMPT_ID_MIN_CHARS},
-    problem::denial::throttle_message,
+    problem::denial::{evaluation_error_message, throttle_message, unevaluated_throttle_message},
 };
 use authrai_token::call::ToolCall;
 use serde::Serialize;
@@ -27,7 +27,9 @@ use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
 use super::{
-    AN_ORGANIZATION_ID, environment, schema, time,
+    AN_ORGANIZATION_ID, environment,
+    policy::evaluation_error::EvaluationError,
+    schema, time,
     token::{scopes, target_service, verdict::ValidToken},
 };
 
@@ -167,6 +169,10 @@ pub struct DeniedCall {
     /// The ID of the policy that denied the call, or null.
     #[schema(required)]
     policy_id: Option<schema::PolicyId>,
+    /// Present if the call is denied because a rule could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    evaluation_error: Option<EvaluationError>,
 }
 
 /// A call that would exceed a budget. Nothing was charged.
@@ -183,6 +189,10 @@ pub struct ThrottledCall {
     remaining: u64,
     /// The ID of the policy with the budget.
     policy_id: schema::PolicyId,
+    /// Present if the budget applies only because its condition could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    evaluation_error: Option<EvaluationError>,
 }
 
 /// A call that has not run because it needs approval. Repeat it once it is approved.
@@ -197,6 +207,10 @@ pub struct PendingCall {
     approval_url: String,
     /// The deadline for approving and repeating the call.
     expires_at: schema::Timestamp,
+    /// Present if a rule requires the approval only because it could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    evaluation_error: Option<EvaluationError>,
 }
 
 impl<'a> CallDecision<'a> {
@@ -206,13 +220,33 @@ impl<'a> CallDecision<'a> {
 
     pub fn denied(message: impl Into<String>, rule: Option<RuleRef>) -> Self {
         let policy_id = rule.map(|rule| schema::PolicyId(rule.policy.to_string()));
-        Self::Denied(DeniedCall { decision: "denied", message: message.into(), policy_id })
+        Self::Denied(DeniedCall {
+            decision: "denied",
+            message: message.into(),
+            policy_id,
+            evaluation_error: None,
+        })
     }
 
-    pub fn throttled(state: &State, by: &Throttled) -> Self {
+    pub fn unevaluated(error: &policy::EvaluationError) -> Self {
+        Self::Denied(DeniedCall {
+            decision: "denied",
+            message: evaluation_error_message(error),
+            policy_id: Some(schema::PolicyId(error.rule.policy.to_string())),
+            evaluation_error: Some(error.into()),
+        })
+    }
+
+    pub fn throttled(
+        state: &State,
+        by: &Throttled,
+        error: Option<&policy::EvaluationError>,
+    ) -> Self {
         Self::Throttled(ThrottledCall {
             decision: "throttled",
-            message: throttle_message(state, by),
+            message: error
+                .map_or_else(|| throttle_message(state, by), unevaluated_throttle_message),
+            evaluation_error: error.map(Into::into),
             retry_after: by.retry_after_s,
             remaining: by.remaining,
             policy_id: schema::PolicyId(by.rule.policy.to_string()),
@@ -222,6 +256,7 @@ impl<'a> CallDecision<'a> {
     pub fn pending(approval: &Approval) -> Self {
         Self::Pending(PendingCall {
             decision: "pending",
+            evaluation_error: approval.error.as_deref().map(Into::into),
             approval_id: schema::ApprovalId(approval.id.to_string()),
             approval_url: approval.url.clone(),
             expires_at: time(approval.expires_at),

@@ -87,12 +87,13 @@ impl Source<'_> {
         let time = millis(&event["at"]).ok_or("it has no timestamp")?;
         let (actor_name, actor_type) = actor(&event["actor"]).ok_or("it has no actor")?;
         let (type_uid, type_name) = activity.event_type(class);
+        let data = &event["data"];
         let mut object = json!({
             "time": time,
             "type_uid": type_uid,
             "type_name": type_name,
             "message": format!("{actor_name} {}.", self.template()),
-            "status_detail": event["data"]["reason"],
+            "status_detail": data.pointer("/evaluation_error/detail").unwrap_or(&data["reason"]),
             "actor": { "user": user(&event["actor"]["id"], actor_type) },
             "metadata": {
                 "version": VERSION,

@@ -68,6 +68,7 @@ fn data(approval: &Approval) -> Data {
         "waiting_for": waiting_for(&progress),
         "expires_at": time(approval.expires_at),
     }));
+    data.extend(approval.error.as_ref().map(|error| error.event_field()));
     if let Some(call) = &approval.call {
         data.extend(call.data());
         data.insert("call_hash".into(), call.hash().into());

@@ -16,7 +16,7 @@ use crate::{
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     person::OnBehalfOf,
-    policy::RuleRef,
+    policy::{EvaluationError, RuleRef},
     token::TokenFingerprint,
 };
 
@@ -61,6 +61,8 @@ pub struct Approval {
     pub single_use: bool,
     /// Who must approve, according to the rules. Never empty, and all must be met.
     pub requirements: Vec<Requirement>,
+    /// Why one of the rules could not be evaluated, if that is why it requires the approval.
+    pub error: Option<Arc<EvaluationError>>,
     /// The requesters' secret holders, none of whom may review the request.
     pub requesters: SecretHolders,
     /// The reviews so far, at most [`limits::REVIEWS_MAX`].

@@ -92,6 +92,7 @@ const TEXTS_OR_NULL: Type = Nullable(&TEXTS);
 const TIME_OR_NULL: Type = Nullable(&Time);
 const INTEGER_OR_NULL: Type = Nullable(&Integer);
 const ASKED: Type = Optional(&Record(&Asked));
+const UNEVALUATED: Type = Optional(&Record(&Unevaluated));
 const KEYS: Type = List(&Record(&KeyName));
 
 const AN_AGENT: &[Member] = &[("agent_id", Text)];
@@ -134,6 +135,8 @@ shapes! {
         on_approval: Optional(&TEXTS), has_asserted_scope: Optional(&Boolean), changes_target: Optional(&Boolean),
         is_target_shortened: Optional(&Boolean), approval_id: Optional(&Text),
     }
+    /// Why a rule could not be evaluated, and therefore matched. `argument` is spelled as in the rule, and no field contains a value from the request.
+    Unevaluated { policy_id: Text, rule: Integer, kind: Text, argument: TEXT_OR_NULL, detail: Text }
     /// The fields of a tool call. `arguments` has only those that the resource lists in `audit_arguments`. `is_client_unverified` marks a client that registered itself and chose its own `client_name`.
     CallFields {
         tool: Optional(&Text), call_hash: Optional(&Text), arguments: Optional(&Object),
@@ -145,8 +148,9 @@ shapes! {
         tool: Text, scope: TEXTS, target_service: Text, subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         rule: INTEGER_OR_NULL, approval_id: Optional(&Text), approved_by: Optional(&TEXTS), request: ASKED,
     }
-    /// `count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
+    /// `count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     CallDenied about A_DENIED_CALL extends CallFields {
+        evaluation_error: UNEVALUATED,
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: ASKED,
@@ -160,9 +164,9 @@ shapes! {
         trusted_issuer_id: TEXT_OR_NULL, identity_provider_id: Optional(&Text), grant_id: Optional(&Text),
         approval_id: Optional(&Text), approved_by: Optional(&TEXTS), single_use: Optional(&Boolean), request: ASKED,
     }
-    /// `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
+    /// `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     TokenDenied about A_DENIAL extends CallFields {
-        act: Optional(&Schema("Act")), grant_id: Optional(&Text),
+        evaluation_error: UNEVALUATED, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, client_auth: Text, grant_type: TEXT_OR_NULL, request: ASKED,
@@ -178,6 +182,7 @@ shapes! {
     RequirementProgress { approvers: Schema("Approvers"), rules: List(&Record(&RequiringRule)), approved_by: TEXTS, missing: Integer }
     /// A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token.
     Approval about AN_APPROVAL extends CallFields {
+        evaluation_error: UNEVALUATED,
         approval_id: Text, status: Text, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         single_use: Boolean, rule: Integer, requirements: List(&Record(&RequirementProgress)), waiting_for: TEXT_OR_NULL,
         expires_at: Time,

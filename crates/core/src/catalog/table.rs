@@ -65,7 +65,8 @@ event_types! {
             sentence(denied, Bad, "{agent_id} was denied [{data.tool:code}|{data.scope:code}|a token][ at {data.target_service}]\
                 [{data.last_at:if} {data.count:count more time}]\
                 [ by {policy_id}|, because it may not use that {data.rejected:words}|{data.scope:if}, because no rule allows it]\
-                [{data.retry_after:if}, for asking too often]"),
+                [{data.retry_after:if}, for asking too often]\
+                [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]"),
             ocsf(Logon, Low, "was denied a token for {agent_id}", Failure);
         "call.allowed": CallAllowed,
             sentence(called, Good, caller!("called [{data.tool:code}|a tool]\
@@ -75,7 +76,8 @@ event_types! {
             sentence(denied, Bad, caller!("was denied [{data.tool:code}|a call]\
                 [ ({data.arguments:pairs})][ at {data.target_service}][{data.last_at:if} {data.count:count more time}]\
                 [ by {policy_id}|{data.rejected:is tool}, because the resource has no such tool|, because of its {data.rejected:words}]\
-                [{data.retry_after:if}, for exceeding a budget]")),
+                [{data.retry_after:if}, for exceeding a budget]\
+                [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]")),
             ocsf(Other("Call"), Low, "was denied a call for {agent_id}", Failure);
         "token.consumed": TokenConsumed,
             sentence(used, Neutral, "{agent_id} redeemed a single-use token"),
@@ -105,7 +107,8 @@ event_types! {
     EntityManagement(Entity::many("Approval", "approval_id")) => {
         "approval.requested": ApprovalRequested,
             sentence(waiting, Waiting, caller!("asked for approval of [{data.tool:code}|{data.scope:code}|a token]\
-                [ ({data.arguments:pairs})] at {data.target_service}")),
+                [ ({data.arguments:pairs})] at {data.target_service}\
+                [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]")),
             ocsf(Create, Informational, "requested the approval {approval_id} for {agent_id}");
         "approval.reviewed": Approval,
             sentence(waiting, Waiting, "{actor} reviewed [{data.tool:code}|{data.scope:code}|a token] for {agent_id}, \

@@ -72,7 +72,15 @@ pub(crate) fn some_settings() -> Settings {
 }
 
 pub(crate) fn an_approval() -> Approval {
+    let error = crate::policy::EvaluationError {
+        rule: a_rule_ref(),
+        kind: crate::policy::EvaluationErrorKind::Missing,
+        argument: Some("a".into()),
+        detail: "d".into(),
+    };
+
     Approval {
+        error: Some(error.into()),
         id: ApprovalId::from_ulid(1),
         tenant: Tenant::live(org(1)),
         agent: agent(1),

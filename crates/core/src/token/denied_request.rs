@@ -10,6 +10,7 @@ use crate::{
     audited::{object, without_secrets},
     capacity::{budgets::Budget, requester::Requester},
     id::{AgentId, Tenant},
+    policy::EvaluationError,
 };
 
 /// A denied token request or call.
@@ -31,6 +32,8 @@ pub struct Denial {
     /// How the token was requested.
     pub provenance: Arc<Provenance>,
     pub reason: DenialReason,
+    /// Why the rule could not be evaluated, if that is why it denies or throttles the request.
+    pub error: Option<Arc<EvaluationError>>,
     pub request: RequestId,
     pub at: Millis,
 }
@@ -55,7 +58,9 @@ impl Denial {
         }
         data.extend(self.provenance.data(self.ttl_s));
         data.extend(self.provenance.call.iter().flat_map(|call| call.shared_data()));
+        data.extend(self.error.as_deref().map(EvaluationError::event_field));
         data.extend(object(match self.reason {
+            DenialReason::Policy(_) if self.error.is_some() => json!({ "reason": "evaluation_error" }),
             DenialReason::Policy(_) => json!({ "reason": "policy_denied" }),
             DenialReason::Throttled(_) => json!({ "reason": "policy_throttled" }),
             DenialReason::NotAllowed(part) => {

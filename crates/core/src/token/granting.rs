@@ -147,6 +147,7 @@ impl Granting<'_> {
             call: self.request.call().cloned(),
             single_use: checked.single_use,
             requirements: terms.requirements,
+            error: self.evaluation.result.approval_error().cloned(),
             requesters: checked.requesters(state),
             reviews: Vec::new(),
             url: String::new(),
@@ -295,7 +296,14 @@ impl Granting<'_> {
         checked: &Checked<'_>,
         reason: DenialReason,
     ) -> Decided<TokenReply> {
+        let error = self.evaluation.result.denial_error(reason);
+        let reason = match (reason, error) {
+            (DenialReason::NotAllowed(_), Some(error)) => DenialReason::Policy(Some(error.rule)),
+            _ => reason,
+        };
+
         let denial = Denial {
+            error: error.cloned(),
             tenant: self.agent.tenant,
             caller: self.caller.party(),
             agent: self.agent.id,

@@ -63,6 +63,7 @@ impl Decide for RecordRejection {
             intent: request.intent().map(str::to_owned),
             provenance,
             reason: self.reason,
+            error: None,
             request: self.id,
             at,
         };

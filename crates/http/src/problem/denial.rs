@@ -5,16 +5,15 @@ use authrai_core::{
     State,
     id::{AgentId, Tenant},
     limits,
-    policy::{Effect, Rule, RuleRef},
+    policy::{Effect, EvaluationError, Rule, RuleRef},
     protected_resource::{Exclusion, Unit},
     reply::Throttled,
     token::{Parties, Rejected, RequestRef, TokenRequest},
 };
 use authrai_policy::Baseline;
-use authrai_token::visible::VISIBLE_MAX_BYTES;
 
 use super::{
-    Code, Problem,
+    Code, Extension, Problem,
     error::{policy_denied, policy_throttled},
 };
 
@@ -75,8 +74,36 @@ pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
     preceded_by(message, policy_denied(rule))
 }
 
-/// Returns the error for a throttled token request.
-pub fn by_throttle(state: &State, by: &Throttled) -> Problem {
+/// Returns the error for a token that is denied because a rule could not be evaluated.
+pub fn by_evaluation_error(error: &EvaluationError) -> Problem {
+    let RuleRef { policy, rule } = error.rule;
+    let detail = format!(
+        "This token is denied because rule {rule} of the policy {policy} could not be evaluated: {}.",
+        error.detail
+    );
+    Code::POLICY_DENIED.problem(detail).with(Extension::Policy(policy))
+}
+
+/// Tells the model that its call is denied because a rule could not be evaluated.
+pub fn evaluation_error_message(error: &EvaluationError) -> String {
+    format!("This call is denied because a rule could not be evaluated: {}.", error.detail)
+}
+
+/// Tells the model that a budget applies only because its condition could not be evaluated.
+pub fn unevaluated_throttle_message(error: &EvaluationError) -> String {
+    format!(
+        "This request exceeds a limit that applies because its rule could not be evaluated: {}.",
+        error.detail
+    )
+}
+
+/// Returns the error for a throttled token request. `error` is why the throttle applies, if it could
+/// not be evaluated.
+pub fn by_throttle(state: &State, by: &Throttled, error: Option<&EvaluationError>) -> Problem {
+    if let Some(error) = error {
+        return preceded_by(Some(unevaluated_throttle_message(error)), policy_throttled(by));
+    }
+
     let is_explained = |rule: &&Rule| rule.message.is_some() || rule.tools.is_some();
     let message =
         state.policies.rule_at(by.rule).filter(is_explained).map(|_| throttle_message(state, by));
@@ -98,16 +125,13 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
         return "The caller is not allowed to make this call.".to_owned();
     };
     match (&rule.effect, &rule.message) {
-        (Effect::Throttle(throttle), _) if let Some(cost) = &throttle.cost => format!(
-            "This call is denied because it cannot be charged to its budget: {cost} must be a \
-             whole number and not negative, and read only from the {} KiB of arguments that rules see.",
-            VISIBLE_MAX_BYTES / 1024
+        (Effect::Throttle(_), _) => format!(
+            "This call is denied because it matches more than {} throttles.",
+            limits::THROTTLES_PER_EVALUATION_MAX
         ),
         (Effect::RequireApproval(_), _) => NO_SUBJECT.to_owned(),
         (_, Some(message)) => message.clone(),
-        (Effect::Allow(_) | Effect::Deny(()) | Effect::Throttle(_), None) => {
-            "A policy denies this call.".to_owned()
-        }
+        (Effect::Allow(_) | Effect::Deny(()), None) => "A policy denies this call.".to_owned(),
     }
 }
 

@@ -232,7 +232,8 @@ schemas! {
     /// The limit that stopped a replay.
     ReplayStopReason(Word) = words(["limit", "time"]);
     /// Why a replay cannot evaluate a rule.
-    SkipReason(Word) = words(["throttle"]);
+    EvaluationErrorKind(Word) = words(authrai_core::policy::EvaluationErrorKind::ALL.map(authrai_core::policy::EvaluationErrorKind::as_str));
+    SkipReason(Word) = words(["throttle", "unrecorded_argument", "shortened_target", "resource", "approvers"]);
     /// How a throttle groups tokens for counting.
     Per(Word) = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
     /// A rule's priority. The highest priority wins.

@@ -86,7 +86,8 @@ pub async fn scopes(
             unknown_groups,
         }
     };
-    Ok(decide_scopes(app, &token, &parties).await?.into_iter().map(offered).collect())
+    let results = decide_scopes(app, &token, &parties).await?;
+    Ok(results.into_iter().map(|(scope, result)| offered((scope, result.decision))).collect())
 }
 
 /// Returns the requested or default scopes that the resource defines and the agent may use.

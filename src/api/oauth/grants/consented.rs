@@ -190,11 +190,19 @@ async fn allowed_part(
         // The whole request is denied, and recorded like any other denial.
         return Ok(token);
     }
-    let decisions = decide_scopes(request.app, &token, &parties).await?;
-    let rule = decisions.first().and_then(|(_, decision)| decision.rule());
+    let results = decide_scopes(request.app, &token, &parties).await?;
+    let rule = results.first().and_then(|(_, result)| result.decision.rule());
     let allowed =
-        decisions.into_iter().filter(|(_, decision)| matches!(decision, PolicyDecision::Allow(_)));
-    let scope: Vec<String> = allowed.map(|(scope, _)| scope).collect();
+        results.iter().filter(|(_, result)| matches!(result.decision, PolicyDecision::Allow(_)));
+    let mut scope: Vec<String> = allowed.map(|(scope, _)| scope.clone()).collect();
+
+    if scope.is_empty() {
+        // A request for just this scope is denied and recorded with the evaluation error.
+        let unevaluated = results.iter().find(|(_, result)| {
+            matches!(result.decision, PolicyDecision::Deny(_)) && result.error.is_some()
+        });
+        scope.extend(unevaluated.map(|(scope, _)| scope.clone()));
+    }
     if scope.is_empty() {
         Box::pin(rejections::record(request, client, token, DenialReason::Policy(rule))).await;
         let message = "has no scope that the policies allow this client for this person without an approval; \

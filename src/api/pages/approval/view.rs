@@ -61,6 +61,9 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Availab
         (outcome(state, approval, status, missing))
         (facts(state, approval))
         (requirements::list(state, &progress, status))
+        @if let Some(error) = &approval.error {
+            p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
+        }
         @if let Some(earlier) = earlier { p.muted { (earlier) } }
         @if status == ApprovalStatus::Pending { (obstacle(choices, missing)) }
         (details::cards(&CallDetails::of(state, approval)))

@@ -105,7 +105,10 @@ async fn decide(
         CallOutcome::Denied(rule) => {
             CallDecision::denied(call_message(&latest().state, rule), rule)
         }
-        CallOutcome::Throttled(by) => CallDecision::throttled(&latest().state, &by),
+        CallOutcome::Unevaluated(error) => CallDecision::unevaluated(&error),
+        CallOutcome::Throttled(by, error) => {
+            CallDecision::throttled(&latest().state, &by, error.as_deref())
+        }
         CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
         CallOutcome::NotAllowed(part) => {
             let hidden = hidden_tool(&latest().state, token.tenant, RequestRef::Call(&request));

@@ -160,7 +160,10 @@ async fn issue(
         }
         TokenOutcome::Pending(approval) => Ok(pending(approval.as_ref().into(), index)),
         TokenOutcome::Denied(rule) => Err(denial::by_rule(&caller.view().state, rule)),
-        TokenOutcome::Throttled(by) => Err(denial::by_throttle(&caller.view().state, &by)),
+        TokenOutcome::Unevaluated(error) => Err(denial::by_evaluation_error(&error)),
+        TokenOutcome::Throttled(by, error) => {
+            Err(denial::by_throttle(&caller.view().state, &by, error.as_deref()))
+        }
         TokenOutcome::Unlisted(name) => {
             Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
         }

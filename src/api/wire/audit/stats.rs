@@ -151,6 +151,9 @@ pub struct Counts {
     pub calls_throttled: u64,
     /// The number of calls held for approval. Repeating a pending call does not count again.
     pub calls_held: u64,
+    /// The number of token requests and calls that were denied, throttled or held by a rule that
+    /// could not be evaluated. The other counts include them.
+    pub evaluation_errors: u64,
 }
 
 impl From<stats::Counts> for Counts {
@@ -163,8 +166,18 @@ impl From<stats::Counts> for Counts {
             calls_denied,
             calls_throttled,
             calls_held,
+            evaluation_errors,
         } = counts;
-        Self { issued, denied, revoked, calls_allowed, calls_denied, calls_throttled, calls_held }
+        Self {
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        }
     }
 }
 

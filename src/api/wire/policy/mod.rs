@@ -2,6 +2,7 @@
 
 pub mod approvers;
 pub mod change;
+pub mod evaluation_error;
 pub mod finding;
 pub mod of_agent;
 pub mod references;

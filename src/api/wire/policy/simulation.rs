@@ -376,31 +376,39 @@ fn outcome(
         return (deny, None, Some(name.to_string()));
     }
     if let Some(by) = state.throttled(at, &explained.agent, person, result) {
-        let message = match has_token {
-            true => denial::throttle_message(state, &by),
-            false => denial::by_throttle(state, &by).detail.into(),
+        let error = result.denial_error(DenialReason::Throttled(by)).map(AsRef::as_ref);
+        let message = match error {
+            _ if !has_token => denial::by_throttle(state, &by, error).detail.into(),
+            Some(error) => denial::unevaluated_throttle_message(error),
+            None => denial::throttle_message(state, &by),
         };
         return (throttle, Some(by.rule), Some(message));
     }
-    let rule = match result.decision {
+
+    let reason = match result.decision {
         PolicyDecision::Allow(rule) => return (allow, rule, None),
-        PolicyDecision::Deny(rule) => rule,
+        PolicyDecision::Deny(rule) => DenialReason::Policy(rule),
         PolicyDecision::RequireApproval(rules) => {
             match state.policies.unapprovable(&rules, person.is_some()) {
-                Some(DenialReason::NotAllowed(part)) => {
-                    return (deny, None, Some(denial::not_allowed(part)));
-                }
-                Some(reason) => reason.rule(),
+                Some(reason) => reason,
                 None if request.call().iter().all(|call| call.is_reviewable()) => {
                     return (require_approval, Some(rules.first()), None);
                 }
-                None => return (deny, None, Some(denial::not_allowed(Rejected::Arguments))),
+                None => DenialReason::NotAllowed(Rejected::Arguments),
             }
         }
     };
-    let message = match request {
-        RequestRef::Call(_) => denial::call_message(state, rule),
-        RequestRef::Token(request) => denial::denied(state, request, parties, rule).detail.into(),
+
+    let error = result.denial_error(reason);
+    let rule = reason.rule().or(error.map(|error| error.rule));
+    let message = match (error, reason, request) {
+        (Some(error), _, RequestRef::Call(_)) => denial::evaluation_error_message(error),
+        (Some(error), _, RequestRef::Token(_)) => denial::by_evaluation_error(error).detail.into(),
+        (None, DenialReason::NotAllowed(part), _) => denial::not_allowed(part),
+        (None, _, RequestRef::Call(_)) => denial::call_message(state, rule),
+        (None, _, RequestRef::Token(request)) => {
+            denial::denied(state, request, parties, rule).detail.into()
+        }
     };
     (deny, rule, Some(message))
 }

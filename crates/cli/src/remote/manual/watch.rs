@@ -123,6 +123,7 @@ impl Prompt {
             ("derived from", &request["parent_token_id"]),
             ("can be passed to", &request["may_act"]),
             ("requested by", &approval["asked_by"]),
+            ("could not evaluate", &approval["evaluation_error"]["detail"]),
             ("waiting for", &approval["waiting_for"]),
             ("valid for", &json!(request["ttl"].as_u64().map(units::duration))),
             ("single use", &json!((request["single_use"] == true).then_some("yes"))),

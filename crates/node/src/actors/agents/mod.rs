@@ -38,6 +38,7 @@ use authrai_core::{
     Rejection,
     call::CallRequest,
     id::OrgId,
+    policy::PolicyResult,
     protected_resource::UnlistedName,
     reply::TokenReply,
     token::{DenialReason, RecordRejection, Request, RequestRef, TokenRequest},
@@ -59,6 +60,8 @@ struct Decided {
     reply: TokenReply,
     token: Option<ReplySecret>,
     unlisted: Option<UnlistedName>,
+    /// The proposed result, if it has evaluation errors. The reply only names the rule.
+    failed: Option<PolicyResult>,
 }
 
 /// A handle to the agents actor.
@@ -98,8 +101,8 @@ impl Agents {
     ) -> ProposalResult<TokenOutcome> {
         let call = request.call.clone();
         self.decide(&context, &Request::Token(request)).await?.try_map(
-            |Decided { reply, token, unlisted }| {
-                TokenOutcome::of(reply, unlisted, |granted| {
+            |Decided { reply, token, unlisted, failed }| {
+                TokenOutcome::of(reply, unlisted, failed.as_ref(), |granted| {
                     let TokenReply::Issued(details) = granted else { return None };
                     let token = token.unwrap_or_default();
                     let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
@@ -123,7 +126,7 @@ impl Agents {
     ) -> ProposalResult<CallOutcome> {
         let _share = self.admission.enter_caller(context.org, caller).await?;
         self.decide(&context, &Request::Call(request)).await?.try_map(|decided| {
-            CallOutcome::of(decided.reply, decided.unlisted, |granted| {
+            CallOutcome::of(decided.reply, decided.unlisted, decided.failed.as_ref(), |granted| {
                 let TokenReply::Admitted(admission) = granted else { return None };
                 Some(admission)
             })
@@ -179,13 +182,16 @@ impl Agents {
     ) -> ProposalResult<Decided> {
         let mut evaluated = self.evaluate(request).await?;
         let unlisted = evaluated.unlisted.take();
+        let result = &evaluated.evaluation.result;
+        let failed = result.errors().next().map(|_| result.clone());
+
         let completed = call(&self.slot, |reply| {
             let (permit, since, context) = (permit.clone(), Instant::now(), context.clone());
             let request = PendingRequest { permit, since, context, evaluated, reply };
             AgentsMessage::Token(Box::new(request))
         })
         .await??;
-        completed.try_map(|(reply, token)| Ok(Decided { reply, token, unlisted }))
+        completed.try_map(|(reply, token)| Ok(Decided { reply, token, unlisted, failed }))
     }
 
     async fn evaluate(&self, request: &Request) -> Result<Evaluated, CommandError> {

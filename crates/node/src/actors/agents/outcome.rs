@@ -5,10 +5,10 @@ use std::sync::Arc;
 use authrai_core::{
     approval::Approval,
     call::{Admission, Call},
-    policy::RuleRef,
+    policy::{EvaluationError, PolicyResult, RuleRef},
     protected_resource::UnlistedName,
     reply::{Throttled, TokenReply},
-    token::{Rejected, TokenDetails},
+    token::{DenialReason, Rejected, TokenDetails},
 };
 use zeroize::Zeroizing;
 
@@ -21,8 +21,10 @@ pub enum RequestOutcome<T> {
     Pending(Arc<Approval>),
     /// Denied by this rule, or by default if `None`.
     Denied(Option<RuleRef>),
-    /// Denied by this throttle.
-    Throttled(Throttled),
+    /// Denied because a rule could not be evaluated.
+    Unevaluated(Arc<EvaluationError>),
+    /// Denied by this throttle. With an error, it applies only because it could not be evaluated.
+    Throttled(Throttled, Option<Arc<EvaluationError>>),
     /// Denied regardless of the policies, because of this part of the request.
     NotAllowed(Rejected),
     /// Denied because the tool does not declare this argument.
@@ -45,10 +47,12 @@ pub struct SignedToken {
 }
 
 impl<T> RequestOutcome<T> {
-    /// Converts the core's reply. `granted` converts a grant of the expected kind.
+    /// Converts the core's reply. `granted` converts a grant of the expected kind. `failed` is the
+    /// result that was proposed, if it has evaluation errors.
     pub(super) fn of(
         reply: TokenReply,
         unlisted: Option<UnlistedName>,
+        failed: Option<&PolicyResult>,
         granted: impl FnOnce(TokenReply) -> Option<T>,
     ) -> Result<Self, CommandError> {
         Ok(match reply {
@@ -58,12 +62,22 @@ impl<T> RequestOutcome<T> {
                 Self::Granted(granted(reply).ok_or_else(wrong)?)
             }
             TokenReply::Pending(approval) => Self::Pending(approval),
-            TokenReply::Denied(rule) => Self::Denied(rule),
-            TokenReply::Throttled(by) => Self::Throttled(by),
+            TokenReply::Denied(rule) => error_behind(failed, DenialReason::Policy(rule))
+                .map_or(Self::Denied(rule), Self::Unevaluated),
+            TokenReply::Throttled(by) => {
+                Self::Throttled(by, error_behind(failed, DenialReason::Throttled(by)))
+            }
             TokenReply::NotAllowed(Rejected::ArgumentName) if let Some(name) = unlisted => {
                 Self::Unlisted(name)
             }
             TokenReply::NotAllowed(part) => Self::NotAllowed(part),
         })
     }
+}
+
+fn error_behind(
+    failed: Option<&PolicyResult>,
+    reason: DenialReason,
+) -> Option<Arc<EvaluationError>> {
+    failed?.denial_error(reason).cloned()
 }

@@ -26,11 +26,13 @@ pub enum Ranking {
     Denied,
     /// Calls, whatever their decision.
     Calls,
+    /// Requests for which a rule could not be evaluated.
+    EvaluationErrors,
 }
 
 impl Ranking {
     /// All rankings.
-    pub const ALL: [Self; 3] = [Self::Issued, Self::Denied, Self::Calls];
+    pub const ALL: [Self; 4] = [Self::Issued, Self::Denied, Self::Calls, Self::EvaluationErrors];
 
     /// Returns the ranking's query parameter value.
     pub const fn as_str(self) -> &'static str {
@@ -38,6 +40,7 @@ impl Ranking {
             Self::Issued => "issued",
             Self::Denied => "denied",
             Self::Calls => "calls",
+            Self::EvaluationErrors => "evaluation_errors",
         }
     }
 
@@ -47,6 +50,7 @@ impl Ranking {
             Self::Issued => [issued, denied, revoked],
             Self::Denied => [denied, issued, revoked],
             Self::Calls => [counts.calls(), issued, denied],
+            Self::EvaluationErrors => [counts.evaluation_errors, denied, issued],
         })
     }
 }
@@ -65,7 +69,7 @@ pub struct Tally {
 impl Tally {
     /// The empty tally.
     pub(super) const EMPTY: Self =
-        Self { counts: Counts::from_array([0; 7]), first_at: Millis::MAX, last_at: 0 };
+        Self { counts: Counts::from_array([0; 8]), first_at: Millis::MAX, last_at: 0 };
 
     pub(super) fn add(&mut self, other: Self) {
         self.counts += other.counts;

@@ -49,18 +49,18 @@ struct Event {
 /// Pairs of events have the same time, and two months pass after event 300.
 fn event(n: u64) -> Event {
     let (name, counts) = match n % 17 {
-        0 => ("token.revoked", [0, 0, 1, 0, 0, 0, 0]),
-        1 => ("agent.tokens_revoked", [0, 0, n % 3, 0, 0, 0, 0]),
-        2 => ("approval.approved", [0; 7]),
-        3..=5 => ("token.denied", [0, 1, 0, 0, 0, 0, 0]),
-        6..=9 => ("token.issued", [1, 0, 0, 0, 0, 0, 0]),
-        10 => ("token.issued", [1, 0, 0, 1, 0, 0, 0]),
-        11 => ("token.denied", [0, 2, 0, 0, 2, 0, 0]),
-        12 => ("token.denied", [0, 1, 0, 0, 0, 1, 0]),
-        13 => ("call.allowed", [0, 0, 0, 1, 0, 0, 0]),
-        14 => ("call.denied", [0, 0, 0, 0, 1, 0, 0]),
-        15 => ("call.denied", [0, 0, 0, 0, 0, 3, 0]),
-        _ => ("approval.requested", [0, 0, 0, 0, 0, 0, n % 2]),
+        0 => ("token.revoked", [0, 0, 1, 0, 0, 0, 0, 0]),
+        1 => ("agent.tokens_revoked", [0, 0, n % 3, 0, 0, 0, 0, 0]),
+        2 => ("approval.approved", [0; 8]),
+        3..=5 => ("token.denied", [0, 1, 0, 0, 0, 0, 0, 0]),
+        6..=9 => ("token.issued", [1, 0, 0, 0, 0, 0, 0, 0]),
+        10 => ("token.issued", [1, 0, 0, 1, 0, 0, 0, 0]),
+        11 => ("token.denied", [0, 2, 0, 0, 2, 0, 0, 0]),
+        12 => ("token.denied", [0, 1, 0, 0, 0, 1, 0, 0]),
+        13 => ("call.allowed", [0, 0, 0, 1, 0, 0, 0, 0]),
+        14 => ("call.denied", [0, 0, 0, 0, 1, 0, 0, n % 2]),
+        15 => ("call.denied", [0, 0, 0, 0, 0, 3, 0, 0]),
+        _ => ("approval.requested", [0, 0, 0, 0, 0, 0, n % 2, 0]),
     };
     let counts = Counts::from_array(counts);
     let has_policy = name.ends_with("denied") || name.starts_with("approval");
@@ -89,6 +89,9 @@ fn text(event: &Event, seq: u64) -> String {
         let is_throttled = event.counts.calls_throttled > 0;
         data["reason"] = json!(if is_throttled { "policy_throttled" } else { "policy_denied" });
         (data["tool"], data["count"]) = (json!(tool), json!(event.counts.calls()));
+    }
+    if event.counts.evaluation_errors > 0 {
+        data["evaluation_error"] = json!({"kind": "missing"});
     }
     if event.name == "approval.approved" && seq.is_multiple_of(2) {
         data["scope"] = json!({"of": "another type"});
@@ -228,7 +231,8 @@ fn plain(events: &[Event], query: &StatsQuery) -> Statistics {
     groups.sort_by_key(|(_, Tally { counts: it, .. })| match query.ranking {
         Ranking::Issued => [!it.issued, !it.denied, !it.revoked],
         Ranking::Denied => [!it.denied, !it.issued, !it.revoked],
-        Ranking::Calls => [!it.to_array()[3..].iter().sum::<u64>(), !it.issued, !it.denied],
+        Ranking::Calls => [!it.to_array()[3..7].iter().sum::<u64>(), !it.issued, !it.denied],
+        Ranking::EvaluationErrors => [!it.evaluation_errors, !it.denied, !it.issued],
     });
     groups.truncate(query.limit);
     let (active_agents, complete_from) = (active.len() as u64, Some(events[0].at));

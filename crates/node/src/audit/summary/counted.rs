@@ -23,6 +23,8 @@ pub struct Counts {
     pub calls_throttled: u64,
     /// The number of approvals that calls opened.
     pub calls_held: u64,
+    /// The number of requests denied, throttled or held by a rule that could not be evaluated.
+    pub evaluation_errors: u64,
 }
 
 impl Counts {
@@ -31,7 +33,7 @@ impl Counts {
         self.calls_allowed + self.calls_denied + self.calls_throttled + self.calls_held
     }
 
-    pub(in crate::audit) const fn to_array(self) -> [u64; 7] {
+    pub(in crate::audit) const fn to_array(self) -> [u64; 8] {
         let Self {
             issued,
             denied,
@@ -40,14 +42,41 @@ impl Counts {
             calls_denied,
             calls_throttled,
             calls_held,
+            evaluation_errors,
         } = self;
-        [issued, denied, revoked, calls_allowed, calls_denied, calls_throttled, calls_held]
+        [
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        ]
     }
 
-    pub(in crate::audit) const fn from_array(fields: [u64; 7]) -> Self {
-        let [issued, denied, revoked, calls_allowed, calls_denied, calls_throttled, calls_held] =
-            fields;
-        Self { issued, denied, revoked, calls_allowed, calls_denied, calls_throttled, calls_held }
+    pub(in crate::audit) const fn from_array(fields: [u64; 8]) -> Self {
+        let [
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        ] = fields;
+        Self {
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        }
     }
 }
 
@@ -60,6 +89,7 @@ impl AddAssign for Counts {
         self.calls_denied += other.calls_denied;
         self.calls_throttled += other.calls_throttled;
         self.calls_held += other.calls_held;
+        self.evaluation_errors += other.evaluation_errors;
     }
 }
 
@@ -141,6 +171,7 @@ struct Data<'a> {
     /// Tool names need no JSON escapes.
     tool: &'a str,
     reason: Option<String>,
+    evaluation_error: Option<IgnoredAny>,
     tokens_invalidated: u64,
     count: Option<u64>,
 }
@@ -192,6 +223,11 @@ fn counts_of(event: &str, data: &Data) -> Counts {
         "token.revoked" => counts.revoked = 1,
         "agent.revoked" | "agent.tokens_revoked" => counts.revoked = data.tokens_invalidated,
         _ => {}
+    }
+    if matches!(event, "token.denied" | "call.denied" | "approval.requested")
+        && data.evaluation_error.is_some()
+    {
+        counts.evaluation_errors = count;
     }
     // A summary of denied calls has no tool.
     if !data.tool.is_empty() || event.starts_with("call.") {

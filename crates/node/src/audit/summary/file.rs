@@ -24,7 +24,7 @@ use crate::{
 
 /// Included in the checksum. Bump it whenever the format or what is counted changes, so that nodes
 /// rebuild their summaries.
-const VERSION: u32 = 4;
+const VERSION: u32 = 5;
 /// The index of the counts column, which follows the dimension columns.
 const COUNTS: usize = Dimension::ALL.len();
 const COLUMNS: usize = COUNTS + 1;
