@@ -65,6 +65,23 @@ async fn a_condition_on_paths_works_beside_large_contents() {
 }
 
 #[tokio::test]
+async fn padding_does_not_hide_an_undeclared_argument() {
+    let shop =
+        Shop::with(&[json!({"effect": "deny", "tools": ["refund"], "agents": ["nobody"]})]).await;
+    let schema = json!({"properties": {"query": {"type": "string"}}});
+    shop.register(&json!([{"name": "refund", "scope": "refund", "input_schema": schema}])).await;
+
+    decided("allowed", shop.caller.call("refund", &insert(100_000)).await);
+    let arguments = with(&insert(100_000), &json!({"force": true}));
+    assert_mentions(
+        &decided("denied", shop.caller.call("refund", &arguments).await),
+        "message",
+        "force",
+    );
+    shop.stop().await;
+}
+
+#[tokio::test]
 async fn conditions_and_costs_see_declared_defaults() {
     let shop = Shop::with(&[json!({"effect": "deny", "tools": ["wire"]})]).await;
     let schema = json!({"properties": {

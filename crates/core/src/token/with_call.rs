@@ -65,8 +65,15 @@ impl RequestRef<'_> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
         let signature = resource.tool(&call.tool)?.signature.as_ref()?;
-        let Visible::Whole(arguments) = call.visible.as_deref()? else { return None };
-        signature.check_names(arguments).err()
+
+        match call.visible.as_deref()? {
+            Visible::Whole(arguments) => signature.check_names(arguments).err(),
+            // The node wrote this JSON itself, so it parses.
+            Visible::Unparsed { json, .. } => {
+                signature.check_names(&serde_json::from_str(json).ok()?).err()
+            }
+            Visible::NotRecorded | Visible::SomeMembers(_) => None,
+        }
     }
 
     /// Returns the request as it enters the log. See [`Call::for_log`].
