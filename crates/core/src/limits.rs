@@ -159,12 +159,15 @@ pub const CONDITION_RUN_STEPS_MAX: u64 = 1_000_000;
 pub const CALL_RUN_STEPS_MAX: u64 = 4_000_000;
 /// Maximum cost of evaluating all of an environment's active policies, in steps.
 pub const POLICY_STEPS_PER_TENANT_MAX: u64 = 500_000;
-/// Maximum warnings per policy, and per agent update.
+/// Maximum warnings reported per policy. The same limit applies to notes.
 pub const WARNINGS_MAX: usize = 20;
-/// Maximum values examined per request when looking for warnings.
-pub const LINT_STEPS_MAX: usize = 4_000_000;
-/// Cost of parsing one byte of a condition, in lint steps.
-pub const LINT_STEPS_PER_CONDITION_BYTE: usize = 100;
+/// Maximum warnings reported by one check. The same limit applies to notes.
+pub const FINDINGS_MAX: usize = 1_000;
+/// Maximum work spent looking for errors in one change or configuration, in steps of about ten
+/// nanoseconds.
+pub const CHECK_STEPS_MAX: usize = 300_000_000;
+/// Maximum work per request for each part of a check that can only find warnings, in the same steps.
+pub const CHECK_ADVICE_STEPS_MAX: usize = 30_000_000;
 /// Base cost of a rule, excluding its patterns and condition.
 pub const RULE_STEPS: u64 = 1;
 /// Cost of a pattern, and of each `*` after the first.

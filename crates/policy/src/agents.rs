@@ -51,7 +51,12 @@ impl AgentLists {
             && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
             && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
             && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
-            && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
+            && self.matches_name(agent)
+    }
+
+    /// Returns whether the agent matches `agents`, whatever the other lists say.
+    pub fn matches_name(&self, agent: &Agent) -> bool {
+        any(self.agents.as_ref(), |pattern| pattern.matches(agent))
     }
 }
 

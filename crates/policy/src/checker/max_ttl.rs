@@ -8,7 +8,7 @@ use authrai_core::{
     policy::{Effect, Rule},
 };
 
-use super::catalog::{Budget, OverBudget};
+use super::budget::{Budget, OverBudget, VALUE_STEPS};
 
 /// Returns a warning if a request that exceeds the rule's `max_ttl` falls through to a default that
 /// allows it.
@@ -22,7 +22,7 @@ pub fn warning(
     let is_open = state.organizations.settings(tenant).default_effect == DefaultEffect::Allow;
     let Some(max_ttl) = allow.max_ttl_s.filter(|_| is_open) else { return Ok(None) };
     for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
-        budget.spend(policy.rules.len())?;
+        budget.spend(policy.rules.len() * VALUE_STEPS)?;
         if policy.rules.iter().any(|other| is_fallback(other, rule)) {
             return Ok(None);
         }
@@ -49,6 +49,7 @@ fn is_fallback(other: &Rule, rule: &Rule) -> bool {
     matches!(other.effect, Effect::Deny(()) | Effect::RequireApproval(_))
         && other.tools.is_none()
         && other.signed.is_none()
+        && (other.resources.is_none() || other.resources == rule.resources)
         && other.condition.as_ref().is_none_or(|it| it.contains("request.ttl"))
         && lists.iter().all(|(wider, own)| wider.is_none() || wider == own)
 }

@@ -3,7 +3,8 @@
 
 use authrai_core::policy::{Approvers, Effect, Rule};
 
-use crate::condition::compared_literals;
+use super::outlines::expressions;
+use crate::condition::{Matcher, Mode, Outline};
 
 /// What a selector refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +19,6 @@ pub enum Kind {
     Framework,
     Scope,
     Target,
-    Tool,
     Group,
     Role,
     PersonId,
@@ -32,25 +32,23 @@ impl Kind {
         match self {
             Self::Agent => "agent",
             Self::AgentName => "agent's name",
-            Self::AgentId => "agent's id",
+            Self::AgentId => "agent's ID",
             Self::Owner => "agent's owner",
             Self::ModelProvider => "agent's model provider",
             Self::ModelName => "agent's model",
             Self::Framework => "agent's framework",
             Self::Scope => "scope that a resource or an agent's allowed_scope lists",
             Self::Target => "registered resource",
-            Self::Tool => "tool that the rule's resources list",
             Self::Group => "known group",
             Self::Role => "role",
-            Self::PersonId => "person's id",
+            Self::PersonId => "person's ID",
             Self::GrantType => "grant type",
             Self::ClientAuth => "client authentication method",
         }
     }
 }
 
-const VARIABLES: [(&str, Kind); 15] = [
-    ("call.tool", Kind::Tool),
+const VARIABLES: [(&str, Kind); 14] = [
     ("agent.name", Kind::AgentName),
     ("agent.id", Kind::AgentId),
     ("request.delegation.parent_agent", Kind::AgentId),
@@ -75,6 +73,7 @@ pub struct Selector {
     pub value: String,
     /// Whether `*` is a wildcard.
     pub is_pattern: bool,
+    pub position: Option<(usize, usize)>,
 }
 
 /// Returns the entries in a rule's lists.
@@ -82,9 +81,10 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
     // No `..`, so that a new list cannot go unchecked.
     let Rule {
         effect,
-        tools,
-        except_tools,
-        except_scopes,
+        // These four refer to resources, and `references` checks them.
+        tools: _,
+        except_tools: _,
+        except_scopes: _,
         resources: _,
         scopes,
         agents,
@@ -100,9 +100,6 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
     } = rule;
     let mut found = Vec::new();
     for (name, kind, list) in [
-        ("tools", Kind::Tool, tools),
-        ("except_tools", Kind::Tool, except_tools),
-        ("except_scopes", Kind::Scope, except_scopes),
         ("scopes", Kind::Scope, scopes),
         ("agents", Kind::Agent, agents),
         ("owners", Kind::Owner, owners),
@@ -118,6 +115,7 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
                 kind,
                 value,
                 is_pattern: true,
+                position: None,
             });
         }
     }
@@ -129,25 +127,45 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
             kind: Kind::Group,
             value,
             is_pattern: false,
+            position: None,
         };
         found.extend(reviewers.groups.iter().flatten().cloned().map(group));
     }
     found
 }
 
-/// Returns the rule's condition if it can contain selectors. Parsing is slow, so other conditions
-/// are skipped.
-pub fn relevant_condition(rule: &Rule) -> Option<&str> {
-    rule.condition.as_deref().filter(|text| VARIABLES.iter().any(|(name, _)| text.contains(name)))
+/// Returns the rule's expressions that can contain selectors. Parsing is slow, so the others are
+/// skipped.
+pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, &str)> {
+    expressions(rule).filter(|(_, text)| VARIABLES.iter().any(|(name, _)| text.contains(name)))
 }
 
-/// Returns the literals that a condition compares with variables. Skips the empty string, since
-/// comparing with it only tests whether a value is absent.
-pub fn in_condition(condition: &str) -> Vec<Selector> {
-    let selector = |(variable, value, is_pattern): (String, String, bool)| {
-        let &(_, kind) =
-            VARIABLES.iter().find(|(name, _)| *name == variable && !value.is_empty())?;
-        Some(Selector { field: "condition".into(), kind, value, is_pattern })
-    };
-    compared_literals(condition).into_iter().filter_map(selector).collect()
+/// Returns the literals that an expression compares with variables.
+pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
+    let mut found = Vec::new();
+    for test in outline.tests() {
+        let Some(&(_, kind)) = VARIABLES.iter().find(|(name, _)| *name == test.variable) else {
+            continue;
+        };
+        for Matcher { text, mode, position } in &test.matchers {
+            let value = match mode {
+                // Comparing with the empty string only tests whether a value is absent.
+                _ if text.is_empty() => continue,
+                Mode::Matches(_) => continue,
+                Mode::Equals => text.clone(),
+                Mode::StartsWith => format!("{text}*"),
+                Mode::EndsWith => format!("*{text}"),
+                Mode::Contains => format!("*{text}*"),
+            };
+            let is_pattern = !matches!(mode, Mode::Equals);
+            found.push(Selector {
+                field: field.to_owned(),
+                kind,
+                value,
+                is_pattern,
+                position: *position,
+            });
+        }
+    }
+    found
 }

@@ -19,10 +19,11 @@ mod failure;
 mod fields;
 mod functions;
 mod interpreter;
-mod literals;
 mod lower;
 mod meter;
 mod operators;
+mod outline;
+mod outliner;
 mod parse;
 mod program;
 mod re2;
@@ -43,7 +44,8 @@ pub use self::{
     arguments::parse_large,
     failure::Failure,
     fields::Stage,
-    literals::compared_literals,
+    outline::{Form, Literal, Loop, Matcher, Mode, Outline, Selection, Term, Test, VariableType},
+    outliner::outline,
     parse::{ConditionError, on_parser_stack},
 };
 use self::{

@@ -1,0 +1,104 @@
+//! Warnings about a rule that probably never takes effect. None of them is an error, since the
+//! agent, group or person may be added later.
+
+use authrai_core::{
+    Permission,
+    policy::{Approvers, Effect, Policy, Reviewers, Rule},
+};
+
+use super::{
+    budget::{OverBudget, VALUE_STEPS},
+    catalog::Catalog,
+    issue::Issue,
+    max_ttl,
+    outlines::Outlines,
+    selector,
+    shadow::Allows,
+    wording::quoted_list,
+};
+use crate::agents::AgentLists;
+
+/// Cost of working out one person's roles and groups.
+const PERSON_STEPS: usize = 100;
+
+/// Adds the warnings about a rule of `policy` to `issues`. Its [`selector::relevant_expressions`]
+/// must have been loaded.
+pub fn check<'a>(
+    policy: &Policy,
+    rule: &Rule,
+    outlines: &Outlines,
+    catalog: &mut Catalog<'a>,
+    allows: &mut Allows<'a>,
+    issues: &mut Vec<Issue<'a>>,
+) -> Result<(), OverBudget> {
+    let mut selectors = selector::in_lists(rule);
+    for (field, text) in selector::relevant_expressions(rule) {
+        selectors.extend(selector::in_expression(field, outlines.get(text, &mut catalog.budget)?));
+    }
+    catalog.budget.spend(selectors.len() * VALUE_STEPS)?;
+    for selector in &selectors {
+        issues.extend(catalog.check(selector)?);
+    }
+
+    // An entry that matches nothing would explain these two warnings.
+    if issues.is_empty() {
+        let lists = AgentLists::of(rule);
+        if lists.is_combination() && !catalog.has_agent(&lists, selectors.len() * VALUE_STEPS)? {
+            let message = "No single agent matches all of this rule's lists. To match either list, \
+                           write two rules.";
+            issues.push(Issue::warning("", message));
+        }
+        if let Effect::RequireApproval(terms) = &rule.effect
+            && let Approvers::Reviewers(reviewers) = &terms.approvers
+        {
+            issues.extend(check_reviewers(reviewers, catalog)?);
+        }
+    }
+
+    let Catalog { state, tenant, budget, .. } = catalog;
+    if let Some(message) = max_ttl::warning(state, *tenant, rule, budget)? {
+        issues.push(Issue::warning("max_ttl", message));
+    }
+    issues.extend(allows.check(policy, rule, budget)?);
+    Ok(())
+}
+
+/// Warns if there are fewer possible reviewers than the rule requires.
+fn check_reviewers(
+    reviewers: &Reviewers,
+    catalog: &mut Catalog<'_>,
+) -> Result<Option<Issue<'static>>, OverBudget> {
+    let state = catalog.state;
+    let tenant = catalog.tenant;
+    let keys = state.api_keys.list(&tenant).filter(|_| reviewers.groups.is_none());
+    let keys = keys.map(|key| key.enabled && key.permissions.contains(Permission::ApprovalsWrite));
+    let people =
+        catalog.people().map(|person| state.is_reviewer(person, tenant.environment, reviewers));
+
+    let mut found = 0;
+    for is_reviewer in keys.chain(people) {
+        catalog.budget.spend(PERSON_STEPS)?;
+        found += u8::from(is_reviewer);
+        if found >= reviewers.count {
+            return Ok(None);
+        }
+    }
+
+    let shortage = match found {
+        0 => "Nobody satisfies these approvers today".to_owned(),
+        _ => format!(
+            "The rule needs {} reviewers, but only {found} can approve today",
+            reviewers.count
+        ),
+    };
+    let fix = match &reviewers.groups {
+        Some(groups) => format!(
+            "Have members of {} sign in. They also need the approver role, unless their identity \
+             provider has groups_can_approve.",
+            quoted_list(groups.len(), groups.iter().map(String::as_str))
+        ),
+        None => "Give more people the approver role.".to_owned(),
+    };
+    let message = format!("{shortage}, so the rule's requests will expire. {fix}");
+    Ok(Some(Issue::warning("approvers", message)))
+}

@@ -1,0 +1,328 @@
+//! Checks a condition or cost against all the tools that its rule covers.
+//!
+//! Each tool that the rule names must pass every check. For a pattern, one tool suffices.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_core::{
+    policy::Rule,
+    protected_resource::{ObjectType, Signature, Type},
+};
+
+use super::{
+    Level,
+    budget::{Budget, OverBudget},
+    coverage::{Coverage, EntryMatch, is_catch_all},
+    grouping::{self, Group, Member, Role},
+    inventory::Inventory,
+    issue::{Cause, Issue},
+    tools::no_list,
+    typing::{self, Fault, FaultKind, Fix, Outcome, Site},
+    wording::{Speller, folded, list, quoted_list},
+};
+use crate::condition::{Outline, Selection};
+
+/// Cost of typing one term for one group of tools, including a message.
+const TERM_STEPS: usize = 40;
+
+/// A rule's condition or cost that reads arguments.
+pub struct Expression<'r, 'a> {
+    pub rule: &'r Rule,
+    pub field: &'static str,
+    pub outline: &'r Outline,
+    pub coverage: &'r Coverage<'a>,
+}
+
+/// How the tools fared at one site.
+#[derive(Default)]
+struct Tally<'g, 'a> {
+    has_pass: bool,
+    /// Whether a tool may pass, because it does not say what it accepts.
+    is_undecided: bool,
+    /// The faults, by their problem.
+    faults: BTreeMap<String, SharedFault<'g, 'a>>,
+}
+
+struct SharedFault<'g, 'a> {
+    fault: Fault<'a>,
+    groups: Vec<&'g Group<'a>>,
+}
+
+impl<'a> Expression<'_, 'a> {
+    pub fn check(
+        &self,
+        inventory: &mut Inventory<'a>,
+        budget: &mut Budget,
+        issues: &mut Vec<Issue<'a>>,
+    ) -> Result<(), OverBudget> {
+        let groups = grouping::group(self.outline, self.coverage, inventory, budget)?;
+        let mut tallies: BTreeMap<Site, Tally<'_, 'a>> = BTreeMap::new();
+        let mut without_schema = Vec::new();
+        for group in &groups {
+            budget.spend(self.outline.size * TERM_STEPS)?;
+            let tool = group.members[0].tool;
+            let typed = typing::check(self.outline, self.field == "cost", tool);
+            budget.spend(typed.extra_steps)?;
+
+            if typed.reads_arguments && lacks_schema(group) {
+                without_schema.push(group);
+            }
+            for (site, outcome) in typed.outcomes {
+                tallies.entry(site).or_default().add(outcome, group);
+            }
+        }
+
+        let has_hidden_tool = groups.iter().any(|group| group.role == Role::Hidden);
+        let mut seen = BTreeSet::new();
+        for tally in tallies.values() {
+            for shared in tally.faults.values() {
+                // `has(x) && x > 1` makes one mistake, not two.
+                let verdict = self.verdict(tally, shared, has_hidden_tool);
+                if seen.insert((&shared.fault.problem, verdict.level)) {
+                    budget.spend(verdict.groups.iter().map(|group| verdict.steps(group)).sum())?;
+                    issues.push(self.describe(&shared.fault, &verdict, &mut inventory.speller));
+                }
+            }
+        }
+
+        self.report_unchecked(&without_schema, issues);
+        Ok(())
+    }
+
+    fn verdict<'g>(
+        &self,
+        tally: &Tally<'g, 'a>,
+        shared: &SharedFault<'g, 'a>,
+        has_hidden_tool: bool,
+    ) -> Verdict<'g, 'a> {
+        let kind = shared.fault.kind;
+        let mut verdict = Verdict {
+            level: Level::Warning,
+            is_excused: false,
+            is_named: false,
+            groups: shared.groups.clone(),
+        };
+        let has_named = shared.groups.iter().any(|group| group.role == Role::Named);
+
+        match kind {
+            FaultKind::Optional => {}
+            FaultKind::Fails | FaultKind::Absent if has_named => {
+                verdict.level = Level::Error;
+                verdict.is_named = true;
+                verdict.groups.retain(|group| group.role == Role::Named);
+            }
+            FaultKind::Doubtful if has_named => {}
+            _ if tally.has_pass => verdict.level = Level::Note,
+            FaultKind::Doubtful => {}
+            _ if tally.is_undecided || !self.coverage.is_fully_listed() => {}
+            // A tool that is hidden because its schema changed must not be held back by the rules
+            // for its old one.
+            _ if has_hidden_tool => verdict.is_excused = true,
+            FaultKind::Fails | FaultKind::Absent | FaultKind::NotInEnum => {
+                verdict.level = Level::Error;
+            }
+        }
+        verdict
+    }
+
+    fn describe(
+        &self,
+        fault: &Fault<'a>,
+        verdict: &Verdict<'_, 'a>,
+        speller: &mut Speller,
+    ) -> Issue<'a> {
+        let advice = match (verdict.level, fault.kind) {
+            (Level::Note, FaultKind::Fails | FaultKind::Doubtful) => {
+                let consequence =
+                    if self.field == "cost" { "are denied" } else { "match the rule" };
+                format!(
+                    " Such calls cannot be evaluated, and {consequence}. If that is not intended, \
+                     narrow tools, or test with has() first."
+                )
+            }
+            (Level::Note, _) => String::new(),
+            _ => self.fix(&fault.fix, verdict, speller),
+        };
+
+        let message = format!("In {}, {}.{advice}", the_tools(&verdict.groups), fault.problem);
+        let mut issue = Issue::new(verdict.level, self.field, message).at(fault.position);
+        issue.is_excused = verdict.is_excused;
+        if verdict.is_named {
+            let mut tools: Vec<_> = members(&verdict.groups)
+                .map(|member| (member.resource.id, member.tool.name.as_str()))
+                .collect();
+            tools.sort_unstable();
+            issue.cause = Cause::Tools(tools);
+        }
+        issue
+    }
+
+    fn fix(&self, fix: &Fix<'a>, verdict: &Verdict<'_, 'a>, speller: &mut Speller) -> String {
+        match fix {
+            Fix::Advice(advice) => format!(" {advice}"),
+            Fix::Value { given, allowed } => {
+                let values: Vec<_> = allowed.iter().map(|json| enum_value(json)).collect();
+                let hint = speller.hint(given, values.iter().map(String::as_str));
+                let shown = allowed.iter().zip(&values).map(|(json, value)| {
+                    if json.starts_with('"') {
+                        format!("{value:?}")
+                    } else {
+                        value.escape_debug().to_string()
+                    }
+                });
+                let values = list(values.len(), shown);
+                format!("{hint} Choose from {values}.")
+            }
+            Fix::Name { given, object, is_top_level } => {
+                let mut advice = suggest_name(given, *object, *is_top_level, verdict, speller);
+                let is_shared_rule =
+                    self.coverage.picks().count() > members(&verdict.groups).count();
+                if verdict.is_named && is_shared_rule {
+                    advice += " If it is meant for another tool, split the rule, or compare \
+                               call.tool first.";
+                }
+                advice
+            }
+        }
+    }
+
+    fn report_unchecked(&self, without_schema: &[&Group<'a>], issues: &mut Vec<Issue<'a>>) {
+        if !without_schema.is_empty() {
+            let message = format!(
+                "The arguments are unchecked for {}, for lack of an input_schema that lists them. Add one \
+                 (`authrai resource tools URL` prints it).",
+                the_tools(without_schema)
+            );
+            issues.push(Issue::warning(self.field, message));
+        }
+
+        // Any other entry in `tools` either has its own warning or refers to a listed tool.
+        let entries = self.rule.tools.iter().flatten().zip(&self.coverage.entries);
+        let has_catch_all = entries.clone().any(|(entry, _)| is_catch_all(entry));
+        let has_warning = entries
+            .into_iter()
+            .any(|(entry, found)| *found == EntryMatch::Nothing && !is_catch_all(entry));
+        if has_catch_all && !has_warning && !self.coverage.is_fully_listed() {
+            let message = format!("The arguments are unchecked, {}", no_list(self.coverage));
+            issues.push(Issue::warning(self.field, message));
+        }
+    }
+}
+
+impl<'g, 'a> Tally<'g, 'a> {
+    fn add(&mut self, outcome: Outcome<'a>, group: &'g Group<'a>) {
+        match outcome {
+            Outcome::Pass => self.has_pass = true,
+            Outcome::Undecided => self.is_undecided = true,
+            Outcome::Fault(fault) => {
+                self.is_undecided |= fault.kind == FaultKind::Doubtful;
+                if group.role != Role::Hidden {
+                    let entry = self.faults.entry(fault.problem.clone());
+                    let shared = entry.or_insert(SharedFault { fault, groups: Vec::new() });
+                    shared.groups.push(group);
+                }
+            }
+        }
+    }
+}
+
+/// How serious a fault is, and for which tools.
+struct Verdict<'g, 'a> {
+    level: Level,
+    is_excused: bool,
+    /// Whether it is an error because the rule names the tools.
+    is_named: bool,
+    groups: Vec<&'g Group<'a>>,
+}
+
+impl Verdict<'_, '_> {
+    /// Returns the cost of describing one of the groups.
+    fn steps(&self, group: &Group<'_>) -> usize {
+        TERM_STEPS + if self.level == Level::Note { 0 } else { group.members.len() }
+    }
+}
+
+/// Whether the tools declare no arguments to check against. An empty schema usually belongs to a
+/// tool without arguments, so it only counts if the rule names the tool.
+fn lacks_schema(group: &Group<'_>) -> bool {
+    let root = group.members[0].tool.signature.as_ref().map(Signature::root);
+    match (group.role, root) {
+        (Role::Named | Role::Matched, None) => true,
+        (Role::Named, Some(Type::Object(root))) => {
+            root.is_open() && root.properties().next().is_none()
+        }
+        _ => false,
+    }
+}
+
+fn members<'a>(groups: &[&Group<'a>]) -> impl Iterator<Item = Member<'a>> {
+    groups.iter().flat_map(|group| group.members.iter().copied())
+}
+
+/// Returns `the tool "a" of "Store"`, or a list.
+fn the_tools(groups: &[&Group<'_>]) -> String {
+    let count = groups.iter().map(|group| group.members.len()).sum();
+    let names = members(groups)
+        .map(|member| format!("{:?} of {:?}", member.tool.name, member.resource.name));
+    let plural = if count == 1 { "" } else { "s" };
+    format!("the tool{plural} {}", list(count, names))
+}
+
+/// Returns the text of a JSON string, or the JSON of any other value.
+fn enum_value(json: &str) -> String {
+    serde_json::from_str(json).unwrap_or_else(|_| json.to_owned())
+}
+
+/// Suggests what was meant by a name that `object` does not have.
+fn suggest_name(
+    given: &str,
+    object: ObjectType<'_>,
+    is_top_level: bool,
+    verdict: &Verdict<'_, '_>,
+    speller: &mut Speller,
+) -> String {
+    let roots = || {
+        members(&verdict.groups).filter_map(|member| match member.tool.signature.as_ref()?.root() {
+            Type::Object(root) => Some(root),
+            _ => None,
+        })
+    };
+
+    let objects = [object].into_iter().chain(roots().filter(|_| is_top_level));
+    let hint =
+        speller.hint(given, objects.flat_map(|object| object.properties()).map(|(name, _)| name));
+    if !hint.is_empty() {
+        return hint;
+    }
+
+    let wanted = folded(given);
+    if let Some(path) = roots().find_map(|root| path_to(&wanted, root, speller)) {
+        return format!(" Did you mean call.arguments{path}?");
+    }
+
+    match object.properties().count() {
+        0 => " Remove it from the rule, or add it to the input_schema.".to_owned(),
+        count => {
+            let names = quoted_list(count, object.properties().map(|(name, _)| name));
+            format!(" Use a declared name, such as {names}, or add it to the input_schema.")
+        }
+    }
+}
+
+/// Finds a folded name at another depth, as when `amount` is inside `body`.
+fn path_to(wanted: &str, object: ObjectType<'_>, speller: &mut Speller) -> Option<String> {
+    for (name, property) in object.properties() {
+        if !speller.can_search(TERM_STEPS) {
+            return None;
+        }
+        if folded(name) == wanted {
+            return Some(Selection(name).to_string());
+        }
+        if let Type::Object(inner) = property.ty()
+            && let Some(rest) = path_to(wanted, inner, speller)
+        {
+            return Some(format!("{}{rest}", Selection(name)));
+        }
+    }
+    None
+}

@@ -1,0 +1,256 @@
+//! Checks the result of a write, and reports as errors only those that it introduces.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    State,
+    id::{AgentId, Tenant},
+    limits,
+};
+
+use super::{
+    Checker, Finding, Level, Subject,
+    budget::{Budget, OverBudget, VALUE_STEPS},
+    escapes::Escapes,
+    inventory::Inventory,
+    issue::{Cause, Issue},
+    references,
+    report::Report,
+    rescoping,
+    resource_changes::{Impact, ResourceChange},
+    task::{Duty, Task},
+};
+
+/// Returns everything about `after` that the change from `before` can affect, with the errors
+/// first. Only the errors that the change introduces are reported as errors. `agents` lists the
+/// agents that it updates.
+pub fn check_change(
+    before: &State,
+    after: &State,
+    tenant: Tenant,
+    agents: &[AgentId],
+) -> Vec<Finding> {
+    check_within(before, after, tenant, agents, limits::CHECK_STEPS_MAX)
+}
+
+pub(super) fn check_within(
+    before: &State,
+    after: &State,
+    tenant: Tenant,
+    agents: &[AgentId],
+    steps: usize,
+) -> Vec<Finding> {
+    let resources = ResourceChange::all(before, after, tenant);
+    let mut checker = Checker::with_steps(after, tenant, steps);
+    let mut report = Report::default();
+
+    let mut escapes = Escapes {
+        before,
+        after,
+        tenant,
+        outlines: &mut checker.outlines,
+        budget: &mut checker.budget,
+        report: &mut report,
+    };
+    escapes.check_identifiers(&resources);
+    escapes.check_agents(agents);
+
+    let affected = AffectedRules::find(before, after, tenant, &resources);
+    let mut judge = Judge { earlier: Inventory::new(before, tenant), resources: &resources };
+    checker.check_references(&affected.all, &mut report, |task, issues, checker| {
+        judge.judge(task, issues, checker)
+    });
+
+    checker.advise(&affected.in_changed_policies, &mut report);
+    rescoping::check(after, tenant, &resources, &mut report);
+    report.finish()
+}
+
+#[derive(Default)]
+struct AffectedRules<'a> {
+    all: Vec<Task<'a>>,
+    in_changed_policies: Vec<Task<'a>>,
+}
+
+impl<'a> AffectedRules<'a> {
+    fn find(
+        before: &State,
+        after: &'a State,
+        tenant: Tenant,
+        resources: &[ResourceChange<'_>],
+    ) -> Self {
+        let mut affected = Self::default();
+        let mut budget = Budget::new(limits::CHECK_ADVICE_STEPS_MAX);
+        let worst = if resources.iter().all(ResourceChange::is_harmless) {
+            Impact::Harmless
+        } else {
+            Impact::MayBreak
+        };
+
+        for policy in after.policies.list(&tenant) {
+            let old = before.policies.get(&policy.id);
+            let is_changed = old.is_none_or(|old| !Arc::ptr_eq(old, policy) && old != policy);
+            if !is_changed && resources.is_empty() {
+                continue;
+            }
+
+            for mut task in Task::all_of(policy, Duty::Written) {
+                let impact = impact_on(&task, resources, &mut budget).unwrap_or(worst);
+                let was_active = old.is_some_and(|old| {
+                    old.is_active && (!is_changed || old.rules.contains(task.rule))
+                });
+                if policy.is_active && was_active {
+                    task.duty =
+                        if impact == Impact::MayBreak { Duty::Threatened } else { Duty::Standing };
+                }
+
+                if is_changed {
+                    affected.in_changed_policies.push(task);
+                }
+                if is_changed || impact != Impact::None {
+                    affected.all.push(task);
+                }
+            }
+        }
+        affected
+    }
+}
+
+fn impact_on(
+    task: &Task<'_>,
+    resources: &[ResourceChange<'_>],
+    budget: &mut Budget,
+) -> Result<Impact, OverBudget> {
+    let mut impact = Impact::None;
+    for resource in resources {
+        budget.spend(VALUE_STEPS)?;
+        impact = impact.max(resource.impact_on(task.rule, budget)?);
+        if impact == Impact::MayBreak {
+            break;
+        }
+    }
+    Ok(impact)
+}
+
+/// Tells new errors from old ones, and blames the resource that caused them.
+struct Judge<'r, 'a> {
+    /// The resources before the change.
+    earlier: Inventory<'a>,
+    resources: &'r [ResourceChange<'a>],
+}
+
+impl<'a> Judge<'_, 'a> {
+    fn judge(
+        &mut self,
+        task: &Task<'_>,
+        issues: Vec<Issue<'a>>,
+        checker: &mut Checker<'a>,
+    ) -> Vec<Finding> {
+        let may_reject = issues.iter().any(|issue| issue.level == Level::Error || issue.is_excused);
+        if task.duty != Duty::Threatened || !may_reject {
+            return issues.into_iter().map(|issue| task.judge(self.name_deleted(issue))).collect();
+        }
+
+        // An error that was not found for lack of budget counts as new.
+        let mut earlier = Vec::new();
+        let Checker { outlines, budget, .. } = checker;
+        let _ = references::check(task.rule, outlines, &mut self.earlier, budget, &mut earlier);
+
+        let withholds_tool = self.resources.iter().any(ResourceChange::withholds_tool);
+        let mut findings = Vec::new();
+        for issue in issues {
+            let is_error = issue.level == Level::Error || issue.is_excused && !withholds_tool;
+            if is_error && !issue.is_among(&earlier) {
+                findings.push(self.blame(task, issue));
+            } else {
+                findings.push(task.judge(issue));
+            }
+        }
+        findings
+    }
+
+    /// Names the missing resource, if the change deletes it.
+    fn name_deleted(&self, mut issue: Issue<'a>) -> Issue<'a> {
+        if let Cause::MissingResource(id) = issue.cause
+            && let Some(deleted) = self.resources.iter().find(|resource| resource.id == id)
+        {
+            issue.message = format!(
+                "The rule names the resource {:?}, which this change deletes. Remove it from \
+                 resources, or name another one.",
+                deleted.name()
+            );
+        }
+        issue
+    }
+
+    /// Reports a new error in an unchanged rule, from the side of the resource that caused it.
+    fn blame(&self, task: &Task<'_>, issue: Issue<'a>) -> Finding {
+        let Some(culprit) = self.culprit(task, &issue.cause) else {
+            return task.finding(Issue { level: Level::Error, ..issue });
+        };
+
+        let name = culprit.name();
+        let rule = format!("{} of the policy {:?}", task.path(&issue.field), task.policy.name);
+        let (field, message) = match issue.cause {
+            Cause::MissingResource(_) => (
+                "id",
+                format!(
+                    "The resource {name:?} cannot be deleted, because {rule} names it. Remove it \
+                     from the rule, or deactivate or delete the policy."
+                ),
+            ),
+            Cause::ResourceName(_) => (
+                "name",
+                format!(
+                    "A resource cannot be named {name:?}, because {rule} has that name as a \
+                     literal target, which would not match the resource. Choose another name, or \
+                     take it out of the rule and select the resource with resources."
+                ),
+            ),
+            Cause::Absence | Cause::Tools(_) => {
+                let (action, alternative) = match (culprit.old, culprit.new) {
+                    (None, _) => ("Creating", ""),
+                    (_, None) => ("Deleting", ""),
+                    (Some(_), Some(_)) => {
+                        ("This change to", " To withhold a tool, mark it hidden.")
+                    }
+                };
+                let message = format!(
+                    "{action} the resource {name:?} would break {rule}: {} Change the rule first, \
+                     or both in one apply.{alternative}",
+                    issue.message
+                );
+                ("tools", message)
+            }
+        };
+        Finding {
+            level: Level::Error,
+            subject: Subject::Resource(culprit.id),
+            rule: Some(task.at),
+            field: field.to_owned(),
+            position: issue.position,
+            message,
+        }
+    }
+
+    fn culprit(&self, task: &Task<'_>, cause: &Cause<'_>) -> Option<&ResourceChange<'a>> {
+        let mut resources = self.resources.iter();
+        match cause {
+            Cause::MissingResource(id) | Cause::ResourceName(id) => {
+                resources.find(|resource| resource.id == *id)
+            }
+            Cause::Tools(tools) => resources
+                .find(|resource| tools.binary_search_by_key(&resource.id, |(id, _)| *id).is_ok()),
+            // What the rule lacks was most likely taken away.
+            Cause::Absence => {
+                let mut budget =
+                    Budget::new(limits::CHECK_ADVICE_STEPS_MAX / limits::FIELD_ERRORS_MAX);
+                resources
+                    .filter(|resource| {
+                        matches!(resource.impact_on(task.rule, &mut budget), Ok(Impact::MayBreak))
+                    })
+                    .min_by_key(|resource| resource.old.is_none())
+            }
+        }
+    }
+}

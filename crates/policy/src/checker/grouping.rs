@@ -1,0 +1,138 @@
+//! Groups a rule's tools so that an expression is checked once per group, not once per tool.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_core::protected_resource::{ProtectedResource, Tool};
+
+use super::{
+    budget::{Budget, OverBudget, VALUE_STEPS},
+    coverage::Coverage,
+    inventory::{Inventory, ROOT},
+    wording::folded,
+};
+use crate::condition::{Form, Outline, Test};
+
+#[derive(Clone, Copy)]
+pub struct Member<'a> {
+    pub resource: &'a ProtectedResource,
+    pub tool: &'a Tool,
+}
+
+/// What a rule demands of a tool.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// The rule names it, so it must declare every argument.
+    Named,
+    /// A pattern matches it, so another tool may declare an argument instead.
+    Matched,
+    /// It may declare an argument, but need not.
+    Hidden,
+}
+
+/// Tools that an expression cannot tell apart. Never empty.
+pub struct Group<'a> {
+    pub role: Role,
+    pub members: Vec<Member<'a>>,
+}
+
+/// Numbers the distinct sequences of distinctions that tools go through.
+#[derive(Default)]
+struct Partition {
+    parts: BTreeMap<(usize, Distinction), usize>,
+    /// Neighboring tools are usually alike.
+    latest: Option<((usize, Distinction), usize)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Distinction {
+    DeclaresClass(usize),
+    PassesTest(usize),
+    IsNamed,
+    IsHidden,
+}
+
+impl Partition {
+    /// Returns the part for the tools in `part` that also have this distinction. All start in 0.
+    fn split(&mut self, part: usize, distinction: Distinction) -> usize {
+        let key = (part, distinction);
+        if let Some((latest, split)) = self.latest
+            && latest == key
+        {
+            return split;
+        }
+
+        let next = self.parts.len() + 1;
+        let split = *self.parts.entry(key).or_insert(next);
+        self.latest = Some((key, split));
+        split
+    }
+}
+
+/// Groups the tools that the rule applies to, and the hidden tools that its `tools` match.
+pub fn group<'a>(
+    outline: &Outline,
+    coverage: &Coverage<'a>,
+    inventory: &mut Inventory<'a>,
+    budget: &mut Budget,
+) -> Result<Vec<Group<'a>>, OverBudget> {
+    let names = mentioned_names(outline);
+    let tests: Vec<&Test> = outline.tests_of("call.tool").collect();
+    let matchers = tests.iter().flat_map(|test| &test.matchers);
+    let steps_per_tool = 1 + matchers.map(|matcher| matcher.steps()).sum::<usize>();
+
+    let mut partition = Partition::default();
+    let mut groups = BTreeMap::new();
+    for selection in coverage.listed.iter().filter(|selection| !selection.picks.is_empty()) {
+        let listing = &selection.listing;
+        let index = inventory.arguments(listing, budget)?;
+        budget.spend(names.len() * VALUE_STEPS + listing.tools.len() / VALUE_STEPS)?;
+
+        let mut parts = vec![None; listing.tools.len()];
+        for pick in &selection.picks {
+            parts[pick.position] = Some(0);
+        }
+        for declarations in names.iter().filter_map(|name| index.get(name)) {
+            budget.spend(declarations.len())?;
+            for &(position, class) in declarations {
+                if let Some(part) = &mut parts[position] {
+                    *part = partition.split(*part, Distinction::DeclaresClass(class));
+                }
+            }
+        }
+
+        budget.spend(selection.picks.len() * steps_per_tool)?;
+        for pick in &selection.picks {
+            let tool = listing.tools[pick.position].tool;
+            let mut part = parts[pick.position].unwrap_or_default();
+            let role = if tool.hidden {
+                part = partition.split(part, Distinction::IsHidden);
+                Role::Hidden
+            } else if pick.is_exempt {
+                continue;
+            } else if pick.is_named {
+                part = partition.split(part, Distinction::IsNamed);
+                Role::Named
+            } else {
+                Role::Matched
+            };
+            for (number, test) in tests.iter().enumerate() {
+                if test.holds_for(&tool.name) {
+                    part = partition.split(part, Distinction::PassesTest(number));
+                }
+            }
+
+            let group = groups.entry(part).or_insert_with(|| Group { role, members: Vec::new() });
+            group.members.push(Member { resource: listing.resource, tool });
+        }
+    }
+    Ok(groups.into_values().collect())
+}
+
+/// Returns the folded names of all the members that an expression reads or tests.
+fn mentioned_names(outline: &Outline) -> BTreeSet<String> {
+    let names = outline.terms().filter_map(|term| match &term.form {
+        Form::Member(_, name) => Some(name.as_str()),
+        _ => term.tested_member().map(|(_, name)| name),
+    });
+    names.chain([ROOT]).map(folded).collect()
+}

@@ -1,0 +1,72 @@
+//! What is wrong with one rule, before it is known whose fault that is.
+
+use authrai_core::id::ResourceId;
+
+use super::Level;
+
+#[derive(Debug, Clone)]
+pub struct Issue<'a> {
+    pub level: Level,
+    /// Whether this warning would be an error if the rule's pattern matched no hidden tool.
+    pub is_excused: bool,
+    /// The path within the rule, such as `tools[0]`. Empty for the whole rule.
+    pub field: String,
+    pub position: Option<(usize, usize)>,
+    pub message: String,
+    pub cause: Cause<'a>,
+}
+
+/// What a rule conflicts with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Cause<'a> {
+    /// Nothing in particular: the rule needs something that none of its resources has.
+    Absence,
+    MissingResource(ResourceId),
+    /// The rule has this resource's name where an identifier belongs.
+    ResourceName(ResourceId),
+    /// The signatures of these tools, which are sorted.
+    Tools(Vec<(ResourceId, &'a str)>),
+}
+
+impl<'a> Issue<'a> {
+    pub fn new(level: Level, field: impl Into<String>, message: impl Into<String>) -> Self {
+        Self {
+            level,
+            is_excused: false,
+            field: field.into(),
+            position: None,
+            message: message.into(),
+            cause: Cause::Absence,
+        }
+    }
+
+    pub fn warning(field: impl Into<String>, message: impl Into<String>) -> Self {
+        Self::new(Level::Warning, field, message)
+    }
+
+    pub fn at(self, position: Option<(usize, usize)>) -> Self {
+        Self { position, ..self }
+    }
+
+    pub fn caused_by(self, cause: Cause<'a>) -> Self {
+        Self { cause, ..self }
+    }
+
+    /// Whether the same rule had this error before a change, given its issues at that time.
+    pub fn is_among(&self, earlier: &[Issue<'_>]) -> bool {
+        let mut causes = earlier
+            .iter()
+            .filter(|other| other.level == Level::Error || other.is_excused)
+            .filter(|other| other.field == self.field && other.position == self.position)
+            .map(|other| &other.cause);
+        let Cause::Tools(tools) = &self.cause else {
+            return causes.any(|cause| *cause == self.cause);
+        };
+        tools.iter().all(|tool| {
+            causes.clone().any(|cause| match cause {
+                Cause::Tools(earlier) => earlier.binary_search(tool).is_ok(),
+                Cause::Absence | Cause::MissingResource(_) | Cause::ResourceName(_) => false,
+            })
+        })
+    }
+}

@@ -1,0 +1,123 @@
+//! Checks one rule against the resources. Every error about a rule comes from here.
+
+use authrai_core::{policy::Rule, protected_resource::ProtectedResource, token::ANY_TARGET};
+
+use super::{
+    Level, arguments,
+    budget::{Budget, OverBudget},
+    coverage::{Coverage, is_catch_all},
+    inventory::Inventory,
+    issue::{Cause, Issue},
+    outlines::{Outlines, expressions},
+    tools::ToolNames,
+};
+use crate::condition::Mode;
+
+/// Returns the rule's expressions that can refer to a resource, a tool or an argument. Parsing is
+/// slow, so the others are skipped.
+pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, &str)> {
+    let word = if rule.tools.is_some() { "call" } else { "target_service" };
+    expressions(rule).filter(move |(_, text)| text.contains(word))
+}
+
+/// Adds the rule's issues to `issues`. Its [`relevant_expressions`] must have been loaded.
+pub fn check<'a>(
+    rule: &Rule,
+    outlines: &Outlines,
+    inventory: &mut Inventory<'a>,
+    budget: &mut Budget,
+    issues: &mut Vec<Issue<'a>>,
+) -> Result<(), OverBudget> {
+    for (index, id) in rule.resources.iter().flatten().enumerate() {
+        if inventory.state.resources.find(inventory.tenant, *id).is_none() {
+            let message = "The rule names a resource that does not exist in this environment. \
+                           Remove it from resources, or name another one.";
+            let issue = Issue::new(Level::Error, format!("resources[{index}]"), message);
+            issues.push(issue.caused_by(Cause::MissingResource(*id)));
+        }
+    }
+
+    if rule.tools.is_none() {
+        return check_targets(rule, outlines, inventory, budget, issues);
+    }
+    if names_nothing(rule) {
+        return Ok(());
+    }
+
+    let coverage = Coverage::of(rule, inventory, budget)?;
+    if coverage.has_missing_resource && coverage.listed.is_empty() {
+        return Ok(());
+    }
+    ToolNames { rule, coverage: &coverage, inventory, budget, issues }.check_lists()?;
+
+    for (field, text) in relevant_expressions(rule) {
+        let outline = outlines.get(text, budget)?;
+        let mut names = ToolNames { rule, coverage: &coverage, inventory, budget, issues };
+        names.check_expression(field, outline)?;
+
+        if outline.reads_arguments() {
+            let expression = arguments::Expression { rule, field, outline, coverage: &coverage };
+            expression.check(inventory, budget, issues)?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a call rule names no tool, scope or argument, so that no tool list can contradict it.
+fn names_nothing(rule: &Rule) -> bool {
+    rule.tools.iter().flatten().all(|entry| is_catch_all(entry))
+        && rule.except_tools.is_none()
+        && rule.except_scopes.is_none()
+        && relevant_expressions(rule).next().is_none()
+}
+
+/// Rejects a resource's name or ID as a token rule's target, since no token carries either.
+fn check_targets<'a>(
+    rule: &Rule,
+    outlines: &Outlines,
+    inventory: &Inventory<'a>,
+    budget: &mut Budget,
+    issues: &mut Vec<Issue<'a>>,
+) -> Result<(), OverBudget> {
+    for (index, target) in rule.target_services.iter().flatten().enumerate() {
+        if let Some(resource) = named_resource(inventory, target) {
+            issues.push(misnamed(format!("target_services[{index}]"), resource));
+        }
+    }
+
+    for (field, text) in relevant_expressions(rule) {
+        let tests = outlines.get(text, budget)?.tests_of("request.target_service");
+        for matcher in tests.flat_map(|test| &test.matchers) {
+            if matches!(matcher.mode, Mode::Equals)
+                && let Some(resource) = named_resource(inventory, &matcher.text)
+            {
+                issues.push(misnamed(field.to_owned(), resource).at(matcher.position));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the resource whose name or ID `target` is. Patterns and URLs never count, so that naming
+/// a resource after one cannot make it unusable in rules.
+fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a ProtectedResource> {
+    if target == ANY_TARGET || target.contains('*') || target.contains("://") {
+        return None;
+    }
+
+    let resources = &inventory.state.resources;
+    let found = match target.trim().parse() {
+        Ok(id) => resources.find(inventory.tenant, id),
+        Err(_) => resources.by_name(inventory.tenant, target.trim()),
+    };
+    found.map(AsRef::as_ref)
+}
+
+fn misnamed(field: String, resource: &ProtectedResource) -> Issue<'static> {
+    let ProtectedResource { name, identifier, .. } = resource;
+    let message = format!(
+        "This refers to the resource {name:?} by its name or ID, but a token's target is the \
+         identifier, {identifier:?}, so it would never match. Use resources: [{name:?}] instead."
+    );
+    Issue::new(Level::Error, field, message).caused_by(Cause::ResourceName(resource.id))
+}

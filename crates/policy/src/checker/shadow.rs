@@ -1,0 +1,129 @@
+//! Finds a restricting token rule that never decides, because an earlier `allow` covers all of it.
+//!
+//! An `allow` that covers only part of a rule is how exceptions are written, and gets no warning.
+
+use authrai_core::{
+    State,
+    glob::{Glob, globs},
+    id::Tenant,
+    policy::{Effect, Policy, Rule},
+};
+
+use super::{
+    budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
+    issue::Issue,
+};
+
+const LISTS: usize = 8;
+
+/// The `allow` rules in a tenant's active policies, found on first use.
+pub struct Allows<'a> {
+    state: &'a State,
+    tenant: Tenant,
+    rules: Option<Vec<Allow<'a>>>,
+}
+
+struct Allow<'a> {
+    policy: &'a Policy,
+    index: usize,
+    rule: &'a Rule,
+    lists: [Option<Vec<Glob>>; LISTS],
+    /// The cost of comparing one entry with its lists.
+    steps: usize,
+}
+
+impl<'a> Allows<'a> {
+    pub const fn new(state: &'a State, tenant: Tenant) -> Self {
+        Self { state, tenant, rules: None }
+    }
+
+    /// Returns a warning if `rule`, which is in `policy`, is shadowed.
+    pub fn check(
+        &mut self,
+        policy: &Policy,
+        rule: &Rule,
+        budget: &mut Budget,
+    ) -> Result<Option<Issue<'static>>, OverBudget> {
+        if rule.tools.is_some() || matches!(rule.effect, Effect::Allow(_)) {
+            return Ok(None);
+        }
+        if self.rules.is_none() {
+            self.rules = Some(self.find(budget)?);
+        }
+
+        let longest = lists(rule).into_iter().flatten().map(Vec::len).max().unwrap_or(0);
+        // At equal priority, an `allow` comes last.
+        let allows = self.rules.iter().flatten();
+        for allow in allows.take_while(|allow| allow.policy.priority > policy.priority) {
+            budget.spend(VALUE_STEPS + longest * allow.steps)?;
+            if allow.covers(rule) {
+                let Policy { name, priority, .. } = allow.policy;
+                let message = format!(
+                    "This {} rule is shadowed: rules[{}] of the policy {name:?} allows its requests \
+                     first. Give this policy a priority of at least {priority}, or narrow that rule.",
+                    rule.effect.as_str(),
+                    allow.index,
+                );
+                return Ok(Some(Issue::warning("", message)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the rules by falling priority. One with a `max_ttl` leaves longer tokens to the later
+    /// rules, and so shadows none.
+    fn find(&self, budget: &mut Budget) -> Result<Vec<Allow<'a>>, OverBudget> {
+        let mut found = Vec::new();
+        for policy in self.state.policies.list(&self.tenant).filter(|policy| policy.is_active) {
+            budget.spend(policy.rules.len())?;
+            for (index, rule) in policy.rules.iter().enumerate() {
+                if matches!(rule.effect, Effect::Allow(allow) if allow.max_ttl_s.is_none()) {
+                    let steps = pattern_steps(lists(rule).into_iter().flatten().flatten());
+                    budget.spend((1 + steps) * VALUE_STEPS)?;
+                    found.push(Allow { policy, index, rule, lists: lists(rule).map(globs), steps });
+                }
+            }
+        }
+
+        found.sort_by_key(|allow| std::cmp::Reverse(allow.policy.priority));
+        Ok(found)
+    }
+}
+
+impl Allow<'_> {
+    fn covers(&self, other: &Rule) -> bool {
+        let own = self.rule;
+        let covers_resources = own.resources.as_ref().is_none_or(|allowed| {
+            other.resources.as_ref().is_some_and(|ids| ids.iter().all(|id| allowed.contains(id)))
+        });
+
+        // A pattern that matches the text of another, stars included, matches all that it does.
+        let covers_lists = self.lists.iter().zip(lists(other)).all(|pair| match pair {
+            (None, _) => true,
+            (Some(allowed), None) => allowed.iter().any(Glob::matches_all),
+            (Some(allowed), Some(entries)) => {
+                entries.iter().all(|entry| allowed.iter().any(|glob| glob.matches(entry)))
+            }
+        });
+
+        covers_resources
+            && covers_lists
+            && (own.signed.is_none() || own.signed == other.signed)
+            && (own.condition.is_none() || own.condition == other.condition)
+            // Even `groups: ["*"]` needs a person.
+            && (own.groups.is_none() || other.groups.is_some())
+    }
+}
+
+const fn lists(rule: &Rule) -> [Option<&Vec<String>>; LISTS] {
+    [
+        rule.scopes.as_ref(),
+        rule.agents.as_ref(),
+        rule.owners.as_ref(),
+        rule.target_services.as_ref(),
+        rule.model_providers.as_ref(),
+        rule.model_names.as_ref(),
+        rule.frameworks.as_ref(),
+        rule.groups.as_ref(),
+    ]
+}

@@ -1,0 +1,118 @@
+//! Works out whether a condition can stop holding when one variable changes.
+
+use crate::condition::{Form, Outline, Term, Test};
+
+/// What a change to one variable can do to a condition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shift {
+    /// Whatever matched still matches.
+    Holds,
+    /// The condition computes with the variable, so there is no telling.
+    Unknown,
+    /// A comparison with a literal makes some request stop matching.
+    Escapes,
+}
+
+/// A variable's change, and how a test is applied to one of its values.
+pub struct Change<'a> {
+    pub variable: &'a str,
+    pub old: &'a str,
+    pub new: &'a str,
+    pub holds: fn(&Test, &str) -> bool,
+}
+
+/// How a term's truth changes, with all other variables fixed but unknown.
+#[derive(Clone, Copy)]
+struct Movement {
+    old: Option<bool>,
+    new: Option<bool>,
+    may_fall: bool,
+    may_rise: bool,
+}
+
+const STILL: Movement = Movement { old: None, new: None, may_fall: false, may_rise: false };
+
+impl Change<'_> {
+    pub fn shift(&self, outline: &Outline) -> Shift {
+        let movement = self.movement(&outline.root);
+        if movement.may_fall {
+            return Shift::Escapes;
+        }
+
+        let is_decided = movement.old == Some(false) || movement.new == Some(true);
+        if !is_decided && self.is_read_opaquely(&outline.root) {
+            Shift::Unknown
+        } else {
+            Shift::Holds
+        }
+    }
+
+    fn movement(&self, term: &Term) -> Movement {
+        match &term.form {
+            Form::Test(test) if test.variable == self.variable => {
+                let old = Some((self.holds)(test, self.old));
+                let new = Some((self.holds)(test, self.new));
+                Movement { old, new, may_fall: true, may_rise: true }.settled()
+            }
+            Form::Not(operand) => self.movement(operand).negated(),
+            Form::And(operands) => Movement::all(operands.iter().map(|term| self.movement(term))),
+            Form::Or(operands) => Movement::any(operands.iter().map(|term| self.movement(term))),
+            Form::Choice(terms) => {
+                let [test, yes, no] = terms.each_ref().map(|term| self.movement(term));
+                Movement::any([Movement::all([test, yes]), Movement::all([test.negated(), no])])
+            }
+            // Anything else may turn a test either way, as in `ttl > (name == 'a' ? 60 : 600)`.
+            _ => {
+                let mut operands = term.operands().into_iter().map(|term| self.movement(term));
+                let moves = operands.any(|movement| movement.may_fall || movement.may_rise);
+                Movement { may_fall: moves, may_rise: moves, ..STILL }
+            }
+        }
+    }
+
+    fn is_read_opaquely(&self, term: &Term) -> bool {
+        matches!(&term.form, Form::Variable(name, _) if name == self.variable)
+            || term.operands().into_iter().any(|operand| self.is_read_opaquely(operand))
+    }
+}
+
+impl Movement {
+    fn negated(self) -> Self {
+        Self {
+            old: self.old.map(|truth| !truth),
+            new: self.new.map(|truth| !truth),
+            may_fall: self.may_rise,
+            may_rise: self.may_fall,
+        }
+    }
+
+    fn all(operands: impl IntoIterator<Item = Self>) -> Self {
+        let mut result = Self { old: Some(true), new: Some(true), ..STILL };
+        for operand in operands {
+            result.old = both(result.old, operand.old);
+            result.new = both(result.new, operand.new);
+            result.may_fall |= operand.may_fall;
+            result.may_rise |= operand.may_rise;
+        }
+        result.settled()
+    }
+
+    fn any(operands: impl IntoIterator<Item = Self>) -> Self {
+        Self::all(operands.into_iter().map(Self::negated)).negated()
+    }
+
+    /// Rules out the movements that the known values contradict.
+    fn settled(mut self) -> Self {
+        self.may_fall &= self.old != Some(false) && self.new != Some(true);
+        self.may_rise &= self.old != Some(true) && self.new != Some(false);
+        self
+    }
+}
+
+const fn both(left: Option<bool>, right: Option<bool>) -> Option<bool> {
+    match (left, right) {
+        (Some(false), _) | (_, Some(false)) => Some(false),
+        (Some(true), Some(true)) => Some(true),
+        _ => None,
+    }
+}

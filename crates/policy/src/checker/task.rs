@@ -1,0 +1,93 @@
+//! One rule to check, and what follows from its issues.
+
+use authrai_core::policy::{Effect, Policy, Rule, RuleRef};
+
+use super::{Finding, Level, Subject, issue::Issue};
+
+/// Why a rule is checked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Duty {
+    /// A change adds, edits or activates it.
+    Written,
+    /// It was active before a change to its resources that may break it.
+    Threatened,
+    /// It was active before a change that cannot break it.
+    Standing,
+    /// It is part of a configuration that is judged as a whole.
+    Stored,
+    /// It is only displayed.
+    Shown,
+    Inactive,
+}
+
+#[derive(Clone, Copy)]
+pub struct Task<'p> {
+    pub policy: &'p Policy,
+    pub at: RuleRef,
+    pub rule: &'p Rule,
+    pub duty: Duty,
+}
+
+impl<'p> Task<'p> {
+    /// Returns a task for each of a policy's rules. `duty` applies if the policy is active.
+    pub fn all_of(policy: &'p Policy, duty: Duty) -> impl Iterator<Item = Self> {
+        let duty = if policy.is_active { duty } else { Duty::Inactive };
+        (0..=u16::MAX).zip(policy.rules.iter()).map(move |(index, rule)| Self {
+            policy,
+            at: RuleRef { policy: policy.id, rule: index },
+            rule,
+            duty,
+        })
+    }
+
+    /// Whether the rule's errors reject the configuration.
+    pub const fn is_binding(&self) -> bool {
+        matches!(self.duty, Duty::Written | Duty::Threatened | Duty::Stored)
+    }
+
+    /// Reports an issue at the level that the rule's duty gives it.
+    pub fn judge(&self, mut issue: Issue<'_>) -> Finding {
+        let would_reject = issue.level == Level::Error || issue.is_excused;
+        match self.duty {
+            Duty::Written if would_reject => issue.level = Level::Error,
+            Duty::Inactive if would_reject => {
+                issue.level = Level::Warning;
+                issue.message += " The policy cannot be activated until this is fixed.";
+            }
+            Duty::Threatened | Duty::Standing if issue.level == Level::Error => {
+                issue.level = Level::Warning;
+                issue.message += " This error is older than the change.";
+            }
+            _ => {}
+        }
+        self.finding(issue)
+    }
+
+    pub fn finding(&self, issue: Issue<'_>) -> Finding {
+        Finding {
+            level: issue.level,
+            subject: Subject::Policy(self.policy.id),
+            rule: Some(self.at),
+            field: self.path(&issue.field),
+            position: issue.position,
+            message: issue.message,
+        }
+    }
+
+    /// Returns the path of one of the rule's fields within its policy.
+    pub fn path(&self, field: &str) -> String {
+        let dot = if field.is_empty() { "" } else { "." };
+        format!("rules[{}]{dot}{field}", self.at.rule)
+    }
+
+    /// Reports that the rule's references could not be checked. That fails closed, except that a
+    /// denial without a condition must stay savable in an emergency.
+    pub fn over_budget(&self) -> Finding {
+        let is_emergency = self.rule.effect == Effect::Deny(()) && self.rule.condition.is_none();
+        let level = if self.is_binding() && !is_emergency { Level::Error } else { Level::Warning };
+        let message = "This rule could not be checked, because there is too much to compare at \
+                       once. Give call rules `resources`, name their tools instead of using \
+                       patterns, or change fewer policies and resources at a time.";
+        self.finding(Issue::new(level, "", message))
+    }
+}

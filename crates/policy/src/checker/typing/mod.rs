@@ -1,0 +1,423 @@
+//! Types a condition or cost against the signature of one tool.
+//!
+//! The static check has accepted the expression for arguments of any type, so every mismatch here
+//! involves an argument. It mirrors evaluation: a use is a fault if valid calls would fail on it.
+
+mod guards;
+mod operators;
+mod value;
+
+use authrai_core::protected_resource::{ObjectType, Tool};
+
+use self::{
+    guards::Assumption,
+    value::{Ty, Value},
+};
+use super::wording::folded;
+use crate::condition::{Form, Loop, Outline, Selection, Term};
+
+/// One check of one term.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Site {
+    term: usize,
+    check: Check,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Check {
+    /// The term's operands fit it.
+    Operands,
+    /// The argument that it reads is always present.
+    Presence,
+    /// The term fits where it is used.
+    Use,
+    /// The literal is one of an enum's values.
+    Enum,
+}
+
+pub enum Outcome<'a> {
+    Pass,
+    /// The tool does not declare enough to tell.
+    Undecided,
+    Fault(Fault<'a>),
+}
+
+pub struct Fault<'a> {
+    pub kind: FaultKind,
+    pub position: Option<(usize, usize)>,
+    /// Completes the sentence "In this tool, …".
+    pub problem: String,
+    pub fix: Fix<'a>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FaultKind {
+    /// Valid calls cannot be evaluated.
+    Fails,
+    /// The name is not declared, but is only tested, or read after a test.
+    Absent,
+    /// An open object lists other names, but not this one.
+    Doubtful,
+    NotInEnum,
+    /// Calls that omit the argument cannot be evaluated.
+    Optional,
+}
+
+pub enum Fix<'a> {
+    Advice(String),
+    /// Use another name from this object.
+    Name {
+        given: String,
+        object: ObjectType<'a>,
+        is_top_level: bool,
+    },
+    /// Use one of these values, which are JSON texts.
+    Value {
+        given: String,
+        allowed: &'a [String],
+    },
+}
+
+/// The result of typing an expression.
+pub struct Typed<'a> {
+    /// Has no entry for terms that are never evaluated for the tool, or that follow from a fault.
+    pub outcomes: Vec<(Site, Outcome<'a>)>,
+    /// Whether calls to the tool can reach a term that reads an argument.
+    pub reads_arguments: bool,
+    /// The work that does not depend on the expression's size alone, in steps.
+    pub extra_steps: usize,
+}
+
+pub fn check<'a>(outline: &Outline, is_cost: bool, tool: &'a Tool) -> Typed<'a> {
+    let mut typer = Typer {
+        tool,
+        is_cost,
+        size: outline.size,
+        item: Ty::Skipped.into(),
+        assumptions: Vec::new(),
+        typed: Typed { outcomes: Vec::new(), reads_arguments: false, extra_steps: 0 },
+    };
+    if is_cost {
+        typer.cost(&outline.root);
+    } else {
+        typer.condition(&outline.root);
+    }
+    typer.typed
+}
+
+struct Typer<'t, 'a> {
+    tool: &'a Tool,
+    is_cost: bool,
+    /// The number of terms in the expression.
+    size: usize,
+    /// The value of the enclosing loop's variable.
+    item: Value<'a>,
+    assumptions: Vec<Assumption<'t>>,
+    typed: Typed<'a>,
+}
+
+impl<'t, 'a> Typer<'t, 'a> {
+    fn value(&mut self, term: &'t Term) -> Value<'a> {
+        let ty = match &term.form {
+            Form::Literal(literal) => literal.into(),
+            Form::Arguments => {
+                self.typed.reads_arguments = true;
+                self.tool
+                    .signature
+                    .as_ref()
+                    .map_or(Ty::Undeclared, |signature| signature.root().into())
+            }
+            Form::Variable(_, ty) => (*ty).into(),
+            Form::Item(_) => return self.item.clone(),
+            Form::Member(object, name) => {
+                let ty = self.value(object).ty;
+                return self.member(term, object, ty, name);
+            }
+            Form::Has(object, name) => {
+                let ty = self.value(object).ty;
+                self.member(term, object, ty, name);
+                Ty::Bool
+            }
+            Form::List(items) => self.list(items),
+            Form::Not(operand) => {
+                self.condition(operand);
+                Ty::Bool
+            }
+            Form::And(operands) => self.junction(operands, false),
+            Form::Or(operands) => self.junction(operands, true),
+            Form::Choice(terms) => return self.choice(term, terms),
+            Form::Test(_) => Ty::Bool,
+            Form::Loop(each) => self.repetition(each),
+            Form::Apply(function, operands) => return self.apply(term, function, operands),
+        };
+        ty.into()
+    }
+
+    /// Records the outcome of a check that its operands did not fail.
+    fn accept(&mut self, term: &Term, check: Check, operands: &[&Ty<'a>]) {
+        if operands.iter().any(|ty| matches!(ty, Ty::Skipped)) {
+            return;
+        }
+        let is_undecided = operands.iter().any(|ty| matches!(ty, Ty::Undeclared));
+        let outcome = if is_undecided { Outcome::Undecided } else { Outcome::Pass };
+        self.typed.outcomes.push((Site { term: term.id, check }, outcome));
+    }
+
+    fn report(
+        &mut self,
+        term: &Term,
+        check: Check,
+        kind: FaultKind,
+        problem: String,
+        fix: Fix<'a>,
+    ) {
+        let fault = Fault { kind, position: term.position, problem, fix };
+        self.typed.outcomes.push((Site { term: term.id, check }, Outcome::Fault(fault)));
+    }
+
+    /// Records a use that valid calls would fail on.
+    fn reject(&mut self, term: &Term, check: Check, problem: String, advice: String) -> Ty<'a> {
+        self.report(term, check, FaultKind::Fails, problem, Fix::Advice(advice));
+        Ty::Skipped
+    }
+
+    fn condition(&mut self, term: &'t Term) {
+        let ty = self.value(term).ty;
+        if ty.is_unknown() || matches!(ty, Ty::Bool) {
+            return self.accept(term, Check::Use, &[&ty]);
+        }
+
+        let example = match ty {
+            Ty::String => format!("{term} != ''"),
+            Ty::List(_) | Ty::Object(_) => format!("size({term}) > 0"),
+            _ => format!("{term} > 0"),
+        };
+        let problem = format!("{term} is {ty}, but a bool is needed here");
+        self.reject(term, Check::Use, problem, format!("Compare it, as in {example}."));
+    }
+
+    fn cost(&mut self, term: &'t Term) {
+        let ty = self.value(term).ty;
+        if ty.is_unknown() || matches!(ty, Ty::Int) {
+            return self.accept(term, Check::Use, &[&ty]);
+        }
+
+        let subject = if term.is_path() { term.to_string() } else { "…".to_owned() };
+        let advice = match ty {
+            Ty::Number | Ty::Double => format!(
+                "A call with a fraction would be denied. Round it up with int({subject}), or count \
+                 hundredths with int(double({subject}) * 100.0)."
+            ),
+            Ty::String => format!("Convert it with int({subject}), or use size({subject})."),
+            Ty::List(_) | Ty::Object(_) => format!("To count its items, use size({subject})."),
+            _ => format!("Choose a cost, as in {subject} ? 10 : 1."),
+        };
+        let problem = format!("{term} is {ty}, but a cost must be an integer");
+        self.reject(term, Check::Use, problem, advice);
+    }
+
+    /// Types `&&`, which `false` decides, or `||`, which `true` decides.
+    fn junction(&mut self, operands: &'t [Term], decisive: bool) -> Ty<'a> {
+        self.typed.extra_steps += self.size;
+        if operands.iter().any(|operand| guards::truth(operand, &self.tool.name) == Some(decisive))
+        {
+            return Ty::Bool;
+        }
+
+        // An operand proves nothing about itself, so each is taken out while it is typed.
+        let outer = self.assumptions.len();
+        self.assumptions.extend(operands.iter().map(|operand| (operand, !decisive)));
+        for (index, operand) in operands.iter().enumerate() {
+            let own = self.assumptions.remove(outer + index);
+            self.condition(operand);
+            self.assumptions.insert(outer + index, own);
+        }
+        self.assumptions.truncate(outer);
+        Ty::Bool
+    }
+
+    fn assuming(&mut self, assumption: Assumption<'t>, term: &'t Term) -> Value<'a> {
+        self.assumptions.push(assumption);
+        let value = self.value(term);
+        self.assumptions.pop();
+        value
+    }
+
+    fn choice(&mut self, term: &Term, [test, yes, no]: &'t [Term; 3]) -> Value<'a> {
+        self.condition(test);
+        if let Some(truth) = guards::truth(test, &self.tool.name) {
+            return self.value(if truth { yes } else { no });
+        }
+
+        let left = self.assuming((test, true), yes).ty;
+        let right = self.assuming((test, false), no).ty;
+        let Some(joined) = left.join(&right) else {
+            let problem = format!("{yes} is {left}, but {no} is {right}");
+            let advice = "Give both sides of the colon the same type.".to_owned();
+            return self.reject(term, Check::Operands, problem, advice).into();
+        };
+        self.accept(term, Check::Operands, &[&joined]);
+        joined.into()
+    }
+
+    fn list(&mut self, items: &'t [Term]) -> Ty<'a> {
+        let types: Vec<_> = items.iter().map(|item| self.value(item).ty).collect();
+        let joined = types.into_iter().reduce(|left, right| left.join(&right).unwrap_or(Ty::Dyn));
+        Ty::list_of(joined.unwrap_or(Ty::Dyn))
+    }
+
+    fn repetition(&mut self, each: &'t Loop) -> Ty<'a> {
+        let range = &each.range;
+        let ty = self.value(range).ty;
+        let item = match &ty {
+            Ty::List(item) => (**item).clone(),
+            Ty::Map => Ty::String.into(),
+            Ty::Skipped | Ty::Undeclared | Ty::Dyn => ty.clone().into(),
+            _ => {
+                let problem = format!("{range} is {ty}, but only a list can be looped over");
+                let advice = match ty {
+                    Ty::Object(_) => "Read its members by name.",
+                    _ => "Test the value itself, without a loop.",
+                };
+                self.reject(range, Check::Use, problem, advice.to_owned()).into()
+            }
+        };
+        self.accept(range, Check::Use, &[&item.ty]);
+
+        // The items of `list.filter(x, has(x.name))` are known to have that name.
+        let outer = self.assumptions.len();
+        if let Form::Loop(inner) = &range.form
+            && inner.variable == each.variable
+            && let (Some(filter), Some(Term { form: Form::Item(_), .. })) =
+                (&inner.filter, &inner.collects)
+        {
+            self.assumptions.push((filter, true));
+        }
+
+        self.item = item;
+        if let Some(filter) = &each.filter {
+            self.condition(filter);
+            self.assumptions.push((filter, true));
+        }
+        let collected = each.collects.as_ref().map(|term| self.value(term));
+        self.assumptions.truncate(outer);
+        collected.map_or(Ty::Bool, Ty::list_of)
+    }
+
+    /// Types `term`, which reads or tests the member `name` of `object`, whose type is `ty`.
+    fn member(&mut self, term: &Term, object: &Term, ty: Ty<'a>, name: &str) -> Value<'a> {
+        let declared = match ty {
+            Ty::Object(declared) => declared,
+            Ty::Map => return Ty::String.into(),
+            Ty::Skipped | Ty::Undeclared | Ty::Dyn => {
+                self.accept(term, Check::Operands, &[&ty]);
+                return ty.into();
+            }
+            _ => {
+                let problem = format!("{object} is {ty}, so it has no member {name:?}");
+                let advice = member_advice(object, &ty, name);
+                return self.reject(term, Check::Operands, problem, advice).into();
+            }
+        };
+
+        let Some(property) = declared.get(name) else {
+            return self.undeclared(term, object, declared, name).into();
+        };
+        self.accept(term, Check::Operands, &[]);
+        let is_optional = !property.is_required() && property.default().is_none();
+        if is_optional && !self.is_guarded(term, object, name) {
+            self.report_optional(term, object, name);
+        }
+        property.into()
+    }
+
+    /// Whether `term` can be evaluated if the call omits the member.
+    fn is_guarded(&mut self, term: &Term, object: &Term, name: &str) -> bool {
+        self.typed.extra_steps += self.size;
+        term.tested_member().is_some()
+            || self.assumptions.iter().any(|assumption| {
+                guards::proves_presence(*assumption, object, name, &self.tool.name)
+            })
+    }
+
+    fn report_optional(&mut self, term: &Term, object: &Term, name: &str) {
+        let test = match object.form {
+            Form::Arguments if !Selection(name).is_identifier() => {
+                format!("({name:?} in {object})")
+            }
+            _ => format!("has({term})"),
+        };
+        let (consequence, advice) = if self.is_cost {
+            ("are denied", format!("Give them a cost, as in {test} ? … : 1."))
+        } else {
+            let advice = format!(
+                "Write !{test} || … if they should match, or {test} && … if they should not."
+            );
+            ("cannot be evaluated and match the rule", advice)
+        };
+        let problem =
+            format!("{term} is optional and has no default, so calls that omit it {consequence}");
+        self.report(term, Check::Presence, FaultKind::Optional, problem, Fix::Advice(advice));
+    }
+
+    fn undeclared(
+        &mut self,
+        term: &Term,
+        object: &Term,
+        declared: ObjectType<'a>,
+        name: &str,
+    ) -> Ty<'a> {
+        let count = declared.properties().count();
+        if declared.is_open() && count == 0 {
+            self.accept(term, Check::Operands, &[&Ty::Undeclared]);
+            return Ty::Undeclared;
+        }
+
+        // Evaluation fails on another spelling of a name, even in an open object.
+        self.typed.extra_steps += 8 * count;
+        let wanted = folded(name);
+        let is_misspelled = declared
+            .properties()
+            .any(|(other, _)| folded(other) == wanted && edges(other) == edges(name));
+        let is_top_level = matches!(object.form, Form::Arguments);
+        let mut problem = if is_top_level {
+            format!("there is no argument {name:?}")
+        } else {
+            format!("{object} has no member {name:?}")
+        };
+
+        let (kind, ty) = if is_misspelled {
+            problem += " in this spelling";
+            (FaultKind::Fails, Ty::Skipped)
+        } else if declared.is_open() {
+            problem += ", although undeclared names are accepted";
+            (FaultKind::Doubtful, Ty::Undeclared)
+        } else if self.is_guarded(term, object, name) {
+            (FaultKind::Absent, Ty::Skipped)
+        } else {
+            (FaultKind::Fails, Ty::Skipped)
+        };
+        let fix = Fix::Name { given: name.to_owned(), object: declared, is_top_level };
+        self.report(term, Check::Operands, kind, problem, fix);
+        ty
+    }
+}
+
+/// Counts the `_` and `-` at each end of a name. Only inner ones are a matter of spelling.
+fn edges(name: &str) -> [usize; 2] {
+    let separators = ['_', '-'];
+    let trimmed = [name.trim_start_matches(separators), name.trim_end_matches(separators)];
+    trimmed.map(|rest| name.len() - rest.len())
+}
+
+fn member_advice(object: &Term, ty: &Ty<'_>, name: &str) -> String {
+    match ty {
+        Ty::String | Ty::List(_) if ["length", "len", "size", "count"].contains(&name) => {
+            format!("Use size({object}).")
+        }
+        Ty::List(_) => {
+            format!("Loop over it, as in {object}.exists(x, x{} == …).", Selection(name))
+        }
+        _ => format!("Use {object} itself."),
+    }
+}

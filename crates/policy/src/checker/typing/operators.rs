@@ -1,0 +1,398 @@
+//! The operand types that operators and functions accept at run time.
+
+use cel::common::ast::operators as op;
+
+use super::{
+    Check, FaultKind, Fix, Typer,
+    value::{Ty, Value},
+};
+use crate::condition::{Form, Literal, Term};
+
+/// A typed operand.
+struct Operand<'t, 'a> {
+    term: &'t Term,
+    value: Value<'a>,
+}
+
+/// Why operands do not fit, and what to do about it.
+struct Mismatch {
+    problem: String,
+    advice: String,
+}
+
+type Typing<'a> = Result<Ty<'a>, Mismatch>;
+
+impl<'t, 'a> Typer<'t, 'a> {
+    pub(super) fn apply(&mut self, term: &Term, function: &str, terms: &'t [Term]) -> Value<'a> {
+        if let (op::IN, [item, Term { form: Form::List(candidates), .. }]) = (function, terms) {
+            let item = self.operand(item);
+            for candidate in candidates {
+                let candidate = self.operand(candidate);
+                let typing = equality(&item, &candidate);
+                self.conclude(candidate.term, Check::Use, typing, &[&item, &candidate]);
+                self.check_enum(&item.value, item.term, candidate.term);
+                self.check_enum(&candidate.value, candidate.term, item.term);
+            }
+            return Ty::Bool.into();
+        }
+
+        let operands: Vec<_> = terms.iter().map(|term| self.operand(term)).collect();
+        let typing = match (function, operands.as_slice()) {
+            (op::EQUALS | op::NOT_EQUALS, [left, right]) => {
+                self.check_enum(&left.value, left.term, right.term);
+                self.check_enum(&right.value, right.term, left.term);
+                equality(left, right)
+            }
+            (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [left, right]) => {
+                ordering(left, right)
+            }
+            (op::IN, [item, list]) => {
+                if let (Ty::Object(_), Some((object, name))) = (list.ty(), term.tested_member()) {
+                    self.member(term, object, list.ty().clone(), name);
+                    return Ty::Bool.into();
+                }
+                if let Ty::List(declared) = &list.value.ty {
+                    self.check_enum(declared, list.term, item.term);
+                }
+                membership(item, list)
+            }
+            (op::INDEX, [list, index]) => {
+                if let (Ty::List(item), Ty::Int | Ty::Dyn) = (&list.value.ty, &index.value.ty) {
+                    self.accept(term, Check::Operands, &[]);
+                    return (**item).clone();
+                }
+                indexing(list, index)
+            }
+            (op::ADD | op::SUBSTRACT | op::MULTIPLY | op::DIVIDE | op::MODULO, [left, right]) => {
+                arithmetic(function, left, right)
+            }
+            ("contains" | "startsWith" | "endsWith" | "matches", [text, part]) => {
+                search(function, text, part)
+            }
+            (_, [operand]) => unary(function, operand),
+            // The accessors with a time zone.
+            _ => Ok(Ty::Int),
+        };
+        let operands: Vec<_> = operands.iter().collect();
+        self.conclude(term, Check::Operands, typing, &operands).into()
+    }
+
+    fn operand(&mut self, term: &'t Term) -> Operand<'t, 'a> {
+        Operand { term, value: self.value(term) }
+    }
+
+    fn conclude(
+        &mut self,
+        term: &Term,
+        check: Check,
+        typing: Typing<'a>,
+        operands: &[&Operand<'t, 'a>],
+    ) -> Ty<'a> {
+        match typing {
+            Ok(ty) => {
+                let types: Vec<_> = operands.iter().map(|operand| &operand.value.ty).collect();
+                self.accept(term, check, &types);
+                ty
+            }
+            Err(Mismatch { problem, advice }) => self.reject(term, check, problem, advice),
+        }
+    }
+
+    /// Checks that `other`, if it is a literal, is a value that `subject` can have.
+    fn check_enum(&mut self, value: &Value<'a>, subject: &Term, other: &Term) {
+        if let (Ty::List(item), Form::List(literals)) = (&value.ty, &other.form) {
+            for literal in literals {
+                self.check_enum(item, subject, literal);
+            }
+        }
+
+        let Form::Literal(literal) = &other.form else { return };
+        if matches!(literal, Literal::Null) || value.ty.join(&literal.into()).is_none() {
+            return;
+        }
+        let declared =
+            value.declaration.and_then(|property| Some((property.allowed()?, property.default())));
+        let Some((allowed, default)) = declared else {
+            return self.accept(other, Check::Enum, &[&value.ty]);
+        };
+
+        self.typed.extra_steps += 4 * allowed.len();
+        let mut values = allowed.iter().map(String::as_str).chain(default);
+        if values.any(|json| is_literal(json, literal)) {
+            return self.accept(other, Check::Enum, &[]);
+        }
+        let given = match literal {
+            Literal::String(text) => text.clone(),
+            _ => other.to_string(),
+        };
+        let problem = format!("{other} is not among the values of {subject}");
+        self.report(
+            other,
+            Check::Enum,
+            FaultKind::NotInEnum,
+            problem,
+            Fix::Value { given, allowed },
+        );
+    }
+}
+
+fn is_literal(json: &str, literal: &Literal) -> bool {
+    match literal {
+        Literal::Null => json == "null",
+        Literal::Bool(truth) => json.parse() == Ok(*truth),
+        Literal::Int(number) => json.parse() == Ok(*number as f64),
+        Literal::Double(number) => json.parse() == Ok(*number),
+        Literal::String(text) => {
+            serde_json::from_str::<String>(json).is_ok_and(|value| value == *text)
+        }
+    }
+}
+
+impl<'a> Operand<'_, 'a> {
+    const fn ty(&self) -> &Ty<'a> {
+        &self.value.ty
+    }
+
+    const fn may_be_string(&self) -> bool {
+        self.ty().is_unknown() || matches!(self.ty(), Ty::String)
+    }
+
+    const fn is_literal(&self) -> bool {
+        matches!(self.term.form, Form::Literal(_))
+    }
+
+    /// Returns how an example refers to the operand.
+    fn code(&self) -> String {
+        if self.term.is_path() || self.is_literal() {
+            self.term.to_string()
+        } else {
+            "…".to_owned()
+        }
+    }
+}
+
+/// Orders two operands so that the one to blame, an argument, comes first.
+fn argument_first<'o, 't, 'a>(
+    left: &'o Operand<'t, 'a>,
+    right: &'o Operand<'t, 'a>,
+) -> (&'o Operand<'t, 'a>, &'o Operand<'t, 'a>) {
+    let is_reversed = left.value.declaration.is_none()
+        && (right.value.declaration.is_some() || left.is_literal());
+    if is_reversed { (right, left) } else { (left, right) }
+}
+
+fn equality<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+    match left.ty().join(right.ty()) {
+        Some(_) => Ok(Ty::Bool),
+        None => Err(incomparable(left, right)),
+    }
+}
+
+fn ordering<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+    for operand in [left, right] {
+        if let ty @ (Ty::List(_) | Ty::Object(_)) = operand.ty() {
+            return Err(Mismatch {
+                problem: format!("{} is {ty}, which has no order", operand.term),
+                advice: format!("Compare size({}), or a value inside it.", operand.code()),
+            });
+        }
+    }
+    equality(left, right)
+}
+
+fn incomparable(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
+    let (argument, other) = argument_first(left, right);
+    let code = argument.code();
+    let advice = match (argument.ty(), other.ty()) {
+        (Ty::String, ty) if ty.is_number() => {
+            format!("Convert it with int({code}) or double({code}), or compare it with a string.")
+        }
+        (Ty::String, Ty::Bool) => "Compare it with a string, in quotes.".to_owned(),
+        (Ty::Bool, _) => "Compare it with true or false, without quotes.".to_owned(),
+        (ty, Ty::String) if ty.is_number() && other.is_literal() => {
+            "Write the number without quotes.".to_owned()
+        }
+        (ty, Ty::String) if ty.is_number() => format!("Convert it with string({code})."),
+        (Ty::List(_), Ty::List(_)) => "Use a list of the same type.".to_owned(),
+        (Ty::List(_), _) => format!("To look for an item, write {} in {code}.", other.code()),
+        (_, Ty::List(_)) => format!("To compare it with several values, write {code} in […]."),
+        (Ty::Object(_), _) => "Compare one of its members.".to_owned(),
+        (ty, _) => format!("Compare it with {ty}."),
+    };
+    let problem = format!(
+        "{} is {}, so it cannot be compared with {}",
+        argument.term,
+        argument.ty(),
+        other.ty()
+    );
+    Mismatch { problem, advice }
+}
+
+fn membership<'a>(item: &Operand<'_, 'a>, list: &Operand<'_, 'a>) -> Typing<'a> {
+    let code = list.code();
+    let expected = match list.ty() {
+        Ty::List(declared) => declared.ty.clone(),
+        Ty::Map | Ty::Object(_) => Ty::String,
+        Ty::Skipped | Ty::Undeclared | Ty::Dyn => return Ok(Ty::Bool),
+        ty => {
+            let advice = match ty {
+                Ty::String => format!("To search it, write {code}.contains({}).", item.code()),
+                _ => "Compare it with ==.".to_owned(),
+            };
+            let problem = format!("{} is {ty}, but `in` needs a list", list.term);
+            return Err(Mismatch { problem, advice });
+        }
+    };
+
+    if item.ty().join(&expected).is_some() {
+        return Ok(Ty::Bool);
+    }
+    Err(Mismatch {
+        problem: format!("{} is {}, so {} cannot be in it", list.term, list.ty(), item.ty()),
+        advice: match expected {
+            Ty::Object(_) => format!("Test a member of each item, as in {code}.exists(x, …)."),
+            _ => format!("Look for {expected} instead of {}.", item.term),
+        },
+    })
+}
+
+fn indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> Typing<'a> {
+    let is_name = index.may_be_string();
+    let advice = match container.ty() {
+        ty if ty.is_unknown() => return Ok(ty.clone()),
+        Ty::List(_) if index.ty().is_unknown() => return Ok(index.ty().clone()),
+        Ty::Object(_) if is_name => return Ok(Ty::Dyn),
+        Ty::Map if is_name => return Ok(Ty::String),
+        Ty::List(_) => format!("Convert the index with int({}).", index.code()),
+        Ty::Object(_) | Ty::Map => "Select a member by its name.".to_owned(),
+        _ => format!("Use {} itself.", container.code()),
+    };
+    let problem = format!(
+        "{} is {}, so it cannot be indexed with {}",
+        container.term,
+        container.ty(),
+        index.ty()
+    );
+    Err(Mismatch { problem, advice })
+}
+
+fn arithmetic<'a>(function: &str, left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+    let is_sum = function == op::ADD;
+    let is_additive = is_sum || function == op::SUBSTRACT;
+    let symbol = function.trim_matches('_');
+
+    // Whether a `number` is an int or a double is up to the caller, and neither mixes with the other.
+    if let Some(number) =
+        [left, right].into_iter().find(|operand| matches!(operand.ty(), Ty::Number))
+    {
+        let code = number.code();
+        let advice = if function == op::MODULO {
+            format!("Convert it with int({code}).")
+        } else {
+            format!(
+                "Write double({code}), and give the other operand a decimal point, as in 100.0."
+            )
+        };
+        let problem = format!(
+            "{} is a number that may or may not have a fraction, and {symbol} cannot mix integers \
+             with doubles",
+            number.term
+        );
+        return Err(Mismatch { problem, advice });
+    }
+
+    let result = match (left.ty(), right.ty()) {
+        (Ty::Skipped, _) | (_, Ty::Skipped) => Some(Ty::Skipped),
+        (Ty::Undeclared, _) | (_, Ty::Undeclared) => Some(Ty::Undeclared),
+        (Ty::Dyn, _) | (_, Ty::Dyn) => Some(Ty::Dyn),
+        (Ty::Int, Ty::Int) => Some(Ty::Int),
+        (Ty::Double, Ty::Double) if function != op::MODULO => Some(Ty::Double),
+        (Ty::String, Ty::String) if is_sum => Some(Ty::String),
+        (Ty::List(first), Ty::List(second)) if is_sum => {
+            Some(Ty::list_of(first.ty.join(&second.ty).unwrap_or(Ty::Dyn)))
+        }
+        (Ty::Timestamp, Ty::Duration) | (Ty::Duration, Ty::Timestamp) if is_additive => {
+            Some(Ty::Timestamp)
+        }
+        (Ty::Timestamp, Ty::Timestamp) | (Ty::Duration, Ty::Duration) if is_additive => {
+            Some(Ty::Duration)
+        }
+        _ => None,
+    };
+    result.ok_or_else(|| {
+        let (argument, other) = argument_first(left, right);
+        let code = argument.code();
+        let advice = match (argument.ty(), other.ty()) {
+            (Ty::Int | Ty::String, Ty::Double) => format!("Convert it with double({code})."),
+            (Ty::String, Ty::Int | Ty::String) => format!("Convert it with int({code})."),
+            (Ty::Int | Ty::Bool, Ty::String) => format!("Convert it with string({code})."),
+            (Ty::List(_), _) => format!("To count its items, use size({code})."),
+            (_, Ty::List(_)) => format!("Put it in a list, as in [{code}]."),
+            _ => "Give both operands the same type.".to_owned(),
+        };
+        let problem = format!(
+            "{} is {}, so {symbol} cannot combine it with {}",
+            argument.term,
+            argument.ty(),
+            other.ty()
+        );
+        Mismatch { problem, advice }
+    })
+}
+
+fn search<'a>(function: &str, text: &Operand<'_, 'a>, part: &Operand<'_, 'a>) -> Typing<'a> {
+    let Some(wrong) = [text, part].into_iter().find(|operand| !operand.may_be_string()) else {
+        return Ok(Ty::Bool);
+    };
+
+    let code = wrong.code();
+    let advice = match wrong.ty() {
+        Ty::List(_) if function == "contains" => {
+            format!("To look for an item, write {} in {code}.", part.code())
+        }
+        Ty::List(_) => format!("Test its items, as in {code}.exists(x, x.{function}(…))."),
+        Ty::Object(_) => "Test one of its members.".to_owned(),
+        _ => format!("Compare it with ==, or convert it with string({code})."),
+    };
+    let problem = format!("{} is {}, but {function} needs a string", wrong.term, wrong.ty());
+    Err(Mismatch { problem, advice })
+}
+
+fn unary<'a>(function: &str, operand: &Operand<'_, 'a>) -> Typing<'a> {
+    let ty = operand.ty();
+    let is_string = matches!(ty, Ty::String);
+    let is_container = matches!(ty, Ty::List(_) | Ty::Object(_) | Ty::Map);
+    let (result, fits, needed) = match function {
+        op::NEGATE => (ty.clone(), ty.is_number(), "a number"),
+        "size" => (Ty::Int, is_string || is_container, "a string, a list or an object"),
+        "int" => {
+            let fits = is_string || ty.is_number() || matches!(ty, Ty::Timestamp);
+            (Ty::Int, fits, "a number or a string")
+        }
+        "double" => (Ty::Double, is_string || ty.is_number(), "a number or a string"),
+        "string" => (Ty::String, !is_container, "a single value"),
+        "timestamp" => {
+            let fits = matches!(ty, Ty::String | Ty::Int | Ty::Timestamp);
+            (Ty::Timestamp, fits, "a string or an integer")
+        }
+        "duration" => (Ty::Duration, is_string || matches!(ty, Ty::Duration), "a string"),
+        // The accessors, such as `getHours`.
+        _ => (Ty::Int, matches!(ty, Ty::Timestamp | Ty::Duration), "a timestamp"),
+    };
+    if fits || ty.is_unknown() {
+        return Ok(result);
+    }
+
+    let code = operand.code();
+    let advice = match (function, ty) {
+        ("size", _) => format!("Compare {code} itself."),
+        ("timestamp", Ty::Number) => format!("Write timestamp(int({code}))."),
+        (_, Ty::Bool) => format!("Choose a value, as in {code} ? 1 : 0."),
+        (_, Ty::List(_)) => format!("Use size({code}), or one of its items."),
+        (_, Ty::Object(_)) => "Use one of its members.".to_owned(),
+        _ => format!("Convert it to {needed} first."),
+    };
+    let name = function.trim_matches('_');
+    let problem = format!("{} is {ty}, but {name} needs {needed}", operand.term);
+    Err(Mismatch { problem, advice })
+}

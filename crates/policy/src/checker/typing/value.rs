@@ -1,0 +1,151 @@
+//! The type of a term, once the tool is known.
+
+use std::fmt;
+
+use authrai_core::protected_resource::{ObjectType, Property, Type};
+
+use crate::condition::{Literal, VariableType};
+
+#[derive(Clone)]
+pub struct Value<'a> {
+    pub ty: Ty<'a>,
+    /// The argument's declaration, if the value is an argument.
+    pub declaration: Option<Property<'a>>,
+}
+
+#[derive(Clone)]
+pub enum Ty<'a> {
+    /// The term has a fault, or is never evaluated. Nothing more is said about it.
+    Skipped,
+    /// The tool does not say what it accepts here.
+    Undeclared,
+    /// Declared to be of any type.
+    Dyn,
+    Null,
+    Bool,
+    Int,
+    Double,
+    /// An int or a double, depending on how the caller writes it.
+    Number,
+    String,
+    Timestamp,
+    Duration,
+    List(Box<Value<'a>>),
+    Object(ObjectType<'a>),
+    /// `agent.metadata`.
+    Map,
+}
+
+impl<'a> From<Ty<'a>> for Value<'a> {
+    fn from(ty: Ty<'a>) -> Self {
+        Self { ty, declaration: None }
+    }
+}
+
+impl<'a> From<Property<'a>> for Value<'a> {
+    fn from(property: Property<'a>) -> Self {
+        Self { ty: property.ty().into(), declaration: Some(property) }
+    }
+}
+
+impl<'a> From<Type<'a>> for Ty<'a> {
+    fn from(ty: Type<'a>) -> Self {
+        match ty {
+            Type::Dyn => Self::Dyn,
+            Type::Bool => Self::Bool,
+            Type::Integer => Self::Int,
+            Type::Number => Self::Number,
+            Type::String => Self::String,
+            Type::Array(array) => Self::list_of(array.item()),
+            Type::Object(object) => Self::Object(object),
+        }
+    }
+}
+
+impl From<&Literal> for Ty<'_> {
+    fn from(literal: &Literal) -> Self {
+        match literal {
+            Literal::Null => Self::Null,
+            Literal::Bool(_) => Self::Bool,
+            Literal::Int(_) => Self::Int,
+            Literal::Double(_) => Self::Double,
+            Literal::String(_) => Self::String,
+        }
+    }
+}
+
+impl From<VariableType> for Ty<'_> {
+    fn from(ty: VariableType) -> Self {
+        match ty {
+            VariableType::Bool => Self::Bool,
+            VariableType::Int => Self::Int,
+            VariableType::String => Self::String,
+            VariableType::Timestamp => Self::Timestamp,
+            VariableType::Strings => Self::list_of(Self::String),
+            VariableType::Map => Self::Map,
+            VariableType::Unknown => Self::Dyn,
+        }
+    }
+}
+
+impl<'a> Ty<'a> {
+    pub fn list_of(item: impl Into<Value<'a>>) -> Self {
+        Self::List(Box::new(item.into()))
+    }
+
+    pub const fn is_number(&self) -> bool {
+        matches!(self, Self::Int | Self::Double | Self::Number)
+    }
+
+    /// Whether every use of the value is accepted.
+    pub const fn is_unknown(&self) -> bool {
+        matches!(self, Self::Skipped | Self::Undeclared | Self::Dyn)
+    }
+
+    /// Returns the type of a value that is either of the two, or `None` if they are unrelated.
+    /// Values can be compared exactly if their types can be joined.
+    pub fn join(&self, other: &Self) -> Option<Self> {
+        Some(match (self, other) {
+            (Self::Skipped, _) | (_, Self::Skipped) => Self::Skipped,
+            (Self::Undeclared, _) | (_, Self::Undeclared) => Self::Undeclared,
+            (Self::Null, ty) | (ty, Self::Null) => ty.clone(),
+            (Self::List(left), Self::List(right)) => Self::list_of(left.ty.join(&right.ty)?),
+            (Self::Dyn, _) | (_, Self::Dyn) => Self::Dyn,
+            (Self::Object(_) | Self::Map, Self::Object(_)) | (Self::Object(_), Self::Map) => {
+                Self::Dyn
+            }
+            _ if std::mem::discriminant(self) == std::mem::discriminant(other) => self.clone(),
+            _ if self.is_number() && other.is_number() => Self::Number,
+            _ => return None,
+        })
+    }
+
+    const fn noun(&self) -> &'static str {
+        match self {
+            Self::Skipped | Self::Undeclared | Self::Dyn => "value",
+            Self::Null => "null",
+            Self::Bool => "bool",
+            Self::Int => "integer",
+            Self::Double => "double",
+            Self::Number => "number",
+            Self::String => "string",
+            Self::Timestamp => "timestamp",
+            Self::Duration => "duration",
+            Self::List(_) => "list",
+            Self::Object(_) => "object",
+            Self::Map => "map",
+        }
+    }
+}
+
+/// Shows the type with its article, as in `a list of strings`.
+impl fmt::Display for Ty<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Null => f.write_str("null"),
+            Self::Int | Self::Object(_) => write!(f, "an {}", self.noun()),
+            Self::List(item) if !item.ty.is_unknown() => write!(f, "a list of {}s", item.ty.noun()),
+            _ => write!(f, "a {}", self.noun()),
+        }
+    }
+}

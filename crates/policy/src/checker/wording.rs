@@ -1,0 +1,95 @@
+//! Lists and spelling suggestions for messages. Names are always quoted and escaped, since tenants
+//! and MCP servers choose them.
+
+use std::fmt::Display;
+
+use authrai_core::{limits, protected_resource::ProtectedResource};
+
+use super::budget::Budget;
+
+/// The most items that a message lists.
+const LISTED_MAX: usize = 10;
+/// The minimum similarity for a suggestion, where 1 means identical.
+const SIMILARITY_MIN: f64 = 0.8;
+
+/// Joins the first few of `count` items, as in `a, b and 7 more`.
+pub fn list(count: usize, items: impl IntoIterator<Item = impl Display>) -> String {
+    let mut shown: Vec<_> =
+        items.into_iter().take(LISTED_MAX).map(|item| item.to_string()).collect();
+    if count > shown.len() {
+        shown.push(format!("{} more", count - shown.len()));
+    }
+    match shown.split_last() {
+        Some((last, [])) => last.clone(),
+        Some((last, others)) => format!("{} and {last}", others.join(", ")),
+        None => "nothing".to_owned(),
+    }
+}
+
+/// Like [`list`], for names.
+pub fn quoted_list<'a>(count: usize, names: impl IntoIterator<Item = &'a str>) -> String {
+    list(count, names.into_iter().map(|name| format!("{name:?}")))
+}
+
+/// Returns `the resource "a"` or `the resources "a" and "b"`.
+pub fn the_resources(resources: &[&ProtectedResource]) -> String {
+    let names = resources.iter().map(|resource| resource.name.as_str());
+    let plural = if resources.len() == 1 { "" } else { "s" };
+    format!("the resource{plural} {}", quoted_list(resources.len(), names))
+}
+
+/// Returns what is left of a name if case, `_` and `-` are ignored.
+pub fn folded(name: &str) -> String {
+    name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
+}
+
+/// Suggests names. It has its own budget, so that suggestions cannot use up that of the checks.
+pub struct Speller(Budget);
+
+impl Speller {
+    pub const fn new() -> Self {
+        Self(Budget::new(limits::CHECK_ADVICE_STEPS_MAX))
+    }
+
+    /// Returns the known name that is most similar to `name`, if any is similar enough.
+    pub fn nearest<'a>(
+        &mut self,
+        name: &str,
+        known: impl IntoIterator<Item = &'a str>,
+    ) -> Option<&'a str> {
+        let wanted = folded(name).replace('*', "");
+        let mut best = None;
+        let mut best_score = SIMILARITY_MIN;
+        for candidate in known {
+            if self.0.spend(30 + name.len() * candidate.len() / 8).is_err() {
+                break;
+            }
+            let score = similarity(&wanted, &folded(candidate));
+            if score > best_score {
+                best = Some(candidate);
+                best_score = score;
+            }
+        }
+        best
+    }
+
+    /// Returns ` Did you mean "name"?`, or an empty string.
+    pub fn hint<'a>(&mut self, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+        self.nearest(name, known)
+            .map(|meant| format!(" Did you mean {meant:?}?"))
+            .unwrap_or_default()
+    }
+
+    /// Whether a search that takes `steps` is affordable.
+    pub fn can_search(&mut self, steps: usize) -> bool {
+        self.0.spend(steps).is_ok()
+    }
+}
+
+fn similarity(wanted: &str, candidate: &str) -> f64 {
+    let score = strsim::jaro_winkler(wanted, candidate);
+    // Jaro-Winkler misses a dropped prefix, as in `commit` for `git_commit`.
+    let is_part = wanted.len().min(candidate.len()) > 3
+        && (candidate.contains(wanted) || wanted.contains(candidate));
+    if is_part { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
+}
