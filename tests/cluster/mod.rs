@@ -4,6 +4,7 @@ pub mod backup;
 pub mod backup_pruned;
 mod calls;
 mod cascading_revocation;
+mod checked_rules;
 mod failover;
 mod hanging_disk;
 mod key_file;

@@ -2,6 +2,7 @@
 
 mod calls;
 mod changes;
+mod checker;
 mod defaults;
 mod evaluation;
 mod replay;

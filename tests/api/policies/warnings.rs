@@ -13,8 +13,15 @@ fn denying(selectors: &Value) -> Value {
     json!({"name": "p", "rules": [changed(json!({"effect": "deny"}), selectors)]})
 }
 
-fn dry_run(policy: &Value) -> Value {
-    json!({"changes": [{"action": "create", "policy": policy}], "dry_run": true})
+fn file_with(policy: &Value) -> Value {
+    json!({"configuration": {"policies": [policy]}})
+}
+
+/// Returns the fields that a plan for one policy warns about.
+async fn planned_fields(api: &Caller, policy: &Value) -> Vec<String> {
+    let plan = api.post("/v1/configuration/plan", &file_with(policy)).await.expect(200);
+    let warnings = plan["warnings"].as_array().expect("warnings");
+    warnings.iter().map(|warning| text(warning, "path").replace("policies[0].", "")).collect()
 }
 
 fn warned_fields(response: &Value) -> Vec<String> {
@@ -40,7 +47,7 @@ async fn a_display_name_in_place_of_an_identifier_is_rejected() {
         for response in [
             api.post("/v1/policies", &policy).await,
             api.patch(&existing, &policy).await,
-            api.post("/v1/policies/apply", &dry_run(&policy)).await,
+            api.post("/v1/configuration/plan", &file_with(&policy)).await,
         ] {
             assert!(
                 response.status == 422 && response.text.contains(RESOURCE),
@@ -85,42 +92,34 @@ async fn only_selectors_that_match_nothing_get_a_warning() {
             json!({"condition": "agent.name.endsWith('ler') || agent.name.startsWith('ler')"}),
             ".condition",
         ),
+        (
+            json!({"effect": "require_approval", "approvers": {"groups": ["declared"]}}),
+            ".approvers",
+        ),
         (json!({"agents": ["mailer"], "owners": ["ops"]}), ""),
     ] {
         let policy = denying(&selectors);
-        let planned = api.post("/v1/policies/apply", &dry_run(&policy)).await.expect(200);
-        for response in [planned, api.post("/v1/policies", &policy).await.expect(201)] {
-            assert_eq!(warned_fields(&response), [format!("rules[0]{field}")], "{selectors}");
-        }
+        let expected = [format!("rules[0]{field}")];
+        assert_eq!(planned_fields(api, &policy).await, expected, "{selectors}");
+
+        let created = api.post("/v1/policies", &policy).await.expect(201);
+        assert_eq!(warned_fields(&created), expected, "{selectors}");
+        api.delete(&format!("/v1/policies/{}", text(&created, "id"))).await.expect(200);
     }
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_tool_gets_a_warning_if_the_rules_own_resources_do_not_list_it() {
+async fn a_tool_is_unchecked_if_its_resource_has_no_tool_list() {
     let node = TestNode::start().await;
     let api = &node.api;
-    let warned = async |selectors: &Value| {
-        let body = dry_run(&denying(selectors));
-        warned_fields(&api.post("/v1/policies/apply", &body).await.expect(200))
-    };
+    let rule = denying(&json!({"tools": ["anything"]}));
+    assert_eq!(planned_fields(api, &rule).await, ["rules[0].tools[0]"]);
+
     mcp_host::resource(api).await;
-    assert!(warned(&json!({"tools": ["anything"]})).await.is_empty());
-    let (pay, mail) = ("https://pay.example", "https://mail.example");
-    for (url, tool) in [(pay, "refund"), (mail, "send")] {
-        let tools = json!({"tools": [{"name": tool, "scope": "a"}]});
-        api.patch(&mcp_host::open_resource(api, url, &["a"]).await, &tools).await.expect(200);
-    }
-    for (selectors, field) in [
-        (json!({"tools": ["Refund", "s*", "refnud"]}), Some("tools[2]")),
-        (json!({"tools": ["*"], "except_tools": ["send", "Refund"]}), Some("except_tools[1]")),
-        (json!({"tools": ["refund", "send"], "target_services": [pay]}), Some("tools[1]")),
-        (json!({"tools": ["*"], "condition": "call.tool in ['send', 's*']"}), Some("condition")),
-        (json!({"tools": ["anything"], "target_services": [pay, RESOURCE]}), None),
-    ] {
-        let expected = Vec::from_iter(field.map(|field| format!("rules[0].{field}")));
-        assert_eq!(warned(&selectors).await, expected, "{selectors}");
-    }
+    let created = api.post("/v1/policies", &rule).await.expect(201);
+    let message = text(&created["warnings"][0], "message");
+    assert!(message.contains("unchecked") && message.contains("\"Files\""), "{message}");
     node.stop().await;
 }
 
@@ -134,12 +133,12 @@ async fn a_call_rule_does_not_silence_the_warning_about_max_ttl() {
 }
 
 #[tokio::test]
-async fn renaming_an_agent_out_of_a_rule_warns() {
+async fn updating_an_agent_out_of_a_rule_warns() {
     let node = TestNode::start().await;
     let api = &node.api;
     let agent = create(api, "/v1/agents", json!({"name": "mailer", "owner": "sales"})).await;
     let rules = json!([
-        {"effect": "deny", "agents": ["mail*"]},
+        {"effect": "allow", "agents": ["mail*"]},
         {"effect": "deny", "condition": "agent.owner.startsWith('sales')"},
     ]);
     let policy = create(api, "/v1/policies", json!({"name": "p", "rules": rules})).await;
