@@ -55,7 +55,15 @@ pub use self::{
 ///
 /// Judge a write with [`check_change`] instead, which ignores what the write cannot affect.
 pub fn check_all(state: &State, tenant: Tenant) -> Vec<Finding> {
-    let policies = state.policies.list(&tenant);
+    check_policies(state, tenant, state.policies.list(&tenant).map(AsRef::as_ref))
+}
+
+/// Like [`check_all`], for some of the tenant's policies.
+pub fn check_policies<'p>(
+    state: &State,
+    tenant: Tenant,
+    policies: impl Iterator<Item = &'p Policy>,
+) -> Vec<Finding> {
     let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
     Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX).check(&tasks)
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use authrai_core::{
     State,
-    id::{ResourceId, Tenant},
+    id::{PolicyId, ResourceId, Tenant},
 };
-use authrai_policy::{Checker, Finding, Level, Subject};
+use authrai_policy::{Finding, Level, Subject};
 use authrai_sys::untrusted::quoted;
 
 use super::planner::Planner;
@@ -28,26 +28,32 @@ pub(super) fn check(planner: &mut Planner) {
     let tenant = planner.tenant;
     let reader = Reader { state: &after, can_read_policies: planner.can_read_policies() };
 
+    // The check of the change skips these, but a plan shows the warnings about all that it lists.
+    let unchanged: BTreeSet<PolicyId> = after
+        .policies
+        .list(&tenant)
+        .filter(|policy| before.policies.get(&policy.id) == Some(policy))
+        .map(|policy| policy.id)
+        .filter(|id| planner.path_of(Subject::Policy(*id)).is_some())
+        .collect();
+
     for finding in authrai_policy::check_change(&before, &after, tenant, &planner.updated_agents())
     {
-        let is_listed_policy = matches!(finding.subject, Subject::Policy(_))
-            && planner.path_of(finding.subject).is_some();
-        // The loop below has all warnings about listed policies, whether or not they change.
-        if finding.level == Level::Error || !is_listed_policy {
+        if finding.level == Level::Error || !is_about(&finding, &unchanged) {
             add(planner, &reader, &finding, finding.level);
         }
     }
 
-    let mut checker = Checker::new(&after, tenant);
-    for policy in after.policies.list(&tenant) {
-        if planner.path_of(Subject::Policy(policy.id)).is_some() {
-            for finding in checker.policy(policy) {
-                add(planner, &reader, &finding, finding.level.max(Level::Warning));
-            }
-        }
+    let policies = unchanged.iter().filter_map(|id| after.policies.get(id)).map(AsRef::as_ref);
+    for finding in authrai_policy::check_policies(&after, tenant, policies) {
+        add(planner, &reader, &finding, finding.level.max(Level::Warning));
     }
 
     warn_about_abandoned_resources(planner, &before, &after);
+}
+
+fn is_about(finding: &Finding, policies: &BTreeSet<PolicyId>) -> bool {
+    matches!(finding.subject, Subject::Policy(id) if policies.contains(&id))
 }
 
 fn add(planner: &mut Planner, reader: &Reader<'_>, finding: &Finding, level: Level) {

@@ -38,7 +38,7 @@ fn an_exhausted_budget_never_blocks_an_emergency() {
         policy(2, &denials).into(),
         UpdatePolicy { rules: Some(extended.rules), ..update_policy(1) }.into(),
         UpdatePolicy { is_active: Some(false), ..update_policy(1) }.into(),
-        DeletePolicy { id: pol(1) }.into(),
+        DeletePolicy(pol(1)).into(),
         set_tools(GIT, hidden),
     ] {
         assert_accepted(&check_with_steps(&tenant, change, 0));

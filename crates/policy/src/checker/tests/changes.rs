@@ -2,7 +2,7 @@
 
 use authrai_core::{
     policy::{DeletePolicy, UpdatePolicy},
-    protected_resource::DeleteResource,
+    protected_resource::{DeleteResource, Identifier},
     testing::samples::{pol, update_policy},
 };
 
@@ -32,9 +32,9 @@ fn drop_arguments(tool: &mut Tool) {
     tool.signature = Signature::from_schema(&json!({"properties": {"other": {}}})).ok();
 }
 
-fn move_git(identifier: &str) -> Action {
-    let update = update_resource(GIT.into());
-    UpdateResource { identifier: Some(IDENTIFIER), ..update }.into()
+fn move_git(url: &str) -> Action {
+    let identifier = Some(Identifier { url: url.into(), key: url.into() });
+    UpdateResource { identifier, ..update_resource(GIT.into()) }.into()
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_change_set_is_judged_by_its_result() {
 
     let rename = edit_push(|tool| tool.name = "push".into());
     assert_eq!(tenant.check([rename, set_rules(&[json!({"tools": ["push"]})])]), []);
-    assert_eq!(tenant.check([DeletePolicy { id: pol(1) }.into(), delete(GIT)]), []);
+    assert_eq!(tenant.check([DeletePolicy(pol(1)).into(), delete(GIT)]), []);
 }
 
 #[test]
