@@ -130,6 +130,6 @@ impl Evaluation {
     /// declare. Every resource write advances the policy epoch, so that fences this check too.
     pub fn deny_unlisted_name(&mut self) {
         self.has_unlisted_name = true;
-        self.result = PolicyResult { throttles: Vec::new(), decision: PolicyDecision::Deny(None) };
+        self.result = PolicyResult::new(Vec::new(), PolicyDecision::Deny(None));
     }
 }
