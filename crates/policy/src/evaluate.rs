@@ -22,7 +22,9 @@ use authrai_core::{
     id::AgentId,
     limits,
     organization::DefaultEffect,
-    policy::{Charge, Effect, Policy, PolicyDecision, PolicyResult, Rule, RuleRef},
+    policy::{
+        Charge, Effect, EvaluationError, Policy, PolicyDecision, PolicyResult, Rule, RuleRef,
+    },
 };
 
 use crate::{
@@ -233,6 +235,13 @@ impl PolicySet {
     pub fn explain(&self, input: &PolicyInput<'_>, default: DefaultEffect) -> Explanation {
         let calls = self.calls.matching(input, &mut Session::default(), |_| false);
         self.explain_with(input, default, calls)
+    }
+
+    /// Returns the error of an `allow` rule that would have granted `input` if its condition held.
+    /// Such a rule does not match, so no decision reports it.
+    pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<EvaluationError> {
+        let found = self.tokens.failed_allow(&token_stage(input)?)?;
+        Some(found.error()?.of_rule(found.rule.at))
     }
 
     /// Like [`Self::explain`], with the limit of [`Self::decide_within`].

@@ -21,7 +21,9 @@ mod target_pattern;
 
 pub use agents::rules_for;
 pub use check::{RuleDraft, RuleError, ValidationCost, check};
-pub use checker::{Checker, Finding, Level, Subject, check_all, check_change, check_policies};
+pub use checker::{
+    Checker, Finding, Known, Level, Subject, check_all, check_change, check_known, check_policies,
+};
 pub use condition::{Condition, ConditionError, Failure, Session, Stage, on_parser_stack};
 pub use defaults::{Baseline, RequestSource};
 pub use evaluate::{CompiledPolicy, Explanation, Matched, PolicySet, default_decision};

@@ -32,6 +32,10 @@ impl Match<'_> {
         self.cost.as_ref().err().or(self.failure.as_ref())
     }
 
+    fn is_failed_allow(&self) -> bool {
+        self.failure.is_some() && matches!(self.rule.effect, Effect::Allow(_))
+    }
+
     /// Whether the rule denies the request, and not because of an error.
     pub fn truly_denies(&self) -> bool {
         matches!(self.rule.effect, Effect::Deny(())) && self.failure.is_none()
@@ -50,6 +54,15 @@ impl TokenRules {
     pub fn new(rules: Vec<Arc<CompiledRule>>) -> Self {
         let steps = rules.iter().map(|rule| rule.selector_steps + rule.when.steps()).sum();
         Self { rules, steps }
+    }
+
+    /// Returns the first `allow` rule that cannot be evaluated, unless a rule before it decides.
+    pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<Match<'_>> {
+        let mut session = Session::default();
+        let mut found =
+            self.rules.iter().filter_map(|rule| match_or_failure(rule, input, &mut session));
+        let first = found.find(|found| !matches!(found.rule.effect, Effect::Throttle(_)));
+        first.filter(Match::is_failed_allow)
     }
 
     /// Returns the matching rules in order. They have their own allowance, so that a call's
@@ -157,6 +170,15 @@ fn evaluate<'a>(
     input: &PolicyInput<'_>,
     session: &mut Session,
 ) -> Option<Match<'a>> {
+    match_or_failure(rule, input, session).filter(|found| !found.is_failed_allow())
+}
+
+/// Like [`evaluate`], but also returns an `allow` rule that cannot be evaluated.
+fn match_or_failure<'a>(
+    rule: &'a CompiledRule,
+    input: &PolicyInput<'_>,
+    session: &mut Session,
+) -> Option<Match<'a>> {
     if !rule.fields_match(input) {
         return None;
     }
@@ -171,9 +193,6 @@ fn evaluate<'a>(
         Ok(true) => rule.unknown_groups(input).map(Failure::unknown_groups),
         Err(failure) => Some(failure),
     };
-    if failure.is_some() && matches!(rule.effect, Effect::Allow(_)) {
-        return None;
-    }
 
     let cost = match &rule.cost {
         RuleCondition::Always => Ok(1),

@@ -43,12 +43,16 @@ pub fn check<'a>(
     // An entry that matches nothing would explain these two warnings.
     if issues.is_empty() {
         let lists = AgentLists::of(rule);
-        if lists.is_combination() && !catalog.has_agent(&lists, selectors.len() * VALUE_STEPS)? {
+        if catalog.known.agents
+            && lists.is_combination()
+            && !catalog.has_agent(&lists, selectors.len() * VALUE_STEPS)?
+        {
             let message = "No single agent matches all of this rule's lists. To match either list, \
                            write two rules.";
             issues.push(Issue::warning("", message));
         }
-        if let Effect::RequireApproval(terms) = &rule.effect
+        if catalog.known.people
+            && let Effect::RequireApproval(terms) = &rule.effect
             && let Approvers::Reviewers(reviewers) = &terms.approvers
         {
             issues.extend(check_reviewers(reviewers, catalog)?);

@@ -20,6 +20,7 @@ use authrai_token::{scope, target::normalized};
 use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
     issue::Issue,
+    known::Known,
     selector::{Kind, Selector},
     wording::Speller,
 };
@@ -30,6 +31,7 @@ type Values<'a> = BTreeSet<Cow<'a, str>>;
 pub struct Catalog<'a> {
     pub state: &'a State,
     pub tenant: Tenant,
+    pub known: Known,
     indexes: BTreeMap<Kind, Values<'a>>,
     pub budget: Budget,
     speller: Speller,
@@ -40,6 +42,7 @@ impl<'a> Catalog<'a> {
         Self {
             state,
             tenant,
+            known: Known::ALL,
             indexes: BTreeMap::new(),
             budget: Budget::new(limits::CHECK_ADVICE_STEPS_MAX),
             speller: Speller::new(),
@@ -48,7 +51,7 @@ impl<'a> Catalog<'a> {
 
     /// Returns a warning if the selector matches nothing that exists.
     pub fn check(&mut self, selector: &Selector) -> Result<Option<Issue<'static>>, OverBudget> {
-        if self.knows(selector)? {
+        if !self.known.has_all(selector.kind) || self.knows(selector)? {
             return Ok(None);
         }
 

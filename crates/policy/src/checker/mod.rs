@@ -16,6 +16,7 @@ mod finding;
 mod grouping;
 mod inventory;
 mod issue;
+mod known;
 mod max_ttl;
 mod outlines;
 mod references;
@@ -49,6 +50,7 @@ use self::{
 pub use self::{
     change::check_change,
     finding::{Finding, Level, Subject},
+    known::Known,
 };
 
 /// Checks a tenant's whole configuration. Returns the errors first.
@@ -66,6 +68,17 @@ pub fn check_policies<'p>(
 ) -> Vec<Finding> {
     let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
     Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX).check(&tasks)
+}
+
+/// Like [`check_all`], for a state that was built from files. Nothing is reported as missing unless
+/// its kind of object is `known`.
+pub fn check_known(state: &State, tenant: Tenant, known: Known) -> Vec<Finding> {
+    let policies = state.policies.list(&tenant);
+    let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
+
+    let mut checker = Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX);
+    checker.catalog.known = known;
+    checker.check(&tasks)
 }
 
 /// Checks policies for display. Its total work is bounded, so use one per request.
@@ -102,9 +115,11 @@ impl<'a> Checker<'a> {
 
     fn check(&mut self, tasks: &[Task<'_>]) -> Vec<Finding> {
         let mut report = Report::default();
-        self.check_references(tasks, &mut report, |task, issues, _| {
-            issues.into_iter().map(|issue| task.judge(issue)).collect()
-        });
+        if self.catalog.known.resources {
+            self.check_references(tasks, &mut report, |task, issues, _| {
+                issues.into_iter().map(|issue| task.judge(issue)).collect()
+            });
+        }
         self.advise(tasks, &mut report);
         report.finish()
     }

@@ -1,0 +1,33 @@
+//! Which objects a check can rely on. Files never list people, and need not list agents or resources.
+
+use super::selector::Kind;
+
+/// The kinds of object that a state has all of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Known {
+    pub agents: bool,
+    pub resources: bool,
+    /// People, their groups, and the API keys that can approve.
+    pub people: bool,
+}
+
+impl Known {
+    /// What a node knows.
+    pub(super) const ALL: Self = Self { agents: true, resources: true, people: true };
+
+    /// Whether a value of this kind that the state lacks really does not exist.
+    pub(super) const fn has_all(self, kind: Kind) -> bool {
+        match kind {
+            Kind::Agent
+            | Kind::AgentName
+            | Kind::AgentId
+            | Kind::Owner
+            | Kind::ModelProvider
+            | Kind::ModelName
+            | Kind::Framework => self.agents,
+            Kind::Scope | Kind::Target => self.resources,
+            Kind::Group | Kind::PersonId => self.people,
+            Kind::Role | Kind::GrantType | Kind::ClientAuth => true,
+        }
+    }
+}
