@@ -36,7 +36,7 @@ pub(super) struct NodeSigner {
     pub(super) id: SigningKeyId,
     pub(super) signer: authrai_token::Signer,
     /// The version of the key that encrypts it on disk.
-    key_version: u32,
+    pub(super) key_version: u32,
 }
 
 type Reply = oneshot::Sender<ProposalResult<Arc<SigningKey>>>;

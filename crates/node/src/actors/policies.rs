@@ -8,6 +8,7 @@
 //! and rejects an evaluation if the policies have since changed.
 
 mod drafts;
+pub(super) mod fixed;
 pub mod replay;
 mod scheduling;
 mod scopes;
@@ -131,6 +132,21 @@ impl ResolvedRequest {
         explanation
     }
 
+    /// Adds the digests by which the core recognizes a stale `result`.
+    fn evaluation(&self, result: PolicyResult, at: Millis) -> Evaluation {
+        let state = &self.view.state;
+        let call = self.request.to_ref().call();
+        Evaluation {
+            result,
+            has_unlisted_name: false,
+            policy_epoch: state.policies.epoch(self.tenant),
+            agent: state.agents.policy_digest_of(&self.parties.agent),
+            person: self.parties.person.as_ref().map(|person| person.digest()),
+            delegators: call.and_then(|_| state.delegators_digest(&self.parties.delegation_chain)),
+            at,
+        }
+    }
+
     fn input(&self) -> PolicyInput<'_> {
         let Self { request, parties, origin, at, normal_target, .. } = self;
         let request = request.to_ref();
@@ -216,19 +232,7 @@ impl Policies {
         let state = &resolved.view.state;
         let tenant = resolved.tenant;
         let decision = authrai_policy::default_decision(resolved.baseline.effect());
-        let evaluation = Evaluation {
-            result: PolicyResult::new(Vec::new(), decision),
-            has_unlisted_name: false,
-            policy_epoch: state.policies.epoch(tenant),
-            agent: state.agents.policy_digest_of(&resolved.parties.agent),
-            person: resolved.parties.person.as_ref().map(|person| person.digest()),
-            delegators: resolved
-                .request
-                .to_ref()
-                .call()
-                .and_then(|_| state.delegators_digest(&resolved.parties.delegation_chain)),
-            at: now_ms(),
-        };
+        let evaluation = resolved.evaluation(PolicyResult::new(Vec::new(), decision), now_ms());
         if !state.policies.list(&tenant).any(|policy| policy.is_active) {
             return Ok((evaluation, resolved.parties));
         }

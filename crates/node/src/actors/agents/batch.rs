@@ -32,7 +32,7 @@ use crate::actors::{
 pub(super) type BatchReply = ProposalResult<(TokenReply, Option<ReplySecret>)>;
 
 /// An evaluated request, in the form in which it enters the log.
-pub(super) struct Evaluated {
+pub(in crate::actors) struct Evaluated {
     pub(super) request: Request,
     pub(super) evaluation: Evaluation,
     pub(super) parties: Parties,
@@ -46,28 +46,39 @@ impl Evaluated {
     pub(super) fn new(
         node: &NodeContext,
         request: &Request,
-        mut evaluation: Evaluation,
+        evaluation: Evaluation,
         parties: Parties,
     ) -> Self {
         let view = node.views.load();
+        Self::in_state(&view.state, || node.proposals.now_ms(), request, evaluation, parties)
+    }
+
+    /// Like [`Self::new`], for any state and clock.
+    pub(in crate::actors) fn in_state(
+        state: &State,
+        now_ms: impl FnOnce() -> Millis,
+        request: &Request,
+        mut evaluation: Evaluation,
+        parties: Parties,
+    ) -> Self {
         let tenant = parties.agent.tenant;
         let request = request.to_ref();
 
-        // This view may be newer than the evaluation's. If the resource has changed in between, so
+        // This state may be newer than the evaluation's. If the resource has changed in between, so
         // has the policy epoch, and the core rejects the evaluation.
-        let unlisted = request.unlisted_name(&view.state, tenant);
+        let unlisted = request.unlisted_name(state, tenant);
         if unlisted.is_some() {
             evaluation.deny_unlisted_name();
         }
 
-        let mut logged = request.for_log(&view.state, tenant, false);
+        let mut logged = request.for_log(state, tenant, false);
 
         let needs_approval =
             matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_));
         if needs_approval && request.approval().is_none() {
-            let known = logged.to_ref().answered(&view.state, node.proposals.now_ms(), &evaluation);
+            let known = logged.to_ref().answered(state, now_ms(), &evaluation);
             match (known, &mut logged) {
-                (None, _) => logged = request.for_log(&view.state, tenant, true),
+                (None, _) => logged = request.for_log(state, tenant, true),
                 // The core picks a call's approval itself, so that a call that loses the race for
                 // one can open another.
                 (Some(_), Request::Call(_)) => {}
@@ -134,16 +145,16 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
 }
 
 /// What all commands of a batch share.
-struct CommandBuilder<'a> {
-    signer: Option<&'a NodeSigner>,
-    state: &'a State,
-    now_ms: Millis,
-    public_url: &'a Arc<str>,
+pub(in crate::actors) struct CommandBuilder<'a> {
+    pub(in crate::actors) signer: Option<&'a NodeSigner>,
+    pub(in crate::actors) state: &'a State,
+    pub(in crate::actors) now_ms: Millis,
+    pub(in crate::actors) public_url: &'a Arc<str>,
 }
 
 impl CommandBuilder<'_> {
     /// Builds the command for a request, and signs its token if it is granted one.
-    fn command(
+    pub(in crate::actors) fn command(
         &self,
         Evaluated { request, evaluation, parties, .. }: Evaluated,
         id: ApprovalId,

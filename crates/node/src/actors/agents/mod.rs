@@ -25,6 +25,7 @@ mod mailbox;
 mod outcome;
 
 pub(super) use admission::Admission;
+pub(super) use batch::{CommandBuilder, Evaluated};
 pub use changes::NewAgent;
 pub(super) use mailbox::{AgentsActor, AgentsMessage};
 pub use outcome::{CallOutcome, RequestOutcome, SignedToken, TokenOutcome};
@@ -53,7 +54,7 @@ use super::{
 use crate::limits;
 
 use admission::TokenPermit;
-use batch::{Evaluated, PendingRequest};
+use batch::PendingRequest;
 
 /// The core's reply, and what this node kept out of the log.
 struct Decided {
