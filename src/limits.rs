@@ -151,3 +151,16 @@ pub const USAGE_COUNTERS_MAX: usize = 1_000;
 
 /// How often a write is checked while other writes keep changing the policies or resources.
 pub const CHECK_ATTEMPTS_MAX: usize = 20;
+
+/// Maximum tests in a configuration.
+pub const TESTS_MAX: usize = 100_000;
+/// Maximum length of a test's name.
+pub const TEST_NAME_MAX_CHARS: usize = 200;
+/// Maximum entries in a test's `before`.
+pub const TEST_STEPS_MAX: usize = 100;
+/// Maximum requests in a test's `before`, counting repeats.
+pub const TEST_REPEATS_MAX: u64 = 10_000;
+/// The time of a test that sets none: 2026-07-01T12:00:00Z, a Wednesday.
+pub const TEST_TIME_DEFAULT_MS: u64 = 1_782_907_200_000;
+/// The latest time of a test, at the end of 2099. Token expiries are stored in 32 bits.
+pub const TEST_TIME_MAX_MS: u64 = 4_102_444_799_999;

@@ -6,8 +6,10 @@
 //! to a DTO.
 //!
 //! Each module imports only those before it: `wire`, `providers`, `search`, `pages`,
-//! `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`.
+//! `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a
+//! node.
 
+pub mod check;
 mod layers;
 mod oauth;
 mod openapi;

@@ -19,7 +19,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("People and credentials", &["person", "grant", "key", "provider", "issuer"]),
     ("Activity", &["audit", "stats", "search", "webhook"]),
     ("Organization", &["settings", "domain", "billing"]),
-    ("Configuration as code", &["plan", "apply", "export", "schema"]),
+    ("Configuration as code", &["check", "plan", "apply", "export", "schema"]),
     ("Operations", &["serve", "cluster", "org", "backup", "config", "health", "doctor"]),
     ("Additional commands", &["explain", "completions", "man", "openapi", "version"]),
 ];

@@ -146,6 +146,8 @@ pub fn run() -> ExitCode {
         Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
             return report(block_on(gateway::tools::run(flags)));
         }
+        Some(("check", flags)) => return report(configuration::check::run(flags)),
+        Some(("schema", _)) => return report(configuration::schema()),
         Some(("plan", flags)) => return report(block_on(configuration::plan(flags))),
         Some(("apply", flags)) => return report(block_on(configuration::apply(flags))),
         _ => {}
@@ -195,6 +197,7 @@ fn command_with(only: Option<&str>) -> clap::Command {
     let program = remote::extend(Cli::command(), only)
         .subcommand(agent::delegate_command())
         .subcommand(agent::call::command())
+        .subcommand(configuration::check::command())
         .mut_subcommand("token", agent::with_flags)
         .mut_subcommand("gateway", gateway::with_flags)
         .mut_subcommand("audit", |group| audit::with_flags(stopped_export::with_flag(group)));

@@ -2,6 +2,7 @@
 
 mod audit_vectors;
 mod calls;
+mod check;
 mod client;
 mod fleet;
 mod gateway_files;

@@ -52,7 +52,7 @@ async fn create(
     Json(body): Json<CreateTrustedIssuer>,
 ) -> WriteResult<TrustedIssuer> {
     caller.check_unread_responses()?;
-    check_issuer(&caller.app, &body)?;
+    check_issuer(caller.app.trusted_keys.private_hosts(), &body)?;
     let audience = caller.issuer();
     let id = TrustedIssuerId::from_ulid(mint::ulid());
     let completed = caller.propose_once(body.into_command(id, audience)).await?;
@@ -60,13 +60,16 @@ async fn create(
 }
 
 /// Checks the fields that depend on each other or on this node's settings.
-pub(super) fn check_issuer(app: &App, body: &CreateTrustedIssuer) -> Result<(), Problem> {
+pub(super) fn check_issuer(
+    allowed: &PrivateHosts,
+    body: &CreateTrustedIssuer,
+) -> Result<(), Problem> {
     if body.kind == IssuerKind::Spiffe && !is_trust_domain(&body.issuer) {
         let message = "must be spiffe:// followed by a trust domain, as in spiffe://example.org";
         return Err(Problem::invalid_field("issuer", message));
     }
     let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
-    check_source_of_keys(app, body.kind, &body.issuer, has_keys, jwks_uri)?;
+    check_source_of_keys(allowed, body.kind, &body.issuer, has_keys, jwks_uri)?;
     if body.dedicated == Some(true) {
         check_not_shared(&body.issuer)?;
     }
@@ -82,13 +85,12 @@ fn check_not_shared(issuer: &str) -> Result<(), Problem> {
 
 /// Checks that an issuer has exactly one usable key source.
 fn check_source_of_keys(
-    app: &App,
+    allowed: &PrivateHosts,
     kind: IssuerKind,
     issuer: &str,
     has_keys: bool,
     jwks_uri: Option<&str>,
 ) -> Result<(), Problem> {
-    let allowed = app.trusted_keys.private_hosts();
     let check = |field: &'static str, url, allowed| {
         check_url(url, allowed).map(drop).map_err(|why| Problem::invalid_field(field, why))
     };
@@ -179,7 +181,13 @@ async fn update(
         let old = caller.find(TrustedIssuerId::KIND, find).await?;
         let has_keys = !update.keys.as_ref().unwrap_or(&old.keys).is_empty();
         let jwks_uri = update.jwks_uri.as_ref().unwrap_or(&old.jwks_uri).as_deref();
-        check_source_of_keys(&caller.app, old.kind, &old.issuer, has_keys, jwks_uri)?;
+        check_source_of_keys(
+            caller.app.trusted_keys.private_hosts(),
+            old.kind,
+            &old.issuer,
+            has_keys,
+            jwks_uri,
+        )?;
     }
     let completed = caller.propose(update).await?;
     Ok(Reply::ok(completed.map(|issuer| issuer.as_ref().into())))

@@ -9,14 +9,17 @@ use authrai_cli::{
 };
 use authrai_gateway::config::Config;
 use clap::ArgMatches;
+use serde_json::Value;
 
 use super::gateways::{self, FileKind};
 use crate::commands::gateway::resource;
 
 /// Everything that `--file` names.
 pub struct Input {
-    /// The merged configuration.
+    /// The merged configuration, without its tests.
     pub files: Files,
+    /// The `tests` section, which no node accepts.
+    pub tests: Option<Value>,
     /// The gateways whose upstreams define resources in it.
     gateways: Vec<Config>,
 }
@@ -45,7 +48,9 @@ impl Input {
         }
 
         files.finish()?;
-        Ok(Self { files, gateways })
+        let tests =
+            files.configuration.as_object_mut().and_then(|sections| sections.remove("tests"));
+        Ok(Self { files, tests, gateways })
     }
 
     /// Checks that every gateway is for the organization and environment of the client's key.

@@ -1,5 +1,7 @@
-//! `authrai plan` and `apply`. They start here, because the CLI crate cannot read every file.
+//! `authrai check`, `plan`, `apply` and `schema`. They start here, because the CLI crate can neither
+//! read every file nor run tests.
 
+pub mod check;
 mod gateways;
 mod input;
 
@@ -23,9 +25,16 @@ pub async fn apply(flags: &ArgMatches) -> Result<(), Failure> {
     configuration::apply(&client, &input.files, flags).await
 }
 
-/// Reads the files, and connects to the environment that they are for.
+/// Runs `authrai schema`.
+pub fn schema() -> Result<(), Failure> {
+    let (tests, definitions) = crate::api::check::schemas();
+    configuration::schema(tests, definitions)
+}
+
+/// Reads the files, runs their tests, and connects to the environment that they are for.
 async fn prepare(flags: &ArgMatches) -> Result<(Client, Input), Failure> {
-    let input = Input::read(flags)?;
+    let mut input = Input::read(flags)?;
+    check::run_tests(&mut input, flags)?;
 
     let client = Client::new(flags, false)?;
     input.check_tenant(&client).await?;

@@ -15,11 +15,11 @@ pub use self::api::{
     access::Access,
     client::Client,
     contexts::Contexts,
-    flags::with_connection,
+    flags::{with_connection, with_output},
     lookup::{among, chain_query, id_of_agent},
     nouns::prefix_of,
     rejection::translated,
-    render::{items, text},
+    render::{Format, items, print_response, text},
     request::Request,
 };
 pub use self::{api::tenant, generated::targets, manual::configuration};
@@ -88,7 +88,6 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
         "context" => return Some(async { contexts::choose(inner) }.boxed_local()),
         "doctor" => return Some(doctor::run(inner).boxed_local()),
         "export" => return Some(configuration::export(inner).boxed_local()),
-        "schema" => return Some(async { configuration::schema() }.boxed_local()),
         _ => {}
     }
     let (verb, flags) = inner.subcommand().unwrap_or(("", inner));

@@ -25,7 +25,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredA
     let (before, tenant) = (planner.before.clone(), planner.tenant);
     let keys: Vec<_> =
         entries.iter().map(|(it, extra)| (extra.id, Some(it.name.as_str()))).collect();
-    let (matches, unlisted) = planner.agents().assign(&keys);
+    let (matches, unlisted) = planner.assign(&planner.agents(), &keys);
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.agents.get(id)) {
         let subject = Subject::new(ConfiguredKind::Agent, &old.name, old.id, "agents");
         planner.delete(
@@ -50,7 +50,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredA
                             "An agent with this name was revoked. Applying creates a new one.";
                         planner.warn(path.to_owned(), message.to_owned());
                     }
-                    create(planner, path, new, paused)
+                    create(planner, path, extra.id, new, paused)
                 }
             }
         },
@@ -62,8 +62,19 @@ const fn phase_of(client: &ClientSettings, usual: Phase) -> Phase {
     if client.metadata_url.is_some() { Phase::Switch } else { usual }
 }
 
-fn create(planner: &mut Planner, path: &str, new: NewAgent, paused: Option<bool>) -> ApiResult<()> {
-    let (phase, (create, _)) = (phase_of(&new.client, Phase::Addition), new.into_command());
+/// Creates an agent. Only an offline plan can give it an `id`.
+fn create(
+    planner: &mut Planner,
+    path: &str,
+    id: Option<AgentId>,
+    new: NewAgent,
+    paused: Option<bool>,
+) -> ApiResult<()> {
+    let phase = phase_of(&new.client, Phase::Addition);
+    let (mut create, _secret) = new.into_command();
+    create.id = id.unwrap_or(create.id);
+    planner.locate(&create.id, path);
+
     let (id, subject) =
         (create.id, Subject::new(ConfiguredKind::Agent, &create.name, create.id, path));
     planner.rehearse(phase, Change::CreateAgent(create))?;

@@ -6,7 +6,7 @@ use authrai_core::{
     State,
     id::{PolicyId, ResourceId, Tenant},
 };
-use authrai_policy::{Finding, Level, Subject};
+use authrai_policy::{Finding, Known, Level, Subject};
 use authrai_sys::untrusted::quoted;
 
 use super::planner::Planner;
@@ -50,6 +50,19 @@ pub(super) fn check(planner: &mut Planner) {
     }
 
     warn_about_abandoned_resources(planner, &before, &after);
+}
+
+/// Like [`check`] for an offline plan. It cannot tell which errors are new, so all of them count.
+pub(super) fn check_offline(planner: &mut Planner, known: Known) {
+    if planner.has_errors() {
+        return;
+    }
+
+    let state = planner.state().clone();
+    let reader = Reader { state: &state, can_read_policies: true };
+    for finding in authrai_policy::check_known(&state, planner.tenant, known) {
+        add(planner, &reader, &finding, finding.level);
+    }
 }
 
 fn is_about(finding: &Finding, policies: &BTreeSet<PolicyId>) -> bool {

@@ -12,6 +12,7 @@ use authrai_core::{
     },
 };
 use authrai_http::problem::{ApiResult, Problem};
+use authrai_net::outbound::PrivateHosts;
 use authrai_protocol::oauth::IssuerTenancy;
 use authrai_sys::mint;
 
@@ -66,8 +67,11 @@ fn issuer(
     old: Option<&TrustedIssuer>,
 ) -> ApiResult<TrustedIssuerId> {
     let id = old.map_or_else(|| TrustedIssuerId::from_ulid(mint::ulid()), |it| it.id);
-    let (checked, enabled, audience) =
-        (check_issuer(&planner.app, &entry), entry.enabled, planner.issuer.clone());
+    // Offline, it is unknown which private hosts the node allows.
+    let allowed = planner.app.as_ref().map(|app| app.trusted_keys.private_hosts());
+    let checked = check_issuer(allowed.unwrap_or(&PrivateHosts::All), &entry);
+    let enabled = entry.enabled;
+    let audience = planner.issuer.clone();
     let new = entry.into_command(id, audience.clone());
     let subject = Subject::new(ConfiguredKind::TrustedIssuer, &new.name, id, path);
     let change = match old {

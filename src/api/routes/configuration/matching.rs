@@ -18,7 +18,7 @@ const CANDIDATES_MAX: usize = 5;
 const SUGGESTED_MAX: usize = 1_000;
 
 /// The objects of one kind, by name or URL.
-pub(super) struct Index<Id> {
+pub struct Index<Id> {
     /// The entries' field that holds the key.
     field: &'static str,
     by_key: BTreeMap<String, Vec<Id>>,
@@ -39,6 +39,10 @@ impl<Id: Copy + Ord + Display> Index<Id> {
             key.into_iter().for_each(|key| by_key.entry(key.to_owned()).or_default().push(id));
         }
         Self { field, by_key, all }
+    }
+
+    pub fn contains(&self, id: Id) -> bool {
+        self.all.contains(&id)
     }
 
     /// Returns whether `key` identifies exactly one object.
@@ -108,13 +112,13 @@ impl Index<AgentId> {
     }
 
     /// Looks up an ID or an unambiguous name.
-    pub(super) fn find(&self, reference: &str) -> Option<AgentId> {
+    pub fn find(&self, reference: &str) -> Option<AgentId> {
         let named = || self.by_key.get(reference).filter(|ids| ids.len() == 1)?.first().copied();
         reference.parse().ok().or_else(named)
     }
 
     /// Like [`Self::find`], but explains a failure.
-    pub(super) fn resolve(&self, reference: &str) -> Result<AgentId, String> {
+    pub fn resolve(&self, reference: &str) -> Result<AgentId, String> {
         if let Some(id) = self.find(reference) {
             return Ok(id);
         }

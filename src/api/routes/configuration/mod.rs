@@ -9,14 +9,16 @@ mod entries;
 mod export;
 mod findings;
 mod issuers;
-mod matching;
+pub mod matching;
+pub mod offline;
 mod planner;
 mod policies;
 mod resources;
 mod revocations;
+mod sections;
 mod webhooks;
 
-use authrai_core::{Rejection, change_set::ApplyChanges, organization::UpdateSettings};
+use authrai_core::{Rejection, change_set::ApplyChanges};
 use authrai_http::{
     app::App,
     auth::{Caller, perm},
@@ -143,18 +145,7 @@ async fn prepare(
     let policies = policies::check(caller, &mut configuration, &names).await?;
     let mut planner = Box::new(Planner::new(caller, &view.state, prune));
     let work = move || {
-        // Later sections refer to earlier ones.
-        configuration
-            .settings
-            .into_iter()
-            .for_each(|it| planner.settings(UpdateSettings::from(it)));
-        configuration.agents.into_iter().for_each(|it| agents::plan(&mut planner, it));
-        if let Some(resources) = resources {
-            resources::plan(&mut planner, resources);
-        }
-        configuration.trusted_issuers.into_iter().for_each(|it| issuers::plan(&mut planner, it));
-        configuration.webhooks.into_iter().for_each(|it| webhooks::plan(&mut planner, it));
-        policies.into_iter().for_each(|it| policies::plan(&mut planner, it));
+        sections::plan(&mut planner, configuration, resources, policies);
         findings::check(&mut planner);
         planner.finish()
     };

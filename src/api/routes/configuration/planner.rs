@@ -1,6 +1,9 @@
 //! Tries changes on a private copy of the state, and records what they do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use authrai_core::{
     Millis, Permission, Permissions, State,
@@ -23,7 +26,7 @@ use sha2::{Digest, Sha256};
 use super::{
     entries::{self, Phase, Step},
     export::{self, Entry},
-    matching::Index,
+    matching::{Index, Match},
     revocations,
 };
 use crate::{
@@ -36,7 +39,8 @@ use crate::{
 
 /// A plan in progress.
 pub(super) struct Planner {
-    pub(super) app: App,
+    /// The node that plans. Without one, see [`Planner::offline`].
+    pub(super) app: Option<App>,
     pub(super) tenant: Tenant,
     /// The tenant's own issuer.
     pub(super) issuer: String,
@@ -93,14 +97,27 @@ impl Planner {
     pub(super) fn new<P>(caller: &Caller<P>, state: &State, prune: bool) -> Self {
         let at = now_ms(&caller.app, state).max(state.clock);
         Self {
-            app: caller.app.clone(),
-            tenant: caller.tenant(),
-            issuer: caller.issuer(),
-            before: state.clone(),
+            app: Some(caller.app.clone()),
             draft: Draft::new(state, at),
             at,
             prune,
             permissions: caller.permissions(),
+            ..Self::offline(state, caller.tenant(), caller.issuer())
+        }
+    }
+
+    /// Creates a planner that only builds the resulting state, from one that lacks the configured
+    /// objects. It keeps the IDs that entries give, and no limit on one apply restricts it.
+    pub(super) fn offline(state: &State, tenant: Tenant, issuer: String) -> Self {
+        Self {
+            app: None,
+            tenant,
+            issuer,
+            before: state.clone(),
+            draft: Draft::new(state, state.clock),
+            at: state.clock,
+            prune: false,
+            permissions: Permissions::all(),
             missing: Vec::new(),
             steps: Vec::new(),
             bytes: 0,
@@ -117,6 +134,30 @@ impl Planner {
     /// Returns the state with the changes so far.
     pub(super) const fn state(&self) -> &State {
         &self.draft.state
+    }
+
+    pub(super) const fn is_offline(&self) -> bool {
+        self.app.is_none()
+    }
+
+    /// Matches a section's entries with the `existing` objects. See [`Index::assign`].
+    pub(super) fn assign<Id: Copy + Ord + Display>(
+        &self,
+        existing: &Index<Id>,
+        entries: &[(Option<Id>, Option<&str>)],
+    ) -> (Vec<Match<Id>>, Vec<Id>) {
+        let (mut matches, unlisted) = existing.assign(entries);
+        if self.is_offline() {
+            // An ID belongs to the real environment, so here its object is new.
+            let mut seen = BTreeSet::new();
+            for (found, (id, _)) in matches.iter_mut().zip(entries) {
+                if let Some(id) = id {
+                    let listed_twice = ("id", "is listed twice".to_owned());
+                    *found = if seen.insert(id) { Ok(None) } else { Err(listed_twice) };
+                }
+            }
+        }
+        (matches, unlisted)
     }
 
     pub(super) fn can_read_policies(&self) -> bool {
@@ -145,7 +186,7 @@ impl Planner {
         let before = Draft::new(self.state(), self.at);
         let action = change.to_action();
         let bytes = self.draft.rehearse(self.tenant, &action)?;
-        if bytes > 0 {
+        if bytes > 0 && !self.is_offline() {
             self.missing.extend(before.missing(self.tenant, &action, self.permissions));
             self.permissions =
                 self.permissions.iter().chain(self.missing.iter().copied()).collect();
@@ -167,7 +208,7 @@ impl Planner {
         }
 
         let is_change = self.rehearse(phase, change)?;
-        if is_change {
+        if is_change && !self.is_offline() {
             self.record(subject, describe(&self.before), describe(self.state()));
         }
         Ok(is_change)
@@ -292,6 +333,18 @@ impl Planner {
         }
     }
 
+    /// Takes the warnings, most serious first, or all errors.
+    pub(super) fn conclude(&mut self) -> ApiResult<Vec<PlanWarning>> {
+        if !self.errors.is_empty() {
+            self.errors.truncate(limits::FIELD_ERRORS_MAX);
+            return Err(Problem::invalid(std::mem::take(&mut self.errors)));
+        }
+
+        self.warnings.sort_by_key(|warning| warning.level);
+        self.warnings.truncate(PLAN_WARNINGS_MAX);
+        Ok(std::mem::take(&mut self.warnings))
+    }
+
     /// Returns the plan, or all errors.
     pub(super) fn finish(mut self) -> ApiResult<Planned> {
         if self.bytes > PLAN_MAX_BYTES {
@@ -300,21 +353,16 @@ impl Planner {
                 "changes too much at once; apply it in parts",
             ));
         }
-        if !self.errors.is_empty() {
-            self.errors.truncate(limits::FIELD_ERRORS_MAX);
-            return Err(Problem::invalid(self.errors));
-        }
+        let warnings = self.conclude()?;
 
         let states = [&self.before, &self.draft.state];
         revocations::count(&mut self.changes, states, self.tenant, self.at);
-        self.warnings.sort_by_key(|warning| warning.level);
-        self.warnings.truncate(PLAN_WARNINGS_MAX);
 
         let names = BTreeSet::from_iter(self.missing.iter().map(|it| it.as_str()));
         let plan = ConfigurationPlan {
             digest: schema::PlanDigest(digest(&self.changes)),
             changes: self.changes,
-            warnings: self.warnings,
+            warnings,
             unlisted: self.unlisted,
             missing_permissions: names.into_iter().map(schema::Permission).collect(),
             policy_changes: self.policy_changes,

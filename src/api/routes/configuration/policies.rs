@@ -26,12 +26,12 @@ use super::{
     planner::{Planner, Subject, errors_at, invalid},
 };
 use crate::api::wire::{
-    configuration::{Configuration, plan::ConfiguredKind},
-    policy::{Rule, drafts, references::ResourceNames},
+    configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
+    policy::{CreatePolicy, Rule, drafts, references::ResourceNames},
 };
 
 /// An entry with valid rules: its `id`, and the command that would create it.
-type Entry = (Option<PolicyId>, policy::CreatePolicy);
+pub(super) type Entry = (Option<PolicyId>, policy::CreatePolicy);
 
 /// Takes the policies out of `configuration` and validates their rules, on the policy threads.
 pub(super) async fn check<P>(
@@ -44,7 +44,7 @@ pub(super) async fn check<P>(
     for (place, (it, extra)) in entries.into_iter().enumerate() {
         match check_rules(caller, resources, &it.rules).await {
             Ok(rules) => {
-                checked.push((extra.id, it.to_command(PolicyId::from_ulid(mint::ulid()), rules)));
+                checked.push(entry(&it, &extra, rules));
             }
             Err(problem) if problem.errors.is_empty() => return Err(problem),
             Err(problem) => errors.extend(errors_at(&format!("policies[{place}]"), problem)),
@@ -52,6 +52,35 @@ pub(super) async fn check<P>(
     }
     errors.truncate(limits::FIELD_ERRORS_MAX);
     if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
+}
+
+/// Like [`check`], on the calling thread.
+pub(super) fn check_offline(
+    configuration: &mut Configuration,
+    resources: &ResourceNames,
+) -> ApiResult<Option<Vec<Entry>>> {
+    let Some(entries) = configuration.policies.take() else { return Ok(None) };
+
+    let mut checked = Vec::new();
+    let mut errors = Vec::new();
+    for (place, (policy, extra)) in entries.iter().enumerate() {
+        match drafts(&policy.rules, resources).and_then(|rules| authrai_policy::check(&rules)) {
+            Ok(rules) => checked.push(entry(policy, extra, rules)),
+            Err(invalid) => {
+                let problem = CheckError::FieldErrors(invalid).into();
+                errors.extend(errors_at(&format!("policies[{place}]"), problem));
+            }
+        }
+    }
+
+    errors.truncate(limits::FIELD_ERRORS_MAX);
+    if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
+}
+
+/// A policy's ID sets its age, and thus the order of rules. So an offline plan keeps the given one.
+fn entry(policy: &CreatePolicy, extra: &ConfiguredPolicy, rules: CheckedRules) -> Entry {
+    let id = extra.id.unwrap_or_else(|| PolicyId::from_ulid(mint::ulid()));
+    (extra.id, policy.to_command(id, rules))
 }
 
 async fn check_rules<P>(
@@ -72,7 +101,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
     let (before, tenant, agents) = (planner.before.clone(), planner.tenant, planner.agents());
     let existing = before.policies.list(&tenant).map(|it| (it.id, Some(it.name.as_str())));
     let keys: Vec<_> = entries.iter().map(|(id, it)| (*id, Some(it.name.as_str()))).collect();
-    let (matches, unlisted) = Index::new("name", existing).assign(&keys);
+    let (matches, unlisted) = planner.assign(&Index::new("name", existing), &keys);
     let deleted = planner.pruned(unlisted).into_iter().filter_map(|id| before.policies.get(&id));
     let deleted = deleted.map(|old| {
         ("policies".to_owned(), old.id, based_on(old, PolicyCommand::Delete(DeletePolicy(old.id))))
@@ -152,6 +181,10 @@ fn apply(planner: &mut Planner, changes: Vec<(String, PolicyId, PolicyChange)>) 
         });
         return planner.fail(path, problem);
     }
+    if planner.is_offline() {
+        return;
+    }
+
     for (path, id) in &places {
         let [old, new] =
             [&planner.before, planner.state()].map(|state| state.policies.get(id).cloned());

@@ -88,6 +88,20 @@ impl Matched {
         Self { entries: matched, unlisted: unlisted.into_iter().collect() }
     }
 
+    /// Like [`Self::new`] for a `state` without resources, in which entries keep their IDs.
+    pub(super) fn offline(
+        state: &State,
+        tenant: Tenant,
+        mut entries: Vec<(CreateResource, ConfiguredResource)>,
+    ) -> Self {
+        let ids: Vec<_> = entries.iter_mut().map(|(_, extra)| extra.id.take()).collect();
+        let mut matched = Self::new(state, tenant, entries);
+        for (entry, id) in matched.entries.iter_mut().zip(ids) {
+            entry.id = id.unwrap_or(entry.id);
+        }
+        matched
+    }
+
     /// Returns the names that the configuration's rules can use.
     pub(super) fn names(&self) -> ResourceNames {
         ResourceNames::configured(self.entries.iter().map(|entry| NamedResource {

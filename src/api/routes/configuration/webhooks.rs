@@ -7,9 +7,12 @@ use authrai_core::{
     webhook::{DeleteWebhook, UpdateWebhook, Webhook},
 };
 use authrai_http::{
+    app::App,
     objects::Object,
     problem::{ApiResult, Problem},
 };
+use authrai_net::outbound::{self, PrivateHosts};
+use authrai_protocol::webhook::format_of;
 
 use super::{
     entries::Phase,
@@ -32,7 +35,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
     let before = planner.before.clone();
     let existing = before.webhooks.list(&planner.tenant).map(|it| (it.id, it.name.as_deref()));
     let keys: Vec<_> = entries.iter().map(|it| (it.id, it.name.as_deref())).collect();
-    let (matches, unlisted) = Index::new("name", existing).assign(&keys);
+    let (matches, unlisted) = planner.assign(&Index::new("name", existing), &keys);
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.webhooks.get(id)) {
         planner.delete(
             subject(old, "webhooks"),
@@ -41,14 +44,30 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
         );
     }
     planner.each("webhooks", entries.into_iter().zip(matches), |planner, path, (entry, found)| {
-        match found.map_err(invalid)?.and_then(|id| before.webhooks.get(&id)) {
-            Some(old) => update(planner, path, old, entry),
-            None => create(planner, path, entry),
+        let old = found.map_err(invalid)?.and_then(|id| before.webhooks.get(&id));
+        match (planner.app.clone(), old) {
+            (Some(app), Some(old)) => update(planner, &app, path, old, entry),
+            (Some(app), None) => create(planner, &app, path, entry),
+            (None, _) => check_offline(entry),
         }
     });
 }
 
-fn create(planner: &mut Planner, path: &str, entry: ConfiguredWebhook) -> ApiResult<()> {
+/// Checks what does not depend on the node or on the existing webhook, which may supply the URL and
+/// the format. Webhooks affect no decision, so none is created.
+fn check_offline(entry: ConfiguredWebhook) -> ApiResult<()> {
+    if let Some(url) = &entry.url {
+        outbound::check_url(url, &PrivateHosts::All)
+            .map_err(|why| Problem::invalid_field("url", why))?;
+    }
+
+    if let Some(format) = entry.format.or_else(|| entry.url.as_deref().map(format_of)) {
+        events_or_default(entry.events, format)?;
+    }
+    Ok(())
+}
+
+fn create(planner: &mut Planner, app: &App, path: &str, entry: ConfiguredWebhook) -> ApiResult<()> {
     let ConfiguredWebhook {
         name,
         url,
@@ -70,10 +89,10 @@ fn create(planner: &mut Planner, path: &str, entry: ConfiguredWebhook) -> ApiRes
             "is required for a new webhook; use url_env to keep it out of the file",
         ),
     })?;
-    check_url(&planner.app, &url)?;
+    check_url(app, &url)?;
     let new =
         CreateWebhook { url, events, description, name, format, include_arguments }.into_new()?;
-    let (create, _) = planner.app.requests.webhook_creation(planner.tenant, new)?;
+    let (create, _) = app.requests.webhook_creation(planner.tenant, new)?;
     let id = create.id;
     planner.rehearse(Phase::Addition, Change::CreateWebhook(create))?;
     planner.rehearse(
@@ -88,15 +107,15 @@ fn create(planner: &mut Planner, path: &str, entry: ConfiguredWebhook) -> ApiRes
 
 fn update(
     planner: &mut Planner,
+    app: &App,
     path: &str,
     old: &Webhook,
     entry: ConfiguredWebhook,
 ) -> ApiResult<()> {
     check_unchanged("format", old.format, entry.format.unwrap_or(old.format), "webhook")?;
     let url = entry.url.filter(|url| old.format.is_chat() || *url != old.url);
-    url.iter().try_for_each(|url| check_url(&planner.app, url))?;
-    let moved =
-        url.map(|url| planner.app.requests.webhook_move(old, url)).transpose()?.unwrap_or_default();
+    url.iter().try_for_each(|url| check_url(app, url))?;
+    let moved = url.map(|url| app.requests.webhook_move(old, url)).transpose()?.unwrap_or_default();
     let is_moved = moved.url.is_some();
     let update = UpdateWebhook {
         id: old.id,

@@ -119,7 +119,11 @@ async fn decide(
 }
 
 /// Builds the request for a call that the holder of `token` makes.
-fn request_for(state: &State, token: &Valid<'_>, body: CallBody) -> ApiResult<CallRequest> {
+pub(in crate::api) fn request_for(
+    state: &State,
+    token: &Valid<'_>,
+    body: CallBody,
+) -> ApiResult<CallRequest> {
     let target = &*token.access.target_service;
     if target == ANY_TARGET {
         return Err(invalid_token("it is for any resource, but a call needs a token for this one"));

@@ -4,6 +4,7 @@
 //! `openapi::configuration` merges the two schemas.
 
 pub mod plan;
+pub mod test_case;
 
 use std::collections::{BTreeMap, BTreeSet};
 

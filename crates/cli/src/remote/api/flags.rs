@@ -20,7 +20,12 @@ pub fn with_connection(command: Command) -> Command {
 
 /// Adds the connection and output flags.
 pub fn with_flags(command: Command) -> Command {
-    with_connection(command)
+    with_output(with_connection(command))
+}
+
+/// Adds the output flags.
+pub fn with_output(command: Command) -> Command {
+    command
         .arg(
             Arg::new("output")
                 .short('o')

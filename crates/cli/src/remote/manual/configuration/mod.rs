@@ -39,15 +39,19 @@ use crate::{
 };
 
 const FILE_FORMAT: &str = "\
-A file has any of the sections settings, agents, resources, policies, webhooks and trusted_issuers.
-`authrai export` prints the current ones. A gateway.yaml and its tools files define resources too.
+A file has any of the sections settings, agents, resources, policies, webhooks, trusted_issuers and
+tests. `authrai export` prints the current ones. A gateway.yaml and its tools files define resources too.
 
   agents:
     - {name: mailer, owner: sales, allowed_scope: [mail.send]}
+  resources:
+    - {name: Mail, identifier: https://mail.example, scopes: [{name: mail.send}]}
   policies:
     - name: mail needs a person
       rules:
-        - {effect: require_approval, agents: [mailer]}";
+        - {effect: require_approval, agents: [mailer]}
+  tests:
+    - {name: mail waits, agent: mailer, scope: [mail.send], expect: pending}";
 
 /// `authrai plan`
 pub fn plan_command() -> Command {

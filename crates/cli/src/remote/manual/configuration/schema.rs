@@ -10,14 +10,19 @@ pub fn command() -> Command {
     Command::new("schema").about("Print the JSON Schema of configuration files, for editors")
 }
 
-/// Runs `authrai schema`.
+/// Runs `authrai schema`. The OpenAPI document lacks the `tests` section, so the caller passes its
+/// schema, and by name the `schemas` that it refers to.
 ///
 /// # Errors
 /// If standard output cannot be written.
-pub fn run() -> Result<(), Failure> {
-    let (mut root, mut definitions) =
-        (DOCUMENT["components"]["schemas"]["Configuration"].clone(), Map::new());
-    detach(&mut root, &mut definitions);
+pub fn run(tests: Value, mut schemas: Map<String, Value>) -> Result<(), Failure> {
+    schemas.extend(DOCUMENT["components"]["schemas"].as_object().cloned().unwrap_or_default());
+
+    let mut root = schemas.get("Configuration").cloned().unwrap_or_default();
+    root["properties"]["tests"] = tests;
+
+    let mut definitions = Map::new();
+    detach(&mut root, &schemas, &mut definitions);
     root["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
     root["title"] = json!("AuthRAI configuration");
     root["properties"]["$schema"] = json!({"type": "string"});
@@ -26,22 +31,22 @@ pub fn run() -> Result<(), Failure> {
 }
 
 /// Moves everything that `schema` refers to into `definitions`, and removes OpenAPI's own keywords.
-fn detach(schema: &mut Value, definitions: &mut Map<String, Value>) {
+fn detach(schema: &mut Value, schemas: &Map<String, Value>, definitions: &mut Map<String, Value>) {
     let name = schema["$ref"].as_str().and_then(|it| it.rsplit('/').next()).map(str::to_owned);
     if let Some(name) = name {
         schema["$ref"] = json!(format!("#/$defs/{name}"));
         if !definitions.contains_key(&name) {
-            let mut definition = DOCUMENT["components"]["schemas"][&name].clone();
-            detach(&mut definition, definitions);
+            let mut definition = schemas.get(&name).cloned().unwrap_or_default();
+            detach(&mut definition, schemas, definitions);
             definitions.insert(name, definition);
         }
     }
     match schema {
         Value::Object(members) => {
             members.retain(|keyword, _| keyword != "discriminator" && !keyword.starts_with("x-"));
-            members.values_mut().for_each(|it| detach(it, definitions));
+            members.values_mut().for_each(|member| detach(member, schemas, definitions));
         }
-        Value::Array(items) => items.iter_mut().for_each(|it| detach(it, definitions)),
+        Value::Array(items) => items.iter_mut().for_each(|item| detach(item, schemas, definitions)),
         _ => {}
     }
 }

@@ -1,0 +1,190 @@
+//! What happened to one request, and why.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    Rejection, State,
+    id::TokenId,
+    policy::{Effect, EvaluationError, PolicyDecision, RuleRef},
+    reply::TokenReply,
+};
+use authrai_http::problem::{ApiResult, Problem, denial};
+use authrai_node::actors::{CommandError, SandboxDecision};
+use authrai_policy::Explanation;
+
+use crate::api::wire::configuration::test_case::Outcome;
+
+/// The kind of request that was decided.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    Token,
+    Call,
+}
+
+/// Why a request has its outcome.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Cause {
+    Rule(RuleRef),
+    /// No rule decided.
+    Default,
+    /// No policy could have granted the request, for the reason in this sentence.
+    Rejected(String),
+}
+
+/// A decided request.
+#[derive(Debug, Clone)]
+pub(super) struct Observation {
+    pub(super) stage: Stage,
+    pub(super) outcome: Outcome,
+    pub(super) cause: Cause,
+    /// The evaluation error without which the outcome would differ.
+    pub(super) error: Option<Arc<EvaluationError>>,
+    /// The rules that give the request this outcome without an error.
+    pub(super) triggered: Vec<RuleRef>,
+    /// The token, if one was issued.
+    pub(super) token: Option<IssuedToken>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct IssuedToken {
+    pub(super) id: TokenId,
+    pub(super) text: String,
+}
+
+impl Observation {
+    /// Interprets the core's reply.
+    ///
+    /// # Errors
+    ///
+    /// If the request is malformed, or exceeds a limit that has nothing to do with access.
+    pub(super) fn of(
+        stage: Stage,
+        state: &State,
+        decided: Result<SandboxDecision, CommandError>,
+    ) -> ApiResult<Self> {
+        let SandboxDecision { reply, token, explanation, failed_allow } = match decided {
+            Ok(decision) => decision,
+            Err(CommandError::Refused(rejection)) => return Self::of_rejection(stage, rejection),
+            Err(error) => return Err(error.into()),
+        };
+
+        let evaluated = explanation.result.decision.rule();
+        let mut issued = None;
+        let (outcome, rule) = match reply {
+            TokenReply::Issued(details) => {
+                issued = token.map(|text| IssuedToken { id: details.id, text });
+                (Outcome::Allowed, evaluated)
+            }
+            TokenReply::Admitted(_) => (Outcome::Allowed, evaluated),
+            TokenReply::Pending(_) => (Outcome::Pending, evaluated),
+            TokenReply::Denied(rule) => (Outcome::Denied, rule),
+            TokenReply::Throttled(by) => (Outcome::Throttled, Some(by.rule)),
+            TokenReply::NotAllowed(part) => {
+                return Ok(Self::rejected(stage, denial::not_allowed(part)));
+            }
+        };
+
+        let triggered = triggered(state, &explanation, outcome, rule);
+        let own_error = rule.and_then(|rule| explanation.result.error_of(rule)).cloned();
+
+        // An allow rule lifts neither a call rule nor a throttle.
+        let is_liftable = matches!(outcome, Outcome::Denied | Outcome::Pending)
+            && !triggered.iter().any(|rule| is_call_rule(state, *rule));
+        let failed_allow = failed_allow.filter(|_| is_liftable).map(Arc::new);
+
+        Ok(Self {
+            stage,
+            outcome,
+            cause: triggered.first().copied().or(rule).map_or(Cause::Default, Cause::Rule),
+            error: own_error.filter(|_| triggered.is_empty()).or(failed_allow),
+            triggered,
+            token: issued,
+        })
+    }
+
+    /// Combines this decision with the `earlier` one on a token that the request presents. If that
+    /// token needs approval, so does the request.
+    pub(super) fn after(self, earlier: &Self) -> Self {
+        let is_held = earlier.outcome == Outcome::Pending;
+        let rests_on_earlier = self.outcome == Outcome::Allowed
+            || self.outcome == Outcome::Pending && self.error.is_some() && earlier.error.is_none();
+
+        let (main, other) =
+            if is_held && rests_on_earlier { (earlier, &self) } else { (&self, earlier) };
+        let mut combined = main.clone();
+        if other.outcome == Outcome::Allowed || other.outcome == combined.outcome {
+            combined.triggered.extend(&other.triggered);
+        }
+        combined
+    }
+
+    /// Counts a rejection as a denial if the files withhold the access that the request needs.
+    fn of_rejection(stage: Stage, rejection: Rejection) -> ApiResult<Self> {
+        let is_denial = match &rejection {
+            Rejection::Invalid((field, _)) => {
+                ["scope", "subject_token", "authorization_details"].contains(&field.as_str())
+            }
+            other => matches!(
+                other,
+                Rejection::Forbidden(_)
+                    | Rejection::AgentNotActive(_)
+                    | Rejection::SignatureRequired(())
+            ),
+        };
+
+        let problem = Problem::from(rejection);
+        if is_denial { Ok(Self::rejected(stage, sentence(&problem))) } else { Err(problem) }
+    }
+
+    const fn rejected(stage: Stage, reason: String) -> Self {
+        Self {
+            stage,
+            outcome: Outcome::Denied,
+            cause: Cause::Rejected(reason),
+            error: None,
+            triggered: Vec::new(),
+            token: None,
+        }
+    }
+}
+
+/// Returns the matching rules that cause `outcome` on their own, the `deciding` one first.
+fn triggered(
+    state: &State,
+    explanation: &Explanation,
+    outcome: Outcome,
+    deciding: Option<RuleRef>,
+) -> Vec<RuleRef> {
+    let mut rules = Vec::new();
+    for matched in explanation.matched.iter().filter(|matched| matched.error.is_none()) {
+        let also_applies = match (outcome, &explanation.result.decision) {
+            (Outcome::Pending, PolicyDecision::RequireApproval(required)) => {
+                required.as_slice().contains(&matched.at)
+            }
+            // Priority can shadow a token rule, but every matching call rule applies.
+            (Outcome::Denied, _) => {
+                matched.effect == Effect::Deny(()) && is_call_rule(state, matched.at)
+            }
+            (Outcome::Allowed | Outcome::Pending | Outcome::Throttled, _) => false,
+        };
+
+        if Some(matched.at) == deciding {
+            rules.insert(0, matched.at);
+        } else if also_applies {
+            rules.push(matched.at);
+        }
+    }
+    rules
+}
+
+fn is_call_rule(state: &State, at: RuleRef) -> bool {
+    state.policies.rule_at(at).is_some_and(|rule| rule.tools.is_some())
+}
+
+/// Returns what a problem says, including its first invalid field.
+pub(super) fn sentence(problem: &Problem) -> String {
+    match problem.errors.first() {
+        Some(error) => format!("The {} {}.", error.field, error.message),
+        None => problem.detail.to_string(),
+    }
+}

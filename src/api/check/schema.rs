@@ -1,0 +1,26 @@
+//! The JSON Schema of the `tests` section, which the OpenAPI document lacks because no route takes it.
+
+use serde_json::{Map, Value, json};
+use utoipa::{PartialSchema, ToSchema};
+
+use crate::api::wire::configuration::test_case::{TestRequest, TestSection};
+
+/// Returns the schema of the section, and by name those that it refers to, in OpenAPI's form.
+pub fn schemas() -> (Value, Map<String, Value>) {
+    let mut referenced = Vec::new();
+    TestSection::schemas(&mut referenced);
+    TestRequest::schemas(&mut referenced);
+
+    let mut named: Map<String, Value> =
+        referenced.into_iter().map(|(name, schema)| (name, json!(schema))).collect();
+
+    // `allOf` cannot combine objects that forbid unknown fields.
+    let request = json!(TestRequest::schema());
+    for entry in ["Test", "EarlierRequest"] {
+        for (field, schema) in request["properties"].as_object().into_iter().flatten() {
+            named[entry]["properties"][field] = schema.clone();
+        }
+    }
+
+    (json!(TestSection::schema())["properties"]["tests"].take(), named)
+}
