@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use crate::docs::pages::{blocks, follow, read};
 use crate::testkit::{
     browser::Browser,
     harness::{Caller, text, until_true},
@@ -42,6 +43,17 @@ async fn census(api: &Caller) -> Vec<(&'static str, usize)> {
     counts
 }
 
+/// Runs the tests in docs/demo.md against an export.
+fn check_the_documented_tests(url: &str, key: &str) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let page = read("docs/demo.md");
+    std::fs::write(folder.path().join("tests.yaml"), blocks(&page, "yaml")[0].0).expect("written");
+
+    let commands = blocks(&page, "console")[1].0.replace("$ ", "");
+    let environment = [("AUTHRAI_URL", url.to_owned()), ("AUTHRAI_KEY", key.to_owned())];
+    follow(&[(&commands, "…\n✓ 5 tests passed.")], folder.path(), &environment);
+}
+
 #[tokio::test]
 async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -75,6 +87,8 @@ async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() 
         deliveries.iter().any(|it| it["response_status"] == 200)
     })
     .await;
+
+    check_the_documented_tests(&node.url(), &key);
 
     api.delete(&format!("/v1/agents/{planner}")).await.expect(200);
     node.kill();

@@ -49,11 +49,15 @@ steps:
         - {name: wiki.write, description: Create and edit pages}
         - {name: wiki.delete, description: Delete pages}
       tools:
-        - {name: search, scope: wiki.read}
-        - {name: read_page, scope: wiki.read, summary: "Read page {page}", audit_arguments: [page]}
-        - {name: edit_page, scope: wiki.write, summary: "Edit page {page}", audit_arguments: [page]}
-        - {name: move_page, scope: wiki.write, summary: "Move page {page} to {folder}", audit_arguments: [page, folder]}
-        - {name: delete_page, scope: wiki.delete, summary: "Delete page {page}", audit_arguments: [page]}
+        - {name: search, scope: wiki.read, title: Search the wiki,
+          input_schema: {properties: {text: {type: string}, limit: {type: integer, default: 20}}, required: [text]}}
+        - {name: read_page, scope: wiki.read, summary: "Read page {page}", audit_arguments: [page],
+          input_schema: &page {properties: {page: {type: integer}}, required: [page]}}
+        - {name: edit_page, scope: wiki.write, summary: "Edit page {page}", audit_arguments: [page],
+          input_schema: {properties: {page: {type: integer}, text: {type: string}}, required: [page, text]}}
+        - {name: move_page, scope: wiki.write, summary: "Move page {page} to {folder}", audit_arguments: [page, folder],
+          input_schema: {properties: {page: {type: integer}, folder: {type: string}}, required: [page, folder]}}
+        - {name: delete_page, scope: wiki.delete, summary: "Delete page {page}", audit_arguments: [page], input_schema: *page}
   - by: terraform
     path: /v1/resources
     body:
@@ -63,7 +67,9 @@ steps:
         - {name: db.read, description: Read orders and customers}
         - {name: db.write, description: Change orders}
         - {name: db.delete, description: Delete orders}
-      tools: [{name: delete_order, scope: db.delete, summary: "Delete order {order}", audit_arguments: [order]}]
+      tools:
+        - {name: delete_order, scope: db.delete, summary: "Delete order {order}", audit_arguments: [order],
+          input_schema: &order {properties: {order: {type: integer}}, required: [order]}}
   - by: terraform
     path: /v1/resources
     body:
@@ -75,7 +81,7 @@ steps:
         - {name: payments.read, description: See payments and invoices}
         - {name: refunds.create, description: Refund a payment}
       tools:
-        - {name: get_payment, scope: payments.read, audit_arguments: [order]}
+        - {name: get_payment, scope: payments.read, audit_arguments: [order], input_schema: *order}
         - name: refund
           scope: refunds.create
           title: Refund a payment
@@ -212,8 +218,8 @@ steps:
       name: Refunds
       description: A person approves refunds above 100 EUR, and no agent refunds more than 500 EUR a day
       rules:
-        - {effect: require_approval, target_services: [*payments], tools: [refund], condition: call.arguments.cents > 10000}
-        - {effect: throttle, name: daily-refunds, target_services: [*payments], tools: [refund],
+        - {effect: require_approval, resources: [Payments], tools: [refund], condition: call.arguments.cents > 10000}
+        - {effect: throttle, name: daily-refunds, resources: [Payments], tools: [refund],
           per: agent, cost: call.arguments.cents, limit: 50000, window_seconds: 86400}
   - by: dana
     path: /v1/policies
@@ -221,7 +227,7 @@ steps:
       name: Hosts at the wiki
       description: MCP hosts can search, read and edit, and nothing else
       rules:
-        - {effect: deny, owners: [hosts], target_services: [*wiki], tools: ["*"], except_tools: [search, read_page, edit_page],
+        - {effect: deny, owners: [hosts], resources: [Wiki], tools: ["*"], except_tools: [search, read_page, edit_page],
           message: Ask the docs team to move or delete pages.}
   - by: terraform
     path: /v1/policies
@@ -229,7 +235,7 @@ steps:
       name: No hosts at Payments
       description: People reach Payments through our own agents only
       priority: 150
-      rules: [{effect: deny, owners: [hosts], target_services: [*payments]}]
+      rules: [{effect: deny, owners: [hosts], resources: [Payments]}]
   - by: terraform
     path: /v1/policies
     body:

@@ -63,6 +63,8 @@ impl Cast {
             if path == "/v1/calls" {
                 body["attempt_id"] = hex::encode(*secrets::random::<16>()).into();
                 body["required_scope"] = json!([]);
+                body["organization_id"] = "${dana.organization_id}".into();
+                body["environment"] = "live".into();
             }
             fill(&body.to_string().replace("\"${n}\"", "${n}"), value_of)
         });
