@@ -12,6 +12,7 @@ import baseline
 import calls
 import catch_up
 import ceiling
+import check
 import core
 import flood
 import gateway
@@ -61,6 +62,7 @@ GROUPS = {
     "baseline": Group("speed compared with an older binary (needs --baseline)", baseline.compare, "baseline"),
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
     "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
+    "check": Group("`authrai check` with 1,000 rules, 10,000 tools and 1,000 tests", check.times),
     "gateway": Group("tool calls through the gateway, compared with nginx and FastMCP's proxy", gateway.speed),
     "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and relaying 1 GB", gateway.memory),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
