@@ -17,7 +17,7 @@ pub use self::commands::{blocks, fences, follow, read, script};
 use crate::testkit::{
     cluster::Script,
     harness::{TestNode, free_address, until},
-    process::Node,
+    process::{Node, bash, run_to_end},
 };
 
 /// Starts `authrai dev` with `flags`, pastes its `export` line, and runs the page's commands.
@@ -152,4 +152,33 @@ async fn the_commands_on_domains_print_the_documented_output() {
     let environment = [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_KEY", key)];
     follow(&blocks(&read("docs/domains.md"), "sh"), folder.path(), &environment);
     node.stop().await;
+}
+
+/// Runs a page that needs no node. Returns its folder.
+fn follow_offline(path: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a folder");
+    follow(&blocks(&read(path), "sh"), folder.path(), &[]);
+    folder
+}
+
+#[test]
+fn the_template_against_prompt_injection_passes_its_tests() {
+    follow_offline("docs/prompt-injection.md");
+}
+
+#[test]
+fn the_documented_check_job_fails_on_a_misspelled_tool_and_on_a_warning() {
+    let folder = follow_offline("docs/test-policies.md");
+    let page = read("docs/test-policies.md");
+    let (workflow, _) = blocks(&page, "yaml")[0];
+    let (_, job) = workflow.split_once("- run: ").expect("a command");
+
+    for (tools, passes) in [("refund", true), ("refnud", false), ("refund, 'wipe_*'", false)] {
+        let rule = format!("{{effect: deny, resources: [Store], tools: [{tools}], groups: [a]}}");
+        let policy = format!("policies: [{{name: Freeze, rules: [{rule}]}}]");
+        std::fs::write(folder.path().join("authrai/freeze.yaml"), policy).expect("written");
+
+        let output = run_to_end(bash(job).current_dir(folder.path()));
+        assert_eq!(output.status.success(), passes, "{tools}: {output:?}");
+    }
 }
