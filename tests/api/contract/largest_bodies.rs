@@ -272,7 +272,7 @@ async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body:
             "{method} {path}: {}",
             response.text
         );
-        if status < 300 || is_configuration {
+        if status < 300 || path.starts_with("/v1/configuration/") {
             // A smaller configuration would prove nothing.
             return status < 300;
         }

@@ -78,7 +78,7 @@ pub fn group<'a>(
     let names = mentioned_names(outline);
     let tests: Vec<&Test> = outline.tests_of("call.tool").collect();
     let matchers = tests.iter().flat_map(|test| &test.matchers);
-    let steps_per_tool = 1 + matchers.map(|matcher| matcher.steps()).sum::<usize>();
+    let steps_per_tool = 1 + matchers.map(Matcher::steps).sum::<usize>();
 
     let mut partition = Partition::default();
     let mut groups = BTreeMap::new();

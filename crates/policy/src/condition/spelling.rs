@@ -50,11 +50,12 @@ impl Spellings {
 
         meter.charge(normalize_cost(name))?;
         let address = ptr::from_ref(object).addr();
-        if !self.0.contains_key(&address) {
-            self.0.insert(address, index(object, meter)?);
-        }
+        let index = match self.0.entry(address) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => unknown.insert(index(object, meter)?),
+        };
 
-        let spellings = self.0.get(&address).and_then(|index| index.get(&normalized(name)));
+        let spellings = index.get(&normalized(name));
         let expected = usize::from(object.contains_key(name));
         if spellings.is_some_and(|count| *count > expected) { Err(Cause::Spelling) } else { Ok(()) }
     }

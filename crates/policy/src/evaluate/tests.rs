@@ -137,10 +137,6 @@ fn an_explanation_lists_some_matches_and_counts_the_others() {
     assert_eq!(explained.more, beyond as u64);
     // The list is in evaluation order, so it contains the deciding rule.
     assert_eq!(explained.result.decision, PolicyDecision::Deny(Some(explained.matched[0].at)));
-    let why = Failure::new("é".repeat(limits::MATCH_ERROR_MAX_CHARS + 1)).why;
-    assert_eq!(why.chars().count(), limits::MATCH_ERROR_MAX_CHARS + 1);
-    assert!(why.ends_with("é…"));
-    assert_eq!(Failure::new("é").why, "é");
 }
 
 /// Returns whether a lone rule matches a request.

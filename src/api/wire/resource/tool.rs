@@ -68,6 +68,7 @@ impl Serialize for Units {
     }
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "all field rules have one signature")]
 fn input_schema(value: Value) -> Checked<InputSchema> {
     let signature = Signature::from_schema(&value).map_err(|error| error.to_string())?;
     Ok(InputSchema(signature))

@@ -93,7 +93,7 @@ async fn each_request_keeps_its_own_time_and_a_replay_reports_where_it_stopped()
             deadline: Instant::now() + time,
         };
         app.policies
-            .replay(&app.audit, tenant, ApplyPolicies(Vec::new()), extent)
+            .replay(&app.audit, tenant, ApplyPolicies(Vec::new()), Default::default(), extent)
             .await
             .expect("a result")
     };

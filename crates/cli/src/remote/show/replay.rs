@@ -105,10 +105,6 @@ pub async fn show(client: &Client, flags: &ArgMatches, plan: &Value) -> Vec<Text
 }
 
 /// Formats a replay in at most `room` columns. `period` is worded to follow "requests from".
-pub fn lines(replay: &Value, period: &str, room: usize) -> Vec<Text> {
-    formatted(replay, period, false, room)
-}
-
 /// `changes_more` says whether the plan also changes other things on which decisions depend.
 fn formatted(replay: &Value, period: &str, changes_more: bool, room: usize) -> Vec<Text> {
     let parts = [

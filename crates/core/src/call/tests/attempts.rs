@@ -49,7 +49,7 @@ fn an_attempt_belongs_to_one_request() {
     node.issue(30, 1, |it| it.target_service = ELSEWHERE.into());
     let answers = [
         node.attempt(OWN, |it| {
-            it.call = Arc::new(refund(json!({ "cents": 5, "iban": "other" }), 1))
+            it.call = Arc::new(refund(json!({ "cents": 5, "iban": "other" }), 1));
         }),
         node.attempt(OWN, with_tool("other", None)),
         node.attempt(OWN, with_tool("refund", Some("1"))),

@@ -156,7 +156,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
         Action::RecordRejection(RecordRejection { request, .. }) => match request {
             Request::Token(request) => fill_token_request(fill, std::sync::Arc::make_mut(request)),
             Request::Call(request) => {
-                std::sync::Arc::make_mut(request).call = call_fill::call(fill)
+                std::sync::Arc::make_mut(request).call = call_fill::call(fill);
             }
         },
         Action::DecideCall(call) => call.request.call = call_fill::call(fill),

@@ -109,7 +109,7 @@ impl Skipped {
                     _ if others.contains(&effect) => {}
                     Effect::Throttle(_) => self.add(side, at, SkipReason::Throttle),
                     Effect::RequireApproval(_) if is_held => {
-                        self.add(side, at, SkipReason::Approvers)
+                        self.add(side, at, SkipReason::Approvers);
                     }
                     Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) => {}
                 }
