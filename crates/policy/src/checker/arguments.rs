@@ -289,8 +289,7 @@ fn suggest_name(
     };
 
     let objects = [object].into_iter().chain(roots().filter(|_| is_top_level));
-    let hint =
-        speller.hint(given, objects.flat_map(ObjectType::properties).map(|(name, _)| name));
+    let hint = speller.hint(given, objects.flat_map(ObjectType::properties).map(|(name, _)| name));
     if !hint.is_empty() {
         return hint;
     }

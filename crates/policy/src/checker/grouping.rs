@@ -10,6 +10,7 @@ use super::{
     inventory::{Inventory, ROOT},
     wording::folded,
 };
+use crate::condition::Matcher;
 use crate::condition::{Form, Outline, Test};
 
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use authrai_core::{
 
 use super::*;
 use crate::{
-    Failure, RequestOrigin,
+    RequestOrigin,
     fixtures::{agent, request},
 };
 
