@@ -208,6 +208,7 @@ impl Sandbox {
             action,
             idempotency: None,
             credential,
+            checked_in: None,
             client_address: None,
         };
 
