@@ -63,7 +63,7 @@ impl<'a> Runner<'a> {
         let mut errors = Vec::new();
 
         for (index, (request, test)) in tests.into_iter().enumerate() {
-            let resolved = self.resolve(&format!("tests[{index}]"), request, test);
+            let resolved = self.resolve(&format!("tests[{index}]"), &request, test);
             match resolved.and_then(|test| self.run(test)) {
                 Ok(result) => results.push(result),
                 Err(error) => errors.push(error),
@@ -79,16 +79,16 @@ impl<'a> Runner<'a> {
     fn resolve(
         &mut self,
         path: &str,
-        request: TestRequest,
+        request: &TestRequest,
         test: Test,
     ) -> Result<ResolvedTest, FieldError> {
-        let own = self.resolve_step(path.to_owned(), request.clone(), test.expect)?;
+        let own = self.resolve_step(path, request.clone(), test.expect)?;
 
         let mut before = Vec::new();
         for (index, (earlier, extra)) in test.before.into_iter().flatten().enumerate() {
             let step = self.resolve_step(
-                format!("{path}.before[{index}]"),
-                step::inherit(earlier, &request),
+                &format!("{path}.before[{index}]"),
+                step::inherit(earlier, request),
                 extra.expect.unwrap_or(Outcome::Allowed),
             )?;
             before.push(Step { repeat: extra.repeat.unwrap_or(1), ..step });
@@ -100,19 +100,18 @@ impl<'a> Runner<'a> {
 
     fn resolve_step(
         &mut self,
-        path: String,
+        path: &str,
         request: TestRequest,
         expect: Outcome,
     ) -> Result<Step, FieldError> {
-        Step::resolve(&mut self.sandbox, &mut self.agents, path.clone(), request, expect).map_err(
-            |problem| match problem.errors.first() {
+        Step::resolve(&mut self.sandbox, &mut self.agents, path.to_owned(), request, expect)
+            .map_err(|problem| match problem.errors.first() {
                 Some(error) => FieldError {
                     field: format!("{path}.{}", error.field),
                     message: error.message.clone(),
                 },
-                None => cannot_run(&path, &problem),
-            },
-        )
+                None => cannot_run(path, &problem),
+            })
     }
 
     fn run(&mut self, test: ResolvedTest) -> Result<TestResult, FieldError> {
