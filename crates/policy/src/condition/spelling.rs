@@ -3,9 +3,8 @@
 //! Decoders disagree on names: Go's ignores case, and protobuf's reads `rangeEnd` as `range_end`. A
 //! rule that reads one spelling could otherwise be evaded with another.
 
-use std::collections::btree_map::Entry;
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, btree_map::Entry},
     ptr,
 };
 
