@@ -66,14 +66,15 @@ pub async fn confirm(
     request: &Request,
     flags: &ArgMatches,
 ) -> Result<(), Failure> {
-    if Confirm::of(flags).yes {
-        return Ok(());
-    }
     if operation.id == "updateResource" {
         return confirm_move(client, request, flags).await;
     }
 
+    // Only operations with an effect have the flag.
     let Some(effect) = effect(operation) else { return Ok(()) };
+    if Confirm::of(flags).yes {
+        return Ok(());
+    }
     if let Some(shown) = preview_of(operation).filter(|_| Format::of(flags) == Format::Table) {
         Box::pin(preview(client, shown, request)).await?;
     }
@@ -90,6 +91,9 @@ async fn confirm_move(
     let Some(new) = update.body.as_ref().and_then(|body| body.get("identifier")) else {
         return Ok(());
     };
+    if Confirm::of(flags).yes {
+        return Ok(());
+    }
 
     // A key that cannot read the resource is asked in any case.
     let current = client.send(&Request::get(&update.path)).await.unwrap_or_default();
