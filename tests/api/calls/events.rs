@@ -66,7 +66,10 @@ async fn a_list_of_tools_is_bounded_and_unambiguous() {
     ] {
         invalid(&shop.api.patch(&path, &json!({"tools": tools})).await, field);
     }
-    let most: Value = (0..500).map(tool).collect();
+
+    // The policy names `refund`.
+    let most: Value =
+        (1..500).map(tool).chain([json!({"name": "refund", "scope": "read"})]).collect();
     shop.api.patch(&path, &json!({"tools": most})).await.expect(200);
     shop.stop().await;
 }

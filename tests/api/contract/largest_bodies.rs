@@ -82,7 +82,9 @@ fn case(route: &str) -> Option<Case> {
         "POST /v1/policies/simulate" => {
             Case { names: &["agent_id", "changes"], without: &["call", "delegated_by"], ..PLAIN }
         }
-        "POST /v1/policies/replay" => Case { names: &["changes"], without: &["from"], ..PLAIN },
+        "POST /v1/policies/replay" => {
+            Case { names: &["changes", "changed_resources"], without: &["from"], ..PLAIN }
+        }
         "POST /v1/calls" => Case {
             names: &["target_service"],
             without: &["approval_id", "environment", "organization_id"],
@@ -202,6 +204,7 @@ impl Callers {
         match field {
             "agent_id" | "may_act" => self.create(Kind::Agent).await.into(),
             "trusted_issuer_id" => self.create(Kind::TrustedIssuer).await.into(),
+            "changed_resources" => vec![self.create(Kind::Resource).await; 1_000].into(),
             "plan" => "unlimited".into(),
             "target_service" => PAY.into(),
             // A thousand maximum-size policies would not fit in the test's memory.

@@ -38,6 +38,7 @@ request_body! {
         required changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
         /// The IDs of resources that will be updated or deleted together with these changes. A replay
         /// knows only their current definitions, so it skips the changed rules that cover them.
+        #[schema(max_items = 1000)]
         optional changed_resources: Vec<ResourceId> as Vec<schema::ResourceId> = rules::array(
             0..=RESOURCES_PER_TENANT_MAX,
             rules::parsed("a resource ID (res_ followed by 26 characters)"),
