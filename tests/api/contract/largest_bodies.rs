@@ -179,7 +179,7 @@ impl Callers {
             }
             Kind::Resource => {
                 let url = format!("https://{}.example", authrai_sys::mint::ulid());
-                let body = json!({"identifier": url, "name": "r", "scopes": [{"name": "a"}]});
+                let body = json!({"identifier": url, "name": authrai_sys::mint::ulid().to_string(), "scopes": [{"name": "a"}]});
                 (&self.api, "/v1/resources", body)
             }
             Kind::TrustedIssuer => {
