@@ -63,6 +63,8 @@ async fn an_approval_fits_no_other_call_scope_target_caller_or_entry_point() {
         decided("denied", caller.send(&changed).await.expect(200));
     }
     let (target, (_, of_others)) = ("https://other.example", shop.node.tenant("b", "live").await);
+    let resource = json!({"identifier": target, "name": "Other", "scopes": [{"name": "refund"}]});
+    shop.api.post("/v1/resources", &resource).await.expect(201);
     for other in [
         ToolCaller { target, ..shop.holder(&json!({"target_service": target})).await },
         ToolCaller { scope: "read", ..shop.holder(&json!({"scope": ["read"]})).await },

@@ -148,7 +148,7 @@ async fn a_denied_caller_sees_the_message_of_the_rule() {
     let expected = json!({"decision": "denied", "message": message, "policy_id": id});
     assert_eq!(shop.caller.refund(1).await, expected);
     assert_mentions(&shop.token_for("refund", &json!({})).await.expect(403), "detail", message);
-    let details = json!([{"type": "refund"}]).to_string();
+    let details = json!([{"type": "refund", "arguments": {}}]).to_string();
     let by_oauth = shop.bot.ask(&[("resource", PAY), ("authorization_details", &details)]).await;
     assert_fields(&by_oauth, json!({"error": "access_denied"}));
     assert_mentions(&by_oauth, "error_description", message);

@@ -19,6 +19,12 @@ pub fn refund(cents: u64) -> Value {
     json!([{"type": "refund", "arguments": {"customer": "Sam Secret", "cents": cents}}])
 }
 
+/// Registers [`PAYMENTS`], with any tool.
+pub async fn register_payments(admin: &Caller) {
+    let body = json!({"identifier": PAYMENTS, "name": "Payments", "scopes": [{"name": "refund"}]});
+    admin.post("/v1/resources", &body).await.expect(201);
+}
+
 /// Returns `object` with more fields.
 pub fn with(object: &Value, more: &Value) -> Value {
     let members =
@@ -173,6 +179,7 @@ async fn an_approved_payment_is_paid_once_in_the_whole_cluster() {
     let info = script.start();
     let nodes = [0, 1, 2].map(|node| caller(&info, node, "api_key"));
     let (api, none) = (&nodes[0], json!({}));
+    register_payments(api).await;
     let rules = json!([{"effect": "require_approval", "tools": ["refund"]}]);
     api.post("/v1/policies", &json!({"name": "Refunds", "rules": rules})).await.expect(201);
     let key =

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::actions::{Bot, PAYMENTS, consume, refund};
+use super::actions::{Bot, PAYMENTS, consume, refund, register_payments};
 use crate::{
     api::tokens::oauth,
     testkit::harness::{TestNode, text},
@@ -12,6 +12,7 @@ use crate::{
 async fn every_revocation_route_revokes_an_approval_that_was_collected_twice() {
     let node = TestNode::start().await;
     let (api, none) = (&node.api, json!({}));
+    register_payments(api).await;
     let rules = json!([{"effect": "require_approval", "single_use": true}]);
     api.post("/v1/policies", &json!({"name": "Refunds", "rules": rules})).await.expect(201);
     let (bot, approver) =

@@ -4,7 +4,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use serde_json::{Value, json};
 
-use super::actions::{Bot, PAYMENTS, consume, refund, with};
+use super::actions::{Bot, PAYMENTS, consume, refund, register_payments, with};
 use crate::{
     api::tokens::oauth,
     testkit::{
@@ -178,6 +178,7 @@ pub fn assert_shows(page: &str, parts: &[&str]) {
 async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     let node = TestNode::start().await;
     let root = &node.api;
+    register_payments(root).await;
     require(root, "refund", &json!({"count": 2, "allow_local": true})).await;
     require(root, "strict", &json!({"count": 2})).await;
     let (_, hr) = key_of(root).await;
@@ -219,7 +220,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
         "(unverified)",
         r"Damaged.\nValid",
         " with 3 arguments",
-        "not a registered resource",
+        "at Payments",
     ];
     assert_shows(
         &shown(&page),
@@ -264,12 +265,12 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     assert_shows(&denied, &["Bob denied", "Too much"]);
 
     // Without `allow_local`, the issuer of both links counts as a secret holder for both people.
-    let strict = ask(json!({"scope": ["strict"]})).await;
+    let strict = ask(json!({"scope": ["strict"], "authorization_details": null, "target_service": "https://other.example"})).await;
     approve(&ann.browser.caller("live"), &strict).await.expect(200);
     assert_dependent(&bob.browser.caller("live"), &strict).await;
     assert_shows(
         &shown(&bob.browser.get(&page_of(&strict)).await),
-        &["Reviewers must be independent"],
+        &["Reviewers must be independent", "not a registered resource"],
     );
     node.stop().await;
 }

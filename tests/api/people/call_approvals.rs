@@ -124,7 +124,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
     };
     assert_eq!(counts(&stats("group_by=target").await["groups"][0]), [1, 0, 0, 0, 0]);
 
-    request["authorization_details"] = json!([{"type": "list"}]);
+    request["authorization_details"] = json!([{"type": "list", "arguments": {}}]);
     api.post("/v1/tokens", &request).await.expect(201);
     let lists = ["allowed", "throttled", "throttled"].map(|it| ("list", "", it));
     let shares = [("share", "secret", "denied"); 3].into_iter().chain([("share", "a", "pending")]);
