@@ -37,7 +37,7 @@ policies:
 webhooks:
   - {id: wh_01j1qz4zk8e6m2v7x9c3b5n0ah, events: [token.denied]}
   - {name: chat, format: slack, url_env: UNSET_IN_THIS_TEST}
-  - {name: internal, url: 'https://10.0.0.1/events'}
+  - {name: internal, url: 'https://10.0.0.1/events', events: [token.denied]}
 trusted_issuers:
   - name: GitHub
     kind: workload
@@ -69,12 +69,19 @@ policies:
 
 #[test]
 fn no_plan_quota_or_apply_limit_applies() {
-    let agents: String = (0..1_500)
-        .map(|index| {
-            format!("- {{name: a{index}, owner: b, client_metadata_url: 'https://h{index}.example/c'}}\n")
-        })
-        .collect();
-    check(&[&format!("agents:\n{agents}")], &["--strict"]).expect(0);
+    let mut files = "settings: {default_effect: deny}\nagents:\n".to_owned();
+    for index in 0..100 {
+        files += &format!("- {{name: a{index}, owner: b}}\n");
+    }
+
+    // With the settings, one apply could not make these changes together.
+    files += "resources:\n";
+    for index in 0..1_000 {
+        let identifier = format!("https://r{index}.example");
+        files +=
+            &format!("- {{name: r{index}, identifier: {identifier}, scopes: [{{name: a}}]}}\n");
+    }
+    check(&[&files], &["--strict"]).expect(0);
 }
 
 #[test]
