@@ -541,8 +541,14 @@ export interface components {
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"] | null;
             /**
-             * @description The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-             *     if they overlap any requested scope.
+             * @description The registered resources to match, by name or ID, without wildcards. The rule follows
+             *     them when they are renamed or moved, and responses show their current names. A token
+             *     request for `any` overlaps every resource, but no list covers it.
+             */
+            resources?: components["schemas"]["Patterns"] | null;
+            /**
+             * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
+             *     scope. Other rules match if they overlap any requested scope.
              */
             scopes?: components["schemas"]["ScopePatterns"] | null;
             /**
@@ -551,9 +557,9 @@ export interface components {
              */
             signed?: boolean | null;
             /**
-             * @description The targets to match. Use a resource's identifier, not its name. A request for `any`
-             *     overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-             *     comparison.
+             * @description Only for token rules: patterns for the requested `target_service`. For a registered
+             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"] | null;
         };
@@ -568,6 +574,13 @@ export interface components {
          */
         AllowedPeople: "everyone" | components["schemas"]["AllowedGroups"];
         AllowedUrls: string[];
+        /** @description A numeric argument, formatted with the unit that its tool declares. */
+        Amount: {
+            /** @description The argument's path. */
+            path: string;
+            /** @description The text to show, on one line and with invisible characters escaped. */
+            text: string;
+        };
         /** @description An API credential for one environment of one organization. */
         ApiKey: {
             /**
@@ -740,22 +753,6 @@ export interface components {
              */
             type: "api_key.updated";
         };
-        /** @description The result of one change. */
-        AppliedChange: {
-            /** @description The policy's ID. The ID that a dry run shows for a new policy is never used. */
-            id: string;
-            /** @description The policy's revision after the change, or null if it was deleted. */
-            revision: number | null;
-        };
-        /** @description The result of applying policy changes. */
-        AppliedChanges: {
-            /** @description The result of each change, in request order. */
-            changes: components["schemas"]["AppliedChange"][];
-            /** @description Whether the changes were only validated. */
-            dry_run: boolean;
-            /** @description The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check. */
-            warnings: components["schemas"]["PolicyWarning"][] | null;
-        };
         ApplyConfigurationParams: {
             /** @description The objects that the environment should have. */
             configuration: components["schemas"]["Configuration"];
@@ -767,26 +764,25 @@ export interface components {
              */
             prune?: boolean | null;
         };
-        ApplyPoliciesParams: {
-            /** @description The changes, at most one per policy. Their order does not matter. */
-            changes: components["schemas"]["PolicyChange"][];
-            /** @description Whether to validate the changes without applying them. Defaults to false. */
-            dry_run?: boolean | null;
-        };
         /** @description A token request or call that a policy held for review, and its outcome. */
         Approval: {
             /** @description The agent's current details, or null if it no longer exists. */
             agent: components["schemas"]["ApprovalAgent"] | null;
+            /** @description The call's numeric arguments that have a unit. Omitted if there are none. */
+            amounts?: components["schemas"]["Amount"][];
             /** @description When the request was approved or denied. */
             answered_at: string | null;
             /** @description The ID of the API key or person that denied the request or gave the final approval. */
             answered_by: string | null;
             /** @description The URL of the page where a reviewer approves or denies the request. */
             approval_url: string;
-            /** @description Who must approve, as specified by the rule. */
-            approvers: components["schemas"]["Approvers"];
             /** @description The IDs of the API keys and people behind the request. None of them can be a reviewer. */
             asked_by: string[];
+            /**
+             * @description The declared defaults of the arguments that the call omits. Rules assume them, but the call
+             *     is not changed. Omitted if there are none.
+             */
+            assumed_arguments?: components["schemas"]["AssumedArgument"][];
             /** @description The client that the person connected. Null if the request has no grant, or it was revoked. */
             client: components["schemas"]["ApprovalClient"] | null;
             /**
@@ -794,6 +790,8 @@ export interface components {
              * @description When the request was made.
              */
             created_at: string;
+            /** @description Present if a rule requires the approval only because it could not be evaluated. */
+            evaluation_error?: components["schemas"]["EvaluationError"];
             /**
              * Format: date-time
              * @description The deadline for approving the request and using the approval.
@@ -801,19 +799,22 @@ export interface components {
             expires_at: string;
             /** @description The approval's unique identifier. */
             id: string;
-            /** @description The ID of the policy that requires the approval. */
+            /** @description The ID of the first policy that requires the approval. `requirements` lists all. */
             policy_id: string;
             /** @description The reason given for the denial. */
             reason: string | null;
             /** @description The token request or call. */
             request: components["schemas"]["ApprovalRequest"];
-            /** @description The approvals given so far, oldest first. */
+            /** @description Who must approve, according to the matching rules. All requirements must be met. */
+            requirements: components["schemas"]["ApprovalRequirement"][];
+            /** @description The reviews that count, oldest first. */
             reviews: components["schemas"]["Review"][];
             /** @description The zero-based index of the rule in that policy. */
             rule: number;
             /**
              * @description Whether the agent has changed since the token was requested, in these or any other fields
-             *     that policies can use. A stale approval is void: request the token again.
+             *     that policies can use, or an approved request has lost a review that it needs. A stale
+             *     approval is void: make the request again.
              */
             stale: boolean;
             /** @description The approval's status. `consumed` means that the token was issued or the call was admitted. */
@@ -827,6 +828,8 @@ export interface components {
             token_id: string | null;
             /** @description The name of the tool, or null if the request has no call. */
             tool: string | null;
+            /** @description The open requirements in words, or null if all are met. */
+            waiting_for: string | null;
         };
         /** @description The current details of the agent that asks. */
         ApprovalAgent: {
@@ -897,7 +900,7 @@ export interface components {
              */
             event: "approval.consumed";
         };
-        /** @description A token request or call that requires approval. `rule` is the rule's index in its policy. `ttl` is 0 for a call that gets no token. */
+        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token. */
         ApprovalData: {
             approval_id: string;
             arguments?: Record<string, unknown>;
@@ -905,10 +908,12 @@ export interface components {
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             intent: string | null;
             is_client_unverified?: boolean;
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -917,6 +922,7 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
         };
         /** @description A token request denied by an approver. */
         ApprovalDeniedData: {
@@ -926,11 +932,13 @@ export interface components {
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             intent: string | null;
             is_client_unverified?: boolean;
             reason: string | null;
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -939,6 +947,7 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
         };
         /** @description An audit log event. */
         ApprovalDeniedEvent: components["schemas"]["AuditEventBase"] & {
@@ -967,12 +976,14 @@ export interface components {
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             intent: string | null;
             is_client_unverified?: boolean;
             policy_id: string;
             reason: string | null;
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -982,6 +993,7 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
         };
         /** @description One page of a list. */
         ApprovalList: {
@@ -1020,7 +1032,7 @@ export interface components {
              */
             type: "approval.reviewed" | "approval.approved" | "approval.consumed";
         };
-        /** @description A token request or call that requires approval. `rule` is the rule's index in its policy. `ttl` is 0 for a call that gets no token. */
+        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token. */
         ApprovalMessageData: {
             agent_id: string;
             approval_id: string;
@@ -1029,11 +1041,13 @@ export interface components {
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             intent: string | null;
             is_client_unverified?: boolean;
             policy_id: string;
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1043,6 +1057,7 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
         };
         /** @description The token request or call that needs approval. */
         ApprovalRequest: {
@@ -1083,13 +1098,13 @@ export interface components {
             act?: components["schemas"]["Act"];
             approval_id: string;
             approval_url: string;
-            approvers: components["schemas"]["Approvers"];
             arguments?: Record<string, unknown>;
             call_hash?: string;
             client_auth?: string;
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             grant_id?: string;
@@ -1098,6 +1113,7 @@ export interface components {
             is_client_unverified?: boolean;
             may_act: string | null;
             request?: components["schemas"]["AskedData"];
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1107,6 +1123,7 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
         };
         /** @description An audit log event. */
         ApprovalRequestedEvent: components["schemas"]["AuditEventBase"] & {
@@ -1132,13 +1149,13 @@ export interface components {
             agent_id: string;
             approval_id: string;
             approval_url: string;
-            approvers: components["schemas"]["Approvers"];
             arguments?: Record<string, unknown>;
             call_hash?: string;
             client_auth?: string;
             client_name?: string;
             cost?: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             expires_at: string;
             grant_id?: string;
@@ -1148,6 +1165,7 @@ export interface components {
             may_act: string | null;
             policy_id: string;
             request?: components["schemas"]["AskedData"];
+            requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1158,6 +1176,18 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
             ttl: number;
+            waiting_for: string | null;
+        };
+        /** @description One requirement of an approval. Rules with equal `approvers` share one. */
+        ApprovalRequirement: {
+            /** @description The IDs of the API keys and people whose approval counts for it, oldest first. */
+            approved_by: string[];
+            /** @description Who must approve. */
+            approvers: components["schemas"]["Approvers"];
+            /** @description How many more approvals it needs. 0 means that it is met. */
+            missing: number;
+            /** @description The rules that ask for it. */
+            rules: components["schemas"]["ApprovalRule"][];
         };
         /** @description An audit log event. */
         ApprovalReviewedEvent: components["schemas"]["AuditEventBase"] & {
@@ -1168,12 +1198,19 @@ export interface components {
              */
             event: "approval.reviewed";
         };
+        /** @description A rule that requires an approval. */
+        ApprovalRule: {
+            /** @description The ID of the rule's policy. */
+            policy_id: string;
+            /** @description The zero-based index that the rule had in that policy when the request was made. */
+            rule: number;
+        };
         /** @enum {string} */
         ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed" | "canceled";
         /**
          * @description Who must approve: either `subject`, or reviewers as described by the other fields. A
-         *     reviewer needs `approvals:write`, and must be independent of the requester and of the other
-         *     reviewers.
+         *     reviewer must be independent of the requester and of the other reviewers. If several rules
+         *     match a request, the approvers of each must approve.
          */
         Approvers: {
             /**
@@ -1183,7 +1220,10 @@ export interface components {
             allow_local?: boolean | null;
             /** @description The number of reviewers required. Defaults to 1. */
             count?: number | null;
-            /** @description Each reviewer must be a person in one of these groups. By default, any person or key can review. */
+            /**
+             * @description Each reviewer must be a person in one of these groups, and needs no role if their identity
+             *     provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
+             */
             groups?: components["schemas"]["GroupNames"] | null;
             /**
              * @description Requires approval by the person the agent is acting for. If there is no such person, the
@@ -1209,6 +1249,13 @@ export interface components {
             single_use?: boolean;
             trusted_issuer?: string;
             ttl?: number;
+        };
+        /** @description The declared default of an argument that the call omits. */
+        AssumedArgument: {
+            /** @description The argument's path. `items[].count` stands for every item that omits it. */
+            path: string;
+            /** @description The default, as JSON text. */
+            value: string;
         };
         Audiences: string[];
         /** @description The actor that caused an event. */
@@ -1386,6 +1433,9 @@ export interface components {
             ok: boolean;
         };
         AuthorizationDetails: ({
+            arguments: {
+                [key: string]: unknown;
+            };
             type: string;
         } & {
             [key: string]: unknown;
@@ -1491,7 +1541,7 @@ export interface components {
             tool: string;
             truncated_arguments?: string[];
         };
-        /** @description `count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
         CallDeniedData: {
             act?: components["schemas"]["Act"];
             arguments?: Record<string, unknown>;
@@ -1500,6 +1550,7 @@ export interface components {
             cost?: number;
             count: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
@@ -1536,7 +1587,7 @@ export interface components {
              */
             type: "call.denied";
         };
-        /** @description `count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
         CallDeniedMessageData: {
             act?: components["schemas"]["Act"];
             agent_id: string;
@@ -1546,6 +1597,7 @@ export interface components {
             cost?: number;
             count: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
@@ -2016,9 +2068,9 @@ export interface components {
         Configuration: {
             /** @description The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored. */
             agents?: components["schemas"]["ConfiguredAgent"][] | null;
-            /** @description The policies, matched by `id` or else by name. A rule's `target_services` may name resources. */
+            /** @description The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources. */
             policies?: components["schemas"]["ConfiguredPolicy"][] | null;
-            /** @description The resources, matched by `identifier`. */
+            /** @description The resources, matched by `id`, then by name, then by `identifier`. */
             resources?: components["schemas"]["ConfiguredResource"][] | null;
             /** @description The settings. Omitted fields keep their values. */
             settings?: components["schemas"]["PatchSettings"] | null;
@@ -2193,9 +2245,17 @@ export interface components {
             default_scope?: components["schemas"]["Scopes"] | null;
             /** @description The URL of the resource's developer documentation. */
             documentation?: string | null;
-            /** @description The resource's URL, which is the `aud` of its tokens. Cannot be changed later. */
+            /** @description The resource's ID. Needed only to change its name and its identifier at once. */
+            id?: string | null;
+            /**
+             * @description The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+             *     tokens and approvals for this URL.
+             */
             identifier: string;
-            /** @description The resource's name. */
+            /**
+             * @description The name by which rules refer to the resource. Must be unique in the environment, ignoring
+             *     case, and cannot be `any`, a URL or an ID.
+             */
             name: string;
             /**
              * @description The claims about a person that tokens, introspection and forward auth reveal to the
@@ -2257,8 +2317,8 @@ export interface components {
         };
         ConsumeTokenParams: {
             /**
-             * @description A random string, unique to each request that your service receives. Reuse it only to
-             *     retry an attempt whose response was lost.
+             * @description A random string of at least 16 characters, new for each request that your service
+             *     receives. Reuse it only to retry an attempt whose response was lost.
              */
             attempt_id: string;
             /**
@@ -2266,15 +2326,18 @@ export interface components {
              *     to none if this is omitted.
              */
             authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
-            /** @description The required environment. In production, always send `live`. */
-            environment?: components["schemas"]["Environment"] | null;
+            /**
+             * @description The environment that your service belongs to. Take it from your configuration, never from
+             *     the token.
+             */
+            environment: components["schemas"]["Environment"];
             /** @description Has no effect, because a node without a lease cannot consume tokens. */
             max_staleness?: number | null;
             /**
-             * @description Only accept tokens from this organization. By default, tokens from any organization are
-             *     accepted.
+             * @description The organization that your service belongs to. Take it from your configuration, never from
+             *     the token, because any tenant can get a token for your URL.
              */
-            organization_id?: string | null;
+            organization_id: string;
             /** @description Scopes that the token must cover. All are required. */
             required_scope?: components["schemas"]["RequiredScopes"] | null;
             /** @description The name of the resource that received the token. */
@@ -2340,6 +2403,11 @@ export interface components {
             rule: number;
             /** @description The total cost of the calls, or the number of tokens, in this window. */
             spent: number;
+            /**
+             * @description The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
+             *     with the same unit in the rule's tools.
+             */
+            unit: string | null;
         };
         /** @description Counts of tokens and calls. A token request with `authorization_details` is counted as both. */
         Counts: {
@@ -2356,6 +2424,11 @@ export interface components {
             calls_throttled: number;
             /** @description The number of token requests denied by a policy, by a throttle, or because no rule allowed them. */
             denied: number;
+            /**
+             * @description The number of token requests and calls that were denied, throttled or held by a rule that
+             *     could not be evaluated. The other counts include them.
+             */
+            evaluation_errors: number;
             /** @description The number of tokens issued. */
             issued: number;
             /**
@@ -2472,6 +2545,12 @@ export interface components {
             enabled?: boolean | null;
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
+            /**
+             * @description Whether a member of a group that an approval requires can see and decide it without the
+             *     `approver` role. All providers share group names, so this defaults to true only if the
+             *     organization has no other provider.
+             */
+            groups_can_approve?: boolean | null;
             /** @description The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`. */
             groups_claim?: string | null;
             /**
@@ -2572,9 +2651,15 @@ export interface components {
             default_scope?: components["schemas"]["Scopes"] | null;
             /** @description The URL of the resource's developer documentation. */
             documentation?: string | null;
-            /** @description The resource's URL, which is the `aud` of its tokens. Cannot be changed later. */
+            /**
+             * @description The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+             *     tokens and approvals for this URL.
+             */
             identifier: string;
-            /** @description The resource's name. */
+            /**
+             * @description The name by which rules refer to the resource. Must be unique in the environment, ignoring
+             *     case, and cannot be `any`, a URL or an ID.
+             */
             name: string;
             /**
              * @description The claims about a person that tokens, introspection and forward auth reveal to the
@@ -2756,6 +2841,11 @@ export interface components {
             condition?: string | null;
             /** @enum {string} */
             effect: "deny";
+            /**
+             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
+             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             */
+            except_scopes?: components["schemas"]["ScopePatterns"] | null;
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
             except_tools?: components["schemas"]["ToolPatterns"] | null;
             /** @description The agent frameworks to match. */
@@ -2775,8 +2865,14 @@ export interface components {
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"] | null;
             /**
-             * @description The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-             *     if they overlap any requested scope.
+             * @description The registered resources to match, by name or ID, without wildcards. The rule follows
+             *     them when they are renamed or moved, and responses show their current names. A token
+             *     request for `any` overlaps every resource, but no list covers it.
+             */
+            resources?: components["schemas"]["Patterns"] | null;
+            /**
+             * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
+             *     scope. Other rules match if they overlap any requested scope.
              */
             scopes?: components["schemas"]["ScopePatterns"] | null;
             /**
@@ -2785,9 +2881,9 @@ export interface components {
              */
             signed?: boolean | null;
             /**
-             * @description The targets to match. Use a resource's identifier, not its name. A request for `any`
-             *     overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-             *     comparison.
+             * @description Only for token rules: patterns for the requested `target_service`. For a registered
+             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"] | null;
             /**
@@ -2801,12 +2897,16 @@ export interface components {
             description: string | null;
             name: string;
         };
-        /** @description A tool offered by a resource. */
+        /** @description A tool offered by a resource. `input_schema_hash` changes whenever its stored `input_schema` does. */
         DescribedToolData: {
             audit_arguments: string[];
+            hidden: boolean;
+            input_schema_hash: string | null;
             name: string;
             scope: string;
             summary: string | null;
+            title: string | null;
+            units: Record<string, unknown>;
         };
         /** @enum {string} */
         DisabledReason: "requested" | "failing" | "restored";
@@ -2971,6 +3071,21 @@ export interface components {
         };
         /** @enum {string} */
         Environment: "live" | "test";
+        /** @description Why a rule could not be evaluated, and therefore matched. It contains no value from the request. */
+        EvaluationError: {
+            /** @description The argument as the rule spells it, or null if the cause is not an argument. */
+            argument: string | null;
+            /** @description What could not be evaluated, and why. */
+            detail: string;
+            /** @description The class of the error. `not_recorded` is reserved for replays. */
+            kind: components["schemas"]["EvaluationErrorKind"];
+            /** @description The ID of the rule's policy. */
+            policy_id: string;
+            /** @description The zero-based index of the rule in that policy. */
+            rule: number;
+        };
+        /** @enum {string} */
+        EvaluationErrorKind: "missing" | "null" | "wrong_type" | "spelling" | "invalid_value" | "limit" | "wildcard" | "unknown_groups" | "not_recorded" | "internal";
         ExportAuditLogParams: {
             /**
              * @description `json` (the default) is a single array. `jsonl` has one event per line, `csv` adds a header
@@ -3369,6 +3484,11 @@ export interface components {
             enabled: boolean;
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups: string[];
+            /**
+             * @description Whether a member of a group that an approval requires can see and decide it without the
+             *     `approver` role.
+             */
+            groups_can_approve: boolean;
             /** @description The claim that holds a person's groups. */
             groups_claim: string;
             /** @description Whether a client secret is stored. */
@@ -3418,6 +3538,7 @@ export interface components {
             default_role: string | null;
             enabled: boolean;
             groups: string[];
+            groups_can_approve: boolean;
             groups_claim: string;
             has_client_secret: boolean;
             has_scim_secret: boolean;
@@ -3504,6 +3625,9 @@ export interface components {
              * @enum {string}
              */
             type: "identity_provider.updated";
+        };
+        InputSchema: {
+            [key: string]: unknown;
         };
         /** @description A token that is invalid or does not meet a condition. */
         InvalidToken: {
@@ -4216,7 +4340,7 @@ export interface components {
             agent_inactive: number;
             /**
              * @description Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-             *     now reject.
+             *     now reject, and calls to a resource that has since moved or been deleted.
              */
             agent_restricted: number;
             /** @description Requests on behalf of a person who is erased or suspended, or has no role. */
@@ -4524,6 +4648,8 @@ export interface components {
             name?: string;
             /** @description The priority of the policy's rules. The matching rule with the highest priority wins. */
             priority?: number;
+            /** @description The policy's `revision` when you read it. The request fails if it has changed since. */
+            revision?: number;
             /** @description The new rules, which replace all existing ones. */
             rules?: components["schemas"]["Rule"][];
         };
@@ -4556,6 +4682,8 @@ export interface components {
             approval_id: string;
             /** @description The URL of the page where a reviewer approves or denies the request. */
             approval_url: string;
+            /** @description Present if a rule requires the approval only because it could not be evaluated. */
+            evaluation_error?: components["schemas"]["EvaluationError"];
             /**
              * Format: date-time
              * @description The deadline for approving the request and collecting the token.
@@ -4915,11 +5043,18 @@ export interface components {
         };
         /** @description A part of a configuration that is probably not intended. */
         PlanWarning: {
+            /** @description How serious it is. */
+            level: components["schemas"]["PlanWarningLevel"];
             /** @description What is wrong, as a complete sentence. */
             message: string;
             /** @description The place in the configuration. */
             path: string;
         };
+        /**
+         * @description A `warning` is probably a mistake, and fails `--strict`. A `note` only states a consequence.
+         * @enum {string}
+         */
+        PlanWarningLevel: "warning" | "note";
         /**
          * @description What happens to an object. Deleting an agent revokes it.
          * @enum {string}
@@ -4939,6 +5074,8 @@ export interface components {
             name: string;
             /** @description Its entry in the configuration, or null if it has none. */
             path: string | null;
+            /** @description What the change revokes, if it creates, moves or deletes a resource. */
+            revokes?: components["schemas"]["Revocations"];
         };
         /** @description The cluster's old and new plans. */
         PlansUpdatedData: {
@@ -5024,15 +5161,11 @@ export interface components {
             id: string;
             /** @description The fields to change. */
             policy: components["schemas"]["PatchPolicy"];
-            /** @description The policy's `revision` when you read it. The request fails if it has changed since. */
-            revision?: number | null;
         } | {
             /** @enum {string} */
             action: "delete";
             /** @description The ID of the policy to change. */
             id: string;
-            /** @description The policy's `revision` when you read it. The request fails if it has changed since. */
-            revision?: number | null;
         };
         /** @description An audit log event. */
         PolicyCreatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -5261,7 +5394,10 @@ export interface components {
              *     null.
              */
             pruned: components["schemas"]["ReplayPruned"] | null;
-            /** @description Active rules that a replay cannot evaluate, proposed ones first. At most 200. */
+            /**
+             * @description The rules that the changes affect and that the replay could not evaluate, proposed ones first.
+             *     At most 200.
+             */
             skipped_rules: components["schemas"]["SkippedRule"][];
             /** @description The limit that stopped the replay, or null if it reached the start of the period. */
             stopped: components["schemas"]["ReplayStop"] | null;
@@ -5283,6 +5419,8 @@ export interface components {
              *     `audit_arguments` to judge future calls.
              */
             unjudged: number;
+            /** @description What the replay concludes. Do not infer this from `changed`. */
+            verdict: components["schemas"]["ReplayVerdict"];
         };
         /** @description Counts of requests whose outcome changes. */
         ReplayChanges: {
@@ -5357,7 +5495,12 @@ export interface components {
             withheld_scope: string[];
         };
         ReplayPoliciesParams: {
-            /** @description The changes, as for `POST /v1/policies/apply`. They are not applied. */
+            /**
+             * @description The IDs of resources that will be updated or deleted together with these changes. A replay
+             *     knows only their current definitions, so it skips the changed rules that cover them.
+             */
+            changed_resources?: string[] | null;
+            /** @description The changes, at most one per policy. They are not applied. */
             changes: components["schemas"]["PolicyChange"][];
             /** @description The start of the period. Defaults to 7 days before its end. */
             from?: string | null;
@@ -5388,6 +5531,11 @@ export interface components {
         };
         /** @enum {string} */
         ReplayStopReason: "limit" | "time";
+        /**
+         * @description What a replay concludes about the requests that it covers.
+         * @enum {string}
+         */
+        ReplayVerdict: "unchanged" | "changed" | "incomplete";
         /** @enum {string} */
         RequestSource: "api_key" | "agent" | "consent" | "assertion" | "exchange" | "exchange_to_new_target";
         /**
@@ -5412,6 +5560,11 @@ export interface components {
             condition?: string | null;
             /** @enum {string} */
             effect: "require_approval";
+            /**
+             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
+             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             */
+            except_scopes?: components["schemas"]["ScopePatterns"] | null;
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
             except_tools?: components["schemas"]["ToolPatterns"] | null;
             /** @description The agent frameworks to match. */
@@ -5431,8 +5584,14 @@ export interface components {
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"] | null;
             /**
-             * @description The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-             *     if they overlap any requested scope.
+             * @description The registered resources to match, by name or ID, without wildcards. The rule follows
+             *     them when they are renamed or moved, and responses show their current names. A token
+             *     request for `any` overlaps every resource, but no list covers it.
+             */
+            resources?: components["schemas"]["Patterns"] | null;
+            /**
+             * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
+             *     scope. Other rules match if they overlap any requested scope.
              */
             scopes?: components["schemas"]["ScopePatterns"] | null;
             /**
@@ -5446,9 +5605,9 @@ export interface components {
              */
             single_use?: boolean | null;
             /**
-             * @description The targets to match. Use a resource's identifier, not its name. A request for `any`
-             *     overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-             *     comparison.
+             * @description Only for token rules: patterns for the requested `target_service`. For a registered
+             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"] | null;
             /**
@@ -5461,6 +5620,18 @@ export interface components {
             [key: string]: string | number | boolean;
         };
         RequiredScopes: string[];
+        /** @description One requirement of an approval: who counts for it, and how many approvals are `missing`. */
+        RequirementProgressData: {
+            approved_by: string[];
+            approvers: components["schemas"]["Approvers"];
+            missing: number;
+            rules: components["schemas"]["RequiringRuleData"][];
+        };
+        /** @description A rule that requires approval. `rule` is its index in the policy. */
+        RequiringRuleData: {
+            policy_id: string;
+            rule: number;
+        };
         /** @description A protected resource: a service that accepts tokens, such as an MCP server. */
         Resource: {
             /** @description The ID of the resource's own agent, or null. */
@@ -5677,6 +5848,20 @@ export interface components {
             by: string;
             /** @description The reviewer's current name, or null if there is none. */
             name: string | null;
+        };
+        /** @description The tokens, grants and approvals for a resource's old and new identifier. */
+        Revocations: {
+            /** @description The number of approvals that are pending or unused. */
+            approvals: number;
+            /** @description The number of grants. */
+            grants: number;
+            /**
+             * @description False if the environment has more than 100,000 tokens or grants, and only so many were
+             *     examined.
+             */
+            is_complete: boolean;
+            /** @description The number of live tokens. Tokens that were exchanged for them are revoked too. */
+            tokens: number;
         };
         RevokeTokenParams: {
             /** @description The access token or its ID, a refresh token, or an authorization code. */
@@ -6141,7 +6326,7 @@ export interface components {
              */
             call?: components["schemas"]["SimulatedCall"] | null;
             /**
-             * @description Policy changes, as for `POST /v1/policies/apply`. The simulation runs as if they had
+             * @description Policy changes, at most one per policy. The simulation runs as if they had
              *     been applied. The ID shown for a new policy is never used.
              */
             changes?: components["schemas"]["PolicyChange"][] | null;
@@ -6218,6 +6403,8 @@ export interface components {
             /** @description The zero-based index of the deciding rule. */
             rule: number | null;
         };
+        /** @enum {string} */
+        SkipReason: "throttle" | "unrecorded_argument" | "shortened_target" | "resource" | "approvers";
         /** @description A key that cannot be used to verify tokens. */
         SkippedKey: {
             /** @description The key's `kid`, or null if it has none. */
@@ -6237,10 +6424,14 @@ export interface components {
             /** @description That policy's name. */
             policy_name: string;
             /**
-             * @description `throttle`: a replay does not know what was spent, so no request exceeds the rule's limit.
-             * @enum {string}
+             * @description - `throttle`: a replay does not know what was spent, so no request exceeds the rule's limit.
+             *     - `unrecorded_argument`: a call's outcome depends on an argument that its event lacks.
+             *     - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
+             *     - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
+             *       or may have been at another URL.
+             *     - `approvers`: a request needs approval either way, but on other terms.
              */
-            reason: "throttle";
+            reason: components["schemas"]["SkipReason"];
             /** @description The zero-based index of the rule in the policy. */
             rule: number;
         };
@@ -6304,7 +6495,7 @@ export interface components {
             last_at: string;
         };
         /** @enum {string} */
-        StatsRanking: "issued" | "denied" | "calls";
+        StatsRanking: "issued" | "denied" | "calls" | "evaluation_errors";
         StreamAuditLogParams: {
             /** @description Start after the event with this `seq`. By default, the stream starts at the next event. */
             after_seq?: number;
@@ -6449,6 +6640,11 @@ export interface components {
             cost?: string | null;
             /** @enum {string} */
             effect: "throttle";
+            /**
+             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
+             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             */
+            except_scopes?: components["schemas"]["ScopePatterns"] | null;
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
             except_tools?: components["schemas"]["ToolPatterns"] | null;
             /** @description The agent frameworks to match. */
@@ -6481,8 +6677,14 @@ export interface components {
              */
             per?: components["schemas"]["Per"] | null;
             /**
-             * @description The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-             *     if they overlap any requested scope.
+             * @description The registered resources to match, by name or ID, without wildcards. The rule follows
+             *     them when they are renamed or moved, and responses show their current names. A token
+             *     request for `any` overlaps every resource, but no list covers it.
+             */
+            resources?: components["schemas"]["Patterns"] | null;
+            /**
+             * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
+             *     scope. Other rules match if they overlap any requested scope.
              */
             scopes?: components["schemas"]["ScopePatterns"] | null;
             /**
@@ -6491,9 +6693,9 @@ export interface components {
              */
             signed?: boolean | null;
             /**
-             * @description The targets to match. Use a resource's identifier, not its name. A request for `any`
-             *     overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-             *     comparison.
+             * @description Only for token rules: patterns for the requested `target_service`. For a registered
+             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"] | null;
             /**
@@ -6576,7 +6778,7 @@ export interface components {
             agent_id: string;
             token_id: string;
         };
-        /** @description `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
         TokenDeniedData: {
             act?: components["schemas"]["Act"];
             arguments?: Record<string, unknown>;
@@ -6586,6 +6788,7 @@ export interface components {
             cost?: number;
             count: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
@@ -6625,7 +6828,7 @@ export interface components {
              */
             type: "token.denied";
         };
-        /** @description `count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
         TokenDeniedMessageData: {
             act?: components["schemas"]["Act"];
             agent_id: string;
@@ -6636,6 +6839,7 @@ export interface components {
             cost?: number;
             count: number;
             encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
@@ -6827,20 +7031,34 @@ export interface components {
         /** @description A tool that a resource offers. */
         Tool: {
             /**
-             * @description Up to eight top-level arguments to record in the audit log, each truncated at 128 bytes.
+             * @description Up to eight argument paths to record in the audit log, each truncated at 128 bytes.
              *     The log cannot be erased, so leave out personal data. By default, none.
              */
             audit_arguments?: components["schemas"]["ArgumentNames"] | null;
+            /** @description A hidden tool cannot be called, but rules can still name it. Defaults to `false`. */
+            hidden?: boolean | null;
+            /**
+             * @description The JSON Schema of the arguments, as in MCP. Rules are checked against it, and a call
+             *     with an unlisted name is denied. Only names, types, enums, defaults, `required` and
+             *     whether an object is open are stored and returned. Without it, any arguments are allowed.
+             */
+            input_schema?: components["schemas"]["InputSchema"] | null;
             /** @description The tool's name. */
             name: string;
             /** @description The scope that every call of the tool needs. Must be one of the resource's scopes. */
             scope: string;
             /**
-             * @description The headline that reviewers see, such as `Refund {cents/100} EUR of order {order}`. Each
-             *     name in braces stands for a top-level argument, and `/100` shows 14900 as 149.00.
-             *     Defaults to the tool's name.
+             * @description The headline that reviewers see, such as `Refund {cents} of order {order}`. Each path in
+             *     braces stands for an argument, formatted with its unit. Defaults to the tool's title.
              */
             summary?: string | null;
+            /** @description The name that reviewers see, such as `Refund an order`. Defaults to `name`. */
+            title?: string | null;
+            /**
+             * @description The units of numeric arguments, by path. `{"body.amount": "EUR/100"}` shows 14900 as
+             *     `149.00 EUR` in approvals, budgets and denials.
+             */
+            units?: components["schemas"]["Units"] | null;
         };
         ToolPatterns: string[];
         TransferLeaderParams: {
@@ -7019,6 +7237,17 @@ export interface components {
             /** @description The value that the record must contain. */
             value: string;
         };
+        /** @description Why a rule could not be evaluated, and therefore matched. `argument` is spelled as in the rule, and no field contains a value from the request. */
+        UnevaluatedData: {
+            argument: string | null;
+            detail: string;
+            kind: string;
+            policy_id: string;
+            rule: number;
+        };
+        Units: {
+            [key: string]: string;
+        };
         /** @description A person whom SCIM cannot suspend. */
         UnlinkedPerson: {
             /** @description The person's ID. */
@@ -7112,6 +7341,11 @@ export interface components {
             enabled?: boolean;
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
+            /**
+             * @description Whether a member of a group that an approval requires can see and decide it without the
+             *     `approver` role. While it is false, the unused reviews that relied on it do not count.
+             */
+            groups_can_approve?: boolean;
             /** @description The claim that holds a person's groups. */
             groups_claim?: string;
             /** @description The provider's public keys. If null, each node fetches them. */
@@ -7158,6 +7392,8 @@ export interface components {
             name?: string;
             /** @description The priority of the policy's rules. The matching rule with the highest priority wins. */
             priority?: number;
+            /** @description The policy's `revision` when you read it. The request fails if it has changed since. */
+            revision?: number;
             /** @description The new rules, which replace all existing ones. */
             rules?: components["schemas"]["Rule"][];
         };
@@ -7170,7 +7406,12 @@ export interface components {
             default_scope?: components["schemas"]["Scopes"] | null;
             /** @description The URL of the resource's developer documentation. */
             documentation?: string | null;
-            /** @description The resource's name. */
+            /**
+             * @description The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
+             *     approvals for the old and the new URL are revoked.
+             */
+            identifier?: string;
+            /** @description The resource's name. Its rules follow it. */
             name?: string;
             /**
              * @description The claims about a person that tokens, introspection and forward auth reveal to the
@@ -7735,6 +7976,7 @@ export type AllowRule = components['schemas']['AllowRule'];
 export type AllowedGroups = components['schemas']['AllowedGroups'];
 export type AllowedPeople = components['schemas']['AllowedPeople'];
 export type AllowedUrls = components['schemas']['AllowedUrls'];
+export type Amount = components['schemas']['Amount'];
 export type ApiKey = components['schemas']['ApiKey'];
 export type ApiKeyCreatedEvent = components['schemas']['ApiKeyCreatedEvent'];
 export type ApiKeyData = components['schemas']['ApiKeyData'];
@@ -7749,10 +7991,7 @@ export type ApiKeySuspensionLiftedEvent = components['schemas']['ApiKeySuspensio
 export type ApiKeyUpdatedData = components['schemas']['ApiKeyUpdatedData'];
 export type ApiKeyUpdatedEvent = components['schemas']['ApiKeyUpdatedEvent'];
 export type ApiKeyUpdatedMessage = components['schemas']['ApiKeyUpdatedMessage'];
-export type AppliedChange = components['schemas']['AppliedChange'];
-export type AppliedChanges = components['schemas']['AppliedChanges'];
 export type ApplyConfigurationParams = components['schemas']['ApplyConfigurationParams'];
-export type ApplyPoliciesParams = components['schemas']['ApplyPoliciesParams'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
 export type ApprovalApprovedEvent = components['schemas']['ApprovalApprovedEvent'];
@@ -7775,12 +8014,15 @@ export type ApprovalRequestedData = components['schemas']['ApprovalRequestedData
 export type ApprovalRequestedEvent = components['schemas']['ApprovalRequestedEvent'];
 export type ApprovalRequestedMessage = components['schemas']['ApprovalRequestedMessage'];
 export type ApprovalRequestedMessageData = components['schemas']['ApprovalRequestedMessageData'];
+export type ApprovalRequirement = components['schemas']['ApprovalRequirement'];
 export type ApprovalReviewedEvent = components['schemas']['ApprovalReviewedEvent'];
+export type ApprovalRule = components['schemas']['ApprovalRule'];
 export type ApprovalStatus = components['schemas']['ApprovalStatus'];
 export type Approvers = components['schemas']['Approvers'];
 export type ArgumentNames = components['schemas']['ArgumentNames'];
 export type Arguments = components['schemas']['Arguments'];
 export type AskedData = components['schemas']['AskedData'];
+export type AssumedArgument = components['schemas']['AssumedArgument'];
 export type Audiences = components['schemas']['Audiences'];
 export type AuditActor = components['schemas']['AuditActor'];
 export type AuditEvent = components['schemas']['AuditEvent'];
@@ -7908,6 +8150,8 @@ export type Effect = components['schemas']['Effect'];
 export type EntrySkippedData = components['schemas']['EntrySkippedData'];
 export type EntrySkippedMessage = components['schemas']['EntrySkippedMessage'];
 export type Environment = components['schemas']['Environment'];
+export type EvaluationError = components['schemas']['EvaluationError'];
+export type EvaluationErrorKind = components['schemas']['EvaluationErrorKind'];
 export type ExportAuditLogParams = components['schemas']['ExportAuditLogParams'];
 export type ExportConfigurationParams = components['schemas']['ExportConfigurationParams'];
 export type ExportFormatName = components['schemas']['ExportFormatName'];
@@ -7946,6 +8190,7 @@ export type IdentityProviderMessage = components['schemas']['IdentityProviderMes
 export type IdentityProviderUpdatedData = components['schemas']['IdentityProviderUpdatedData'];
 export type IdentityProviderUpdatedEvent = components['schemas']['IdentityProviderUpdatedEvent'];
 export type IdentityProviderUpdatedMessage = components['schemas']['IdentityProviderUpdatedMessage'];
+export type InputSchema = components['schemas']['InputSchema'];
 export type InvalidToken = components['schemas']['InvalidToken'];
 export type IssueTokenParams = components['schemas']['IssueTokenParams'];
 export type IssuedToken = components['schemas']['IssuedToken'];
@@ -8067,6 +8312,7 @@ export type PlanConfigurationParams = components['schemas']['PlanConfigurationPa
 export type PlanLimits = components['schemas']['PlanLimits'];
 export type PlanList = components['schemas']['PlanList'];
 export type PlanWarning = components['schemas']['PlanWarning'];
+export type PlanWarningLevel = components['schemas']['PlanWarningLevel'];
 export type PlannedAction = components['schemas']['PlannedAction'];
 export type PlannedChange = components['schemas']['PlannedChange'];
 export type PlansUpdatedData = components['schemas']['PlansUpdatedData'];
@@ -8107,10 +8353,13 @@ export type ReplayPoliciesParams = components['schemas']['ReplayPoliciesParams']
 export type ReplayPruned = components['schemas']['ReplayPruned'];
 export type ReplayStop = components['schemas']['ReplayStop'];
 export type ReplayStopReason = components['schemas']['ReplayStopReason'];
+export type ReplayVerdict = components['schemas']['ReplayVerdict'];
 export type RequestSource = components['schemas']['RequestSource'];
 export type RequireApprovalRule = components['schemas']['RequireApprovalRule'];
 export type RequiredClaims = components['schemas']['RequiredClaims'];
 export type RequiredScopes = components['schemas']['RequiredScopes'];
+export type RequirementProgressData = components['schemas']['RequirementProgressData'];
+export type RequiringRuleData = components['schemas']['RequiringRuleData'];
 export type Resource = components['schemas']['Resource'];
 export type ResourceCreatedEvent = components['schemas']['ResourceCreatedEvent'];
 export type ResourceData = components['schemas']['ResourceData'];
@@ -8125,6 +8374,7 @@ export type ResourceUpdatedMessage = components['schemas']['ResourceUpdatedMessa
 export type Restored = components['schemas']['Restored'];
 export type RetentionHold = components['schemas']['RetentionHold'];
 export type Review = components['schemas']['Review'];
+export type Revocations = components['schemas']['Revocations'];
 export type RevokeTokenParams = components['schemas']['RevokeTokenParams'];
 export type RevokedAccess = components['schemas']['RevokedAccess'];
 export type RevokedToken = components['schemas']['RevokedToken'];
@@ -8175,6 +8425,7 @@ export type SimulatePoliciesParams = components['schemas']['SimulatePoliciesPara
 export type SimulatedCall = components['schemas']['SimulatedCall'];
 export type SimulatedPerson = components['schemas']['SimulatedPerson'];
 export type Simulation = components['schemas']['Simulation'];
+export type SkipReason = components['schemas']['SkipReason'];
 export type SkippedKey = components['schemas']['SkippedKey'];
 export type SkippedRule = components['schemas']['SkippedRule'];
 export type Stats = components['schemas']['Stats'];
@@ -8232,6 +8483,8 @@ export type TrustedIssuerUpdatedEvent = components['schemas']['TrustedIssuerUpda
 export type TrustedIssuerUpdatedMessage = components['schemas']['TrustedIssuerUpdatedMessage'];
 export type TrustedJwks = components['schemas']['TrustedJwks'];
 export type TxtRecord = components['schemas']['TxtRecord'];
+export type UnevaluatedData = components['schemas']['UnevaluatedData'];
+export type Units = components['schemas']['Units'];
 export type UnlinkedPerson = components['schemas']['UnlinkedPerson'];
 export type UpdateAgentParams = components['schemas']['UpdateAgentParams'];
 export type UpdateApiKeyParams = components['schemas']['UpdateApiKeyParams'];

@@ -145,8 +145,9 @@ export class Agents extends Resource {
    *
    * Updates the fields that the request contains and returns the agent. To pause the agent, set
    * `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-   * until you set `status` to `active`. If a change to the name, owner or another field means that a
-   * rule no longer matches the agent, the response includes `warnings`.
+   * until you set `status` to `active`. If a change to the owner or another field means that a
+   * rule no longer matches the agent, the response includes `warnings`. A new name that would escape
+   * a restricting rule fails with 422 `validation_failed`.
    *
    * Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
    * changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
@@ -286,10 +287,12 @@ export class Approvals extends Resource {
    * Approves a pending token request. This does not issue the token. To collect it, the requester
    * retries the same request before the approval expires.
    *
-   * If the rule requires several reviewers, the request stays pending until all have approved. If it
-   * requires the `subject`, only that person can approve, and they need no permission.
+   * The request stays `pending` until all its `requirements` are met. A review counts for each one
+   * that the caller satisfies. The `subject` needs no permission, and neither does a member of a
+   * required group whose identity provider has `groups_can_approve`.
    *
-   * Fails with 403 `forbidden` if the caller is not independent of the requester or of another
+   * Fails with 403 `forbidden` if the review would count for no open requirement, for example because
+   * the caller is not independent of the requester or of another
    * reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
    * has changed since the request, or with another 409 if the approval is no longer pending.
    */
@@ -302,7 +305,7 @@ export class Approvals extends Resource {
    *
    * Denies a pending token request, or withdraws an approval whose token has not been collected yet.
    * A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-   * the token. One denial is enough, and the person the agent is acting for needs no permission.
+   * the token. One denial is enough, and a person whom the approval names needs no permission.
    * Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
    * was canceled, or can no longer be withdrawn.
    */
@@ -314,8 +317,8 @@ export class Approvals extends Resource {
    * Get an approval.
    *
    * Returns an approval with the full token request and the agent's current details. Fails with 404
-   * `not_found` if the environment has no such approval. The person the agent is acting for needs no
-   * permission.
+   * `not_found` if the environment has no such approval. A person whom the approval names, as its
+   * subject or through a group, needs no permission.
    */
   get(id: string, options?: RequestOptions): Promise<m.Approval> {
     return this.api.call({ method: "GET", path: "/v1/approvals/{id}", retry: "always", ids: [id] }, options);
@@ -327,6 +330,9 @@ export class Approvals extends Resource {
    * Returns the environment's approvals, newest first, or with `order=asc` in queue order. An
    * approval is deleted 7 days after its `expires_at`, or sooner if it is closed and its requester
    * needs the space.
+   *
+   * A person without `approvals:read` gets only the approvals that name them: as the person the
+   * agent is acting for, or through a required group, if their provider has `groups_can_approve`.
    */
   list(params: m.ListApprovalsParams = {}, options?: RequestOptions): Listing<m.ApprovalList> {
     return this.api.list({ method: "GET", path: "/v1/approvals", retry: "always", params }, options);
@@ -1246,29 +1252,14 @@ export class People extends Resource {
 
 export class Policies extends Resource {
   /**
-   * Change several policies.
-   *
-   * Creates, updates and deletes policies atomically: either all changes take effect or none do, and
-   * no token request sees only some of them. With `dry_run`, nothing changes, but the request fails
-   * whenever the real one would.
-   *
-   * Fails with 409 `policy_changed` if a policy is no longer at the `revision` given in its change,
-   * with 404 `not_found` if a change without a revision refers to an unknown policy, or with 422
-   * `validation_failed` if a change is invalid.
-   */
-  apply(params: m.ApplyPoliciesParams, options?: CreateOptions): Promise<m.AppliedChanges> {
-    return this.api.call({ method: "POST", path: "/v1/policies/apply", retry: "keyed", params }, options);
-  }
-
-  /**
    * Create a policy.
    *
    * Creates a policy whose rules allow, deny or throttle token requests, or require approval. Once
    * this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
    *
    * Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
-   * Refer to a resource by its identifier, not its name. `warnings` lists selectors that match
-   * nothing.
+   * That includes a resource, tool or argument that does not exist, and a comparison of the wrong
+   * type. `warnings` lists what is valid, but probably not intended.
    */
   create(params: m.CreatePolicyParams, options?: CreateOptions): Promise<m.Policy> {
     return this.api.call({ method: "POST", path: "/v1/policies", retry: "keyed", params }, options);
@@ -1324,11 +1315,12 @@ export class Policies extends Resource {
    *
    * Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
    * on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+   * If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
    *
    * A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
    * what was left out.
    *
-   * Fails like `POST /v1/policies/apply` if the changes cannot be applied, or with 429
+   * Fails like the routes that make the changes if they cannot be made, or with 429
    * `limit_reached` if the organization already has two replays running on the node.
    */
   replay(params: m.ReplayPoliciesParams, options?: RequestOptions): Promise<m.Replay> {
@@ -1355,7 +1347,10 @@ export class Policies extends Resource {
    * Update a policy.
    *
    * Updates the fields that the request contains and returns the policy. To turn the policy on or
-   * off, set `is_active`. A new list of `rules` replaces all existing rules.
+   * off, set `is_active`. A new list of `rules` replaces all existing rules. New rules and an
+   * activation are checked like a new policy.
+   *
+   * Fails with 409 `policy_changed` if the policy is no longer at the given `revision`.
    */
   update(id: string, params: m.UpdatePolicyParams = {}, options?: RequestOptions): Promise<m.Policy> {
     return this.api.call({ method: "PATCH", path: "/v1/policies/{id}", retry: "always", ids: [id], params }, options);
@@ -1370,6 +1365,8 @@ export class Resources extends Resource {
    * tokens for it by URL, limited to its scopes. It is closed to people until you set
    * `allowed_people`.
    *
+   * Earlier tokens and approvals for the URL are revoked, because no rule of the resource saw them.
+   *
    * Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
    * `agent_id` also requires the `agents:write` permission, because that agent can exchange the
    * resource's tokens.
@@ -1381,7 +1378,8 @@ export class Resources extends Resource {
   /**
    * Delete a resource.
    *
-   * Deletes a resource. Its tokens remain valid until they expire.
+   * Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
+   * `validation_failed` if an active rule names it.
    */
   delete(id: string, options?: RequestOptions): Promise<m.Deleted> {
     return this.api.call({ method: "DELETE", path: "/v1/resources/{id}", retry: "always", ids: [id] }, options);
@@ -1420,7 +1418,11 @@ export class Resources extends Resource {
    * Update a resource.
    *
    * Updates the fields that the request contains and returns the resource. Changes apply to new
-   * tokens. Changing `agent_id` also requires the `agents:write` permission.
+   * tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
+   * URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+   *
+   * Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
+   * only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
    */
   update(id: string, params: m.UpdateResourceParams = {}, options?: RequestOptions): Promise<m.Resource> {
     return this.api.call({ method: "PATCH", path: "/v1/resources/{id}", retry: "always", ids: [id], params }, options);

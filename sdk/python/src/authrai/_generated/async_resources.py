@@ -218,8 +218,9 @@ class AsyncAgents(_Resource):
 
         Updates the fields that the request contains and returns the agent. To pause the agent, set
         `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-        until you set `status` to `active`. If a change to the name, owner or another field means that a
-        rule no longer matches the agent, the response includes `warnings`.
+        until you set `status` to `active`. If a change to the owner or another field means that a
+        rule no longer matches the agent, the response includes `warnings`. A new name that would escape
+        a restricting rule fails with 422 `validation_failed`.
 
         Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
         changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
@@ -414,10 +415,12 @@ class AsyncApprovals(_Resource):
         Approves a pending token request. This does not issue the token. To collect it, the requester
         retries the same request before the approval expires.
 
-        If the rule requires several reviewers, the request stays pending until all have approved. If it
-        requires the `subject`, only that person can approve, and they need no permission.
+        The request stays `pending` until all its `requirements` are met. A review counts for each one
+        that the caller satisfies. The `subject` needs no permission, and neither does a member of a
+        required group whose identity provider has `groups_can_approve`.
 
-        Fails with 403 `forbidden` if the caller is not independent of the requester or of another
+        Fails with 403 `forbidden` if the review would count for no open requirement, for example because
+        the caller is not independent of the requester or of another
         reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
         has changed since the request, or with another 409 if the approval is no longer pending.
 
@@ -432,7 +435,7 @@ class AsyncApprovals(_Resource):
 
         Denies a pending token request, or withdraws an approval whose token has not been collected yet.
         A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-        the token. One denial is enough, and the person the agent is acting for needs no permission.
+        the token. One denial is enough, and a person whom the approval names needs no permission.
         Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
         was canceled, or can no longer be withdrawn.
 
@@ -447,8 +450,8 @@ class AsyncApprovals(_Resource):
         """Get an approval.
 
         Returns an approval with the full token request and the agent's current details. Fails with 404
-        `not_found` if the environment has no such approval. The person the agent is acting for needs no
-        permission.
+        `not_found` if the environment has no such approval. A person whom the approval names, as its
+        subject or through a group, needs no permission.
 
         Args:
             id: The approval's ID.
@@ -462,6 +465,9 @@ class AsyncApprovals(_Resource):
         Returns the environment's approvals, newest first, or with `order=asc` in queue order. An
         approval is deleted 7 days after its `expires_at`, or sooner if it is closed and its requester
         needs the space.
+
+        A person without `approvals:read` gets only the approvals that name them: as the person the
+        agent is acting for, or through a required group, if their provider has `groups_can_approve`.
 
         Args:
             limit: The maximum number of results to return.
@@ -1269,6 +1275,9 @@ class AsyncIdentityProviders(_Resource):
             default_role: The role that everyone from this provider gets.
             enabled: Whether the provider is enabled. People from a disabled provider have no access. Defaults to true.
             groups: Groups that rules can refer to without a warning before any member has signed in.
+            groups_can_approve: Whether a member of a group that an approval requires can see and decide it without the
+                `approver` role. All providers share group names, so this defaults to true only if the organization has
+                no other provider.
             groups_claim: The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`.
             issuer: The `iss` of the provider's tokens, and the base URL for discovery. Cannot be changed later.
             jwks: The provider's public keys (RFC 7517). By default, each node fetches them.
@@ -1373,6 +1382,8 @@ class AsyncIdentityProviders(_Resource):
             enabled: Whether the provider is enabled. Disabling it permanently revokes its people's sessions, grants and
                 tokens.
             groups: Groups that rules can refer to without a warning before any member has signed in.
+            groups_can_approve: Whether a member of a group that an approval requires can see and decide it without the
+                `approver` role. While it is false, the unused reviews that relied on it do not count.
             groups_claim: The claim that holds a person's groups.
             jwks: The provider's public keys. If null, each node fetches them.
             name: The name shown on the sign-in page.
@@ -1720,25 +1731,6 @@ class AsyncPeople(_Resource):
 
 
 class AsyncPolicies(_Resource):
-    async def apply(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.ApplyPoliciesParams]) -> m.AppliedChanges:
-        """Change several policies.
-
-        Creates, updates and deletes policies atomically: either all changes take effect or none do, and
-        no token request sees only some of them. With `dry_run`, nothing changes, but the request fails
-        whenever the real one would.
-
-        Fails with 409 `policy_changed` if a policy is no longer at the `revision` given in its change,
-        with 404 `not_found` if a change without a revision refers to an unknown policy, or with 422
-        `validation_failed` if a change is invalid.
-
-        Args:
-            changes: The changes, at most one per policy. Their order does not matter.
-            dry_run: Whether to validate the changes without applying them. Defaults to false.
-            idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
-            timeout: Replaces the client's deadline, in seconds.
-        """
-        return await self._api.call(Operation("POST", "/v1/policies/apply", "keyed", timeout, params=params, idempotency_key=idempotency_key), m.AppliedChanges)
-
     async def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreatePolicyParams]) -> m.Policy:
         """Create a policy.
 
@@ -1746,8 +1738,8 @@ class AsyncPolicies(_Resource):
         this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
 
         Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
-        Refer to a resource by its identifier, not its name. `warnings` lists selectors that match
-        nothing.
+        That includes a resource, tool or argument that does not exist, and a comparison of the wrong
+        type. `warnings` lists what is valid, but probably not intended.
 
         Args:
             description: What the policy is for.
@@ -1824,15 +1816,18 @@ class AsyncPolicies(_Resource):
 
         Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
         on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+        If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
 
         A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
         what was left out.
 
-        Fails like `POST /v1/policies/apply` if the changes cannot be applied, or with 429
+        Fails like the routes that make the changes if they cannot be made, or with 429
         `limit_reached` if the organization already has two replays running on the node.
 
         Args:
-            changes: The changes, as for `POST /v1/policies/apply`. They are not applied.
+            changed_resources: The IDs of resources that will be updated or deleted together with these changes. A
+                replay knows only their current definitions, so it skips the changed rules that cover them.
+            changes: The changes, at most one per policy. They are not applied.
             from_: The start of the period. Defaults to 7 days before its end.
             limit: The maximum number of requests to replay, newest first. Defaults to 100,000.
             to: The end of the period, exclusive. By default, the period includes the latest request.
@@ -1857,8 +1852,8 @@ class AsyncPolicies(_Resource):
             authorization_details: The one call that the token would authorize. Token rules and call rules both apply.
             call: A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules apply. Excludes
                 `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and `source`.
-            changes: Policy changes, as for `POST /v1/policies/apply`. The simulation runs as if they had been applied.
-                The ID shown for a new policy is never used.
+            changes: Policy changes, at most one per policy. The simulation runs as if they had been applied. The ID
+                shown for a new policy is never used.
             delegated_by: With `call`: the IDs of the agents that delegated the token, earliest first. Call rules apply
                 to each of them too.
             intent: A human-readable purpose for the token.
@@ -1880,7 +1875,10 @@ class AsyncPolicies(_Resource):
         """Update a policy.
 
         Updates the fields that the request contains and returns the policy. To turn the policy on or
-        off, set `is_active`. A new list of `rules` replaces all existing rules.
+        off, set `is_active`. A new list of `rules` replaces all existing rules. New rules and an
+        activation are checked like a new policy.
+
+        Fails with 409 `policy_changed` if the policy is no longer at the given `revision`.
 
         Args:
             id: The policy's ID.
@@ -1888,6 +1886,7 @@ class AsyncPolicies(_Resource):
             is_active: Whether the policy applies to token requests.
             name: The policy's display name.
             priority: The priority of the policy's rules. The matching rule with the highest priority wins.
+            revision: The policy's `revision` when you read it. The request fails if it has changed since.
             rules: The new rules, which replace all existing ones.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -1902,6 +1901,8 @@ class AsyncResources(_Resource):
         tokens for it by URL, limited to its scopes. It is closed to people until you set
         `allowed_people`.
 
+        Earlier tokens and approvals for the URL are revoked, because no rule of the resource saw them.
+
         Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
         `agent_id` also requires the `agents:write` permission, because that agent can exchange the
         resource's tokens.
@@ -1913,8 +1914,10 @@ class AsyncResources(_Resource):
                 By default, nobody.
             default_scope: The scopes to use when a request specifies none.
             documentation: The URL of the resource's developer documentation.
-            identifier: The resource's URL, which is the `aud` of its tokens. Cannot be changed later.
-            name: The resource's name.
+            identifier: The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier tokens
+                and approvals for this URL.
+            name: The name by which rules refer to the resource. Must be unique in the environment, ignoring case, and
+                cannot be `any`, a URL or an ID.
             person_claims: The claims about a person that tokens, introspection and forward auth reveal to the resource.
                 By default, none.
             scopes: The scopes that the resource defines.
@@ -1930,7 +1933,8 @@ class AsyncResources(_Resource):
     async def delete(self, id: str, *, timeout: float | None = None) -> m.Deleted:
         """Delete a resource.
 
-        Deletes a resource. Its tokens remain valid until they expire.
+        Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
+        `validation_failed` if an active rule names it.
 
         Args:
             id: The resource's ID.
@@ -1981,7 +1985,11 @@ class AsyncResources(_Resource):
         """Update a resource.
 
         Updates the fields that the request contains and returns the resource. Changes apply to new
-        tokens. Changing `agent_id` also requires the `agents:write` permission.
+        tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
+        URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+
+        Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
+        only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
 
         Args:
             id: The resource's ID.
@@ -1990,7 +1998,9 @@ class AsyncResources(_Resource):
                 Null allows nobody.
             default_scope: The scopes to use when a request specifies none.
             documentation: The URL of the resource's developer documentation.
-            name: The resource's name.
+            identifier: The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
+                approvals for the old and the new URL are revoked.
+            name: The resource's name. Its rules follow it.
             person_claims: The claims about a person that tokens, introspection and forward auth reveal to the resource.
             scopes: The scopes that the resource defines. Replaces the existing scopes.
             token_format: The format of its tokens.
@@ -2158,14 +2168,15 @@ class AsyncTokens(_Resource):
         revoked or has expired.
 
         Args:
-            attempt_id: A random string, unique to each request that your service receives. Reuse it only to retry an
-                attempt whose response was lost.
+            attempt_id: A random string of at least 16 characters, new for each request that your service receives.
+                Reuse it only to retry an attempt whose response was lost.
             authorization_details: The call that your service was asked to run. The token must be bound to the same
                 call, or to none if this is omitted.
-            environment: The required environment. In production, always send `live`.
+            environment: The environment that your service belongs to. Take it from your configuration, never from the
+                token.
             max_staleness: Has no effect, because a node without a lease cannot consume tokens.
-            organization_id: Only accept tokens from this organization. By default, tokens from any organization are
-                accepted.
+            organization_id: The organization that your service belongs to. Take it from your configuration, never from
+                the token, because any tenant can get a token for your URL.
             required_scope: Scopes that the token must cover. All are required.
             target_service: The name of the resource that received the token.
             token: The token to consume.

@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Annotated, Any, Literal
 
 from authrai._management.model import Model, or_else
-from pydantic import Field
+from pydantic import ConfigDict, Field
 from typing_extensions import TypeAliasType
 
 
@@ -139,6 +139,15 @@ Algorithms = TypeAliasType(
 AllowedUrls = TypeAliasType("AllowedUrls", list[str])
 
 
+class Amount(Model):
+    """A numeric argument, formatted with the unit that its tool declares."""
+
+    path: str
+    """The argument's path."""
+    text: str
+    """The text to show, on one line and with invisible characters escaped."""
+
+
 class ApiKeyData(Model):
     """An API key, without its secret."""
 
@@ -165,15 +174,6 @@ ApiKeyStatus = TypeAliasType(
     "ApiKeyStatus",
     Literal["active", "disabled", "expired", "blocked", "suspended", "revoked"] | str,
 )
-
-
-class AppliedChange(Model):
-    """The result of one change."""
-
-    id: str
-    """The policy's ID. The ID that a dry run shows for a new policy is never used."""
-    revision: int | None
-    """The policy's revision after the change, or null if it was deleted."""
 
 
 class ApprovalAgent(Model):
@@ -217,100 +217,13 @@ class ApprovalClient(Model):
     """False if the client registered itself, in which case it could choose any name."""
 
 
-class ApprovalData(Model):
-    """A token request or call that requires approval. `rule` is the rule's index in its policy. `ttl` is 0 for a call that gets no token."""
+class ApprovalRule(Model):
+    """A rule that requires an approval."""
 
-    approval_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    expires_at: datetime
-    intent: str | None
-    is_client_unverified: bool | None = None
-    rule: int
-    scope: list[str]
-    single_use: bool
-    status: str
-    target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
-
-
-class ApprovalDeniedData(Model):
-    """A token request denied by an approver."""
-
-    approval_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    expires_at: datetime
-    intent: str | None
-    is_client_unverified: bool | None = None
-    reason: str | None
-    rule: int
-    scope: list[str]
-    single_use: bool
-    status: str
-    target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
-
-
-class ApprovalDeniedMessageData(Model):
-    """A token request denied by an approver."""
-
-    agent_id: str
-    approval_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    expires_at: datetime
-    intent: str | None
-    is_client_unverified: bool | None = None
     policy_id: str
-    reason: str | None
+    """The ID of the rule's policy."""
     rule: int
-    scope: list[str]
-    single_use: bool
-    status: str
-    target_service: str
-    token_id: str | None = None
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
-
-
-class ApprovalMessageData(Model):
-    """A token request or call that requires approval. `rule` is the rule's index in its policy. `ttl` is 0 for a call that gets no token."""
-
-    agent_id: str
-    approval_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    expires_at: datetime
-    intent: str | None
-    is_client_unverified: bool | None = None
-    policy_id: str
-    rule: int
-    scope: list[str]
-    single_use: bool
-    status: str
-    target_service: str
-    token_id: str | None = None
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
+    """The zero-based index that the rule had in that policy when the request was made."""
 
 
 ApprovalStatus = TypeAliasType(
@@ -337,6 +250,15 @@ class AskedData(Model):
     single_use: bool | None = None
     trusted_issuer: str | None = None
     ttl: int | None = None
+
+
+class AssumedArgument(Model):
+    """The declared default of an argument that the call omits."""
+
+    path: str
+    """The argument's path. `items[].count` stands for every item that omits it."""
+    value: str
+    """The default, as JSON text."""
 
 
 Audiences = TypeAliasType("Audiences", list[str])
@@ -482,71 +404,6 @@ class CallAllowedMessageData(Model):
     target_service: str
     token_id: str
     tool: str
-    truncated_arguments: list[str] | None = None
-
-
-class CallDeniedData(Model):
-    """`count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`."""
-
-    act: Act | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    count: int
-    encoded_arguments: list[str] | None = None
-    first_at: datetime | None = None
-    grant_id: str | None = None
-    is_client_unverified: bool | None = None
-    last_at: datetime | None = None
-    reason: str
-    rejected: str | None = None
-    repeat_of: int | None = None
-    request: AskedData | None = None
-    retry_after: int | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-
-
-class CallDeniedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: CallDeniedData
-    event: Literal["call.denied"]
-    """The name of the event."""
-
-
-class CallDeniedMessageData(Model):
-    """`count` denied calls. `reason` is `policy_denied`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`."""
-
-    act: Act | None = None
-    agent_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    count: int
-    encoded_arguments: list[str] | None = None
-    first_at: datetime | None = None
-    grant_id: str | None = None
-    is_client_unverified: bool | None = None
-    last_at: datetime | None = None
-    policy_id: str | None = None
-    reason: str
-    rejected: str | None = None
-    repeat_of: int | None = None
-    request: AskedData | None = None
-    retry_after: int | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    token_id: str | None = None
-    tool: str | None = None
     truncated_arguments: list[str] | None = None
 
 
@@ -726,6 +583,11 @@ class Counts(Model):
     """The number of calls rejected because they would exceed a budget."""
     denied: int
     """The number of token requests denied by a policy, by a throttle, or because no rule allowed them."""
+    evaluation_errors: int
+    """
+    The number of token requests and calls that were denied, throttled or held by a rule that
+    could not be evaluated. The other counts include them.
+    """
     issued: int
     """The number of tokens issued."""
     revoked: int
@@ -802,12 +664,16 @@ class DescribedScopeData(Model):
 
 
 class DescribedToolData(Model):
-    """A tool offered by a resource."""
+    """A tool offered by a resource. `input_schema_hash` changes whenever its stored `input_schema` does."""
 
     audit_arguments: list[str]
+    hidden: bool
+    input_schema_hash: str | None
     name: str
     scope: str
     summary: str | None
+    title: str | None
+    units: dict[str, Any]
 
 
 DisabledReason = TypeAliasType(
@@ -878,6 +744,24 @@ class EntrySkippedData(Model):
 
 
 Environment = TypeAliasType("Environment", Literal["live", "test"] | str)
+
+
+EvaluationErrorKind = TypeAliasType(
+    "EvaluationErrorKind",
+    Literal[
+        "missing",
+        "null",
+        "wrong_type",
+        "spelling",
+        "invalid_value",
+        "limit",
+        "wildcard",
+        "unknown_groups",
+        "not_recorded",
+        "internal",
+    ]
+    | str,
+)
 
 
 class FieldChange(Model):
@@ -1045,6 +929,12 @@ class IdentityProviderUpdatedEvent(AuditEventBase):
     data: IdentityProviderUpdatedData
     event: Literal["identity_provider.updated"]
     """The name of the event."""
+
+
+class InputSchema(Model):
+    model_config = ConfigDict(
+        extra="allow",
+    )
 
 
 IssuerKind = TypeAliasType("IssuerKind", Literal["workload", "spiffe"] | str)
@@ -1257,7 +1147,7 @@ class NotReplayed(Model):
     agent_restricted: int
     """
     Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-    now reject.
+    now reject, and calls to a resource that has since moved or been deleted.
     """
     person_inactive: int
     """Requests on behalf of a person who is erased or suspended, or has no role."""
@@ -1449,19 +1339,6 @@ class PatchSettings(Model):
 Patterns = TypeAliasType("Patterns", list[str])
 
 
-class PendingApproval(Model):
-    """A token request that is waiting for approval. Retry it until you get the token."""
-
-    approval_id: str
-    """The approval's ID."""
-    approval_url: str
-    """The URL of the page where a reviewer approves or denies the request."""
-    expires_at: datetime
-    """The deadline for approving the request and collecting the token."""
-    status: str
-    """Always `pending_approval`."""
-
-
 Per = TypeAliasType("Per", Literal["agent", "owner", "organization", "person"] | str)
 
 
@@ -1646,36 +1523,14 @@ class PlanLimits(Model):
     """The maximum number of webhooks."""
 
 
-class PlanWarning(Model):
-    """A part of a configuration that is probably not intended."""
-
-    message: str
-    """What is wrong, as a complete sentence."""
-    path: str
-    """The place in the configuration."""
+PlanWarningLevel = TypeAliasType("PlanWarningLevel", Literal["warning", "note"] | str)
+"""A `warning` is probably a mistake, and fails `--strict`. A `note` only states a consequence."""
 
 
 PlannedAction = TypeAliasType(
     "PlannedAction", Literal["create", "update", "delete"] | str
 )
 """What happens to an object. Deleting an agent revokes it."""
-
-
-class PlannedChange(Model):
-    """A change to one object."""
-
-    action: PlannedAction
-    """What happens to the object."""
-    fields: list[FieldChange]
-    """The fields that change or, for a new object, that differ from their defaults."""
-    id: str | None
-    """Its ID. Null for the settings, and for an object that does not exist yet."""
-    kind: ConfiguredKind
-    """The kind of object."""
-    name: str
-    """Its name."""
-    path: str | None
-    """Its entry in the configuration, or null if it has none."""
 
 
 class PlansUpdatedData(Model):
@@ -1699,8 +1554,6 @@ class PolicyChangeDelete(Model):
     action: Literal["delete"]
     id: str
     """The ID of the policy to change."""
-    revision: int | None = None
-    """The policy's `revision` when you read it. The request fails if it has changed since."""
 
 
 class PolicyStatusData(Model):
@@ -1867,7 +1720,20 @@ class ReplayPruned(Model):
 ReplayStopReason = TypeAliasType("ReplayStopReason", Literal["limit", "time"] | str)
 
 
+ReplayVerdict = TypeAliasType(
+    "ReplayVerdict", Literal["unchanged", "changed", "incomplete"] | str
+)
+"""What a replay concludes about the requests that it covers."""
+
+
 RequiredClaims = TypeAliasType("RequiredClaims", dict[str, str | int | bool])
+
+
+class RequiringRuleData(Model):
+    """A rule that requires approval. `rule` is its index in the policy."""
+
+    policy_id: str
+    rule: int
 
 
 class ResourceMetadata(Model):
@@ -1963,6 +1829,22 @@ class Review(Model):
     """The ID of the API key or person that approved."""
     name: str | None
     """The reviewer's current name, or null if there is none."""
+
+
+class Revocations(Model):
+    """The tokens, grants and approvals for a resource's old and new identifier."""
+
+    approvals: int
+    """The number of approvals that are pending or unused."""
+    grants: int
+    """The number of grants."""
+    is_complete: bool
+    """
+    False if the environment has more than 100,000 tokens or grants, and only so many were
+    examined.
+    """
+    tokens: int
+    """The number of live tokens. Tokens that were exchanged for them are revoked too."""
 
 
 class RevokedToken(Model):
@@ -2280,6 +2162,15 @@ class Simulation(Model):
     """The zero-based index of the deciding rule."""
 
 
+SkipReason = TypeAliasType(
+    "SkipReason",
+    Literal[
+        "throttle", "unrecorded_argument", "shortened_target", "resource", "approvers"
+    ]
+    | str,
+)
+
+
 class SkippedKey(Model):
     """A key that cannot be used to verify tokens."""
 
@@ -2301,8 +2192,15 @@ class SkippedRule(Model):
     """The ID of the policy that contains the rule."""
     policy_name: str
     """That policy's name."""
-    reason: Literal["throttle"]
-    """`throttle`: a replay does not know what was spent, so no request exceeds the rule's limit."""
+    reason: SkipReason
+    """
+    - `throttle`: a replay does not know what was spent, so no request exceeds the rule's limit.
+    - `unrecorded_argument`: a call's outcome depends on an argument that its event lacks.
+    - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
+    - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
+      or may have been at another URL.
+    - `approvers`: a request needs approval either way, but on other terms.
+    """
     rule: int
     """The zero-based index of the rule in the policy."""
 
@@ -2450,78 +2348,6 @@ class TokenConsumedMessageData(Model):
 
     agent_id: str
     token_id: str
-
-
-class TokenDeniedData(Model):
-    """`count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`."""
-
-    act: Act | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
-    count: int
-    encoded_arguments: list[str] | None = None
-    first_at: datetime | None = None
-    grant_id: str | None = None
-    grant_type: str | None
-    intent: str | None
-    is_client_unverified: bool | None = None
-    last_at: datetime | None = None
-    reason: str
-    rejected: str | None = None
-    repeat_of: int | None = None
-    request: AskedData | None = None
-    retry_after: int | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
-
-
-class TokenDeniedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: TokenDeniedData
-    event: Literal["token.denied"]
-    """The name of the event."""
-
-
-class TokenDeniedMessageData(Model):
-    """`count` denied token requests. `reason` is `policy_denied`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `approval_not_allowed` or `summarized`."""
-
-    act: Act | None = None
-    agent_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
-    count: int
-    encoded_arguments: list[str] | None = None
-    first_at: datetime | None = None
-    grant_id: str | None = None
-    grant_type: str | None
-    intent: str | None
-    is_client_unverified: bool | None = None
-    last_at: datetime | None = None
-    policy_id: str | None = None
-    reason: str
-    rejected: str | None = None
-    repeat_of: int | None = None
-    request: AskedData | None = None
-    retry_after: int | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
-    ttl: int
 
 
 TokenFormat = TypeAliasType("TokenFormat", Literal["jwt", "prefixed"] | str)
@@ -2676,26 +2502,6 @@ class TokensRevoked(Model):
     """
 
 
-class Tool(Model):
-    """A tool that a resource offers."""
-
-    audit_arguments: ArgumentNames | None = None
-    """
-    Up to eight top-level arguments to record in the audit log, each truncated at 128 bytes.
-    The log cannot be erased, so leave out personal data. By default, none.
-    """
-    name: str
-    """The tool's name."""
-    scope: str
-    """The scope that every call of the tool needs. Must be one of the resource's scopes."""
-    summary: str | None = None
-    """
-    The headline that reviewers see, such as `Refund {cents/100} EUR of order {order}`. Each
-    name in braces stands for a top-level argument, and `/100` shows 14900 as 149.00.
-    Defaults to the tool's name.
-    """
-
-
 ToolPatterns = TypeAliasType("ToolPatterns", list[str])
 
 
@@ -2768,6 +2574,19 @@ class TxtRecord(Model):
     """Always `TXT`."""
     value: str
     """The value that the record must contain."""
+
+
+class UnevaluatedData(Model):
+    """Why a rule could not be evaluated, and therefore matched. `argument` is spelled as in the rule, and no field contains a value from the request."""
+
+    argument: str | None
+    detail: str
+    kind: str
+    policy_id: str
+    rule: int
+
+
+Units = TypeAliasType("Units", dict[str, str])
 
 
 class UnlinkedPerson(Model):
@@ -3465,10 +3284,16 @@ class AllowRule(Model):
     """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
+    resources: Patterns | None = None
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: ScopePatterns | None = None
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: bool | None = None
     """
@@ -3477,9 +3302,9 @@ class AllowRule(Model):
     """
     target_services: Patterns | None = None
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
 
 
@@ -3641,25 +3466,6 @@ class ApiKeyUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class AppliedChanges(Model):
-    """The result of applying policy changes."""
-
-    changes: list[AppliedChange]
-    """The result of each change, in request order."""
-    dry_run: bool
-    """Whether the changes were only validated."""
-    warnings: list[PolicyWarning] | None
-    """The first 1,000 warnings about the created and updated policies. Null if the node was too busy to check."""
-
-
-class ApprovalApprovedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: ApprovalData
-    event: Literal["approval.approved"]
-    """The name of the event."""
-
-
 class ApprovalCanceledEvent(AuditEventBase):
     """An audit log event."""
 
@@ -3673,38 +3479,6 @@ class ApprovalCanceledMessage(WebhookMessageBase):
 
     data: ApprovalCanceledMessageData
     type: Literal["approval.canceled"]
-    """The name of the event."""
-
-
-class ApprovalConsumedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: ApprovalData
-    event: Literal["approval.consumed"]
-    """The name of the event."""
-
-
-class ApprovalDeniedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: ApprovalDeniedData
-    event: Literal["approval.denied"]
-    """The name of the event."""
-
-
-class ApprovalDeniedMessage(WebhookMessageBase):
-    """The body of a webhook request."""
-
-    data: ApprovalDeniedMessageData
-    type: Literal["approval.denied"]
-    """The name of the event."""
-
-
-class ApprovalMessage(WebhookMessageBase):
-    """The body of a webhook request."""
-
-    data: ApprovalMessageData
-    type: Literal["approval.approved", "approval.consumed", "approval.reviewed"]
     """The name of the event."""
 
 
@@ -3744,19 +3518,11 @@ class ApprovalRequest(Model):
     """
 
 
-class ApprovalReviewedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: ApprovalData
-    event: Literal["approval.reviewed"]
-    """The name of the event."""
-
-
 class Approvers(Model):
     """
     Who must approve: either `subject`, or reviewers as described by the other fields. A
-    reviewer needs `approvals:write`, and must be independent of the requester and of the other
-    reviewers.
+    reviewer must be independent of the requester and of the other reviewers. If several rules
+    match a request, the approvers of each must approve.
     """
 
     allow_local: bool | None = None
@@ -3767,7 +3533,10 @@ class Approvers(Model):
     count: int | None = None
     """The number of reviewers required. Defaults to 1."""
     groups: GroupNames | None = None
-    """Each reviewer must be a person in one of these groups. By default, any person or key can review."""
+    """
+    Each reviewer must be a person in one of these groups, and needs no role if their identity
+    provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
+    """
     subject: Literal[True] | None = None
     """
     Requires approval by the person the agent is acting for. If there is no such person, the
@@ -3863,12 +3632,71 @@ class CallAllowedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class CallDeniedMessage(WebhookMessageBase):
-    """The body of a webhook request."""
+class CallDeniedData(Model):
+    """`count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
 
-    data: CallDeniedMessageData
-    type: Literal["call.denied"]
+    act: Act | None = None
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    count: int
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    first_at: datetime | None = None
+    grant_id: str | None = None
+    is_client_unverified: bool | None = None
+    last_at: datetime | None = None
+    reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
+    request: AskedData | None = None
+    retry_after: int | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+
+
+class CallDeniedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: CallDeniedData
+    event: Literal["call.denied"]
     """The name of the event."""
+
+
+class CallDeniedMessageData(Model):
+    """`count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
+
+    act: Act | None = None
+    agent_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    count: int
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    first_at: datetime | None = None
+    grant_id: str | None = None
+    is_client_unverified: bool | None = None
+    last_at: datetime | None = None
+    policy_id: str | None = None
+    reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
+    request: AskedData | None = None
+    retry_after: int | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    token_id: str | None = None
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
 
 
 class Check(Model):
@@ -4301,44 +4129,6 @@ class ConfiguredIssuer(Model):
     """
 
 
-class ConfiguredResource(Model):
-    """A resource in a configuration."""
-
-    agent: str | None = None
-    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
-    agent_id: str | None = None
-    """
-    The ID of the resource's own agent, which can introspect and exchange the tokens that
-    the resource receives.
-    """
-    allowed_people: AllowedPeople | None = None
-    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
-    default_scope: Scopes | None = None
-    """The scopes to use when a request specifies none."""
-    documentation: str | None = None
-    """The URL of the resource's developer documentation."""
-    identifier: str
-    """The resource's URL, which is the `aud` of its tokens. Cannot be changed later."""
-    name: str
-    """The resource's name."""
-    person_claims: PersonClaims | None = None
-    """
-    The claims about a person that tokens, introspection and forward auth reveal to the
-    resource. By default, none.
-    """
-    scopes: list[ResourceScope]
-    """The scopes that the resource defines."""
-    token_format: TokenFormat | None = None
-    """
-    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
-    `rai_test_`.
-    """
-    token_ttl: int | None = None
-    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
-    tools: list[Tool] | None = None
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
-
-
 class ConfiguredWebhook(Model):
     """A webhook in a configuration."""
 
@@ -4379,6 +4169,11 @@ class Counter(Model):
     """The zero-based index of the throttle in the policy."""
     spent: int
     """The total cost of the calls, or the number of tokens, in this window."""
+    unit: str | None
+    """
+    The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
+    with the same unit in the rule's tools.
+    """
 
 
 class Delivery(Model):
@@ -4455,6 +4250,11 @@ class DenyRule(Model):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["deny"]
+    except_scopes: ScopePatterns | None = None
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: Patterns | None = None
@@ -4473,10 +4273,16 @@ class DenyRule(Model):
     """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
+    resources: Patterns | None = None
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: ScopePatterns | None = None
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: bool | None = None
     """
@@ -4485,9 +4291,9 @@ class DenyRule(Model):
     """
     target_services: Patterns | None = None
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: ToolPatterns | None = None
     """
@@ -4600,6 +4406,21 @@ class EntrySkippedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class EvaluationError(Model):
+    """Why a rule could not be evaluated, and therefore matched. It contains no value from the request."""
+
+    argument: str | None
+    """The argument as the rule spells it, or null if the cause is not an argument."""
+    detail: str
+    """What could not be evaluated, and why."""
+    kind: EvaluationErrorKind
+    """The class of the error. `not_recorded` is reserved for replays."""
+    policy_id: str
+    """The ID of the rule's policy."""
+    rule: int
+    """The zero-based index of the rule in that policy."""
+
+
 class GrantCreatedMessage(WebhookMessageBase):
     """The body of a webhook request."""
 
@@ -4666,6 +4487,11 @@ class IdentityProvider(Model):
     """Whether the provider is enabled. People from a disabled provider have no access."""
     groups: list[str]
     """Groups that rules can refer to without a warning before any member has signed in."""
+    groups_can_approve: bool
+    """
+    Whether a member of a group that an approval requires can see and decide it without the
+    `approver` role.
+    """
     groups_claim: str
     """The claim that holds a person's groups."""
     has_client_secret: bool
@@ -4705,6 +4531,7 @@ class IdentityProviderData(Model):
     default_role: str | None
     enabled: bool
     groups: list[str]
+    groups_can_approve: bool
     groups_claim: str
     has_client_secret: bool
     has_scim_secret: bool
@@ -4958,6 +4785,21 @@ class OrganizationUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class PendingApproval(Model):
+    """A token request that is waiting for approval. Retry it until you get the token."""
+
+    approval_id: str
+    """The approval's ID."""
+    approval_url: str
+    """The URL of the page where a reviewer approves or denies the request."""
+    evaluation_error: EvaluationError | None = None
+    """Present if a rule requires the approval only because it could not be evaluated."""
+    expires_at: datetime
+    """The deadline for approving the request and collecting the token."""
+    status: str
+    """Always `pending_approval`."""
+
+
 class Person(Model):
     """Someone who signs in, and on whose behalf agents can hold tokens."""
 
@@ -5145,6 +4987,36 @@ class PlanList(Model):
     """The total number of results across all pages."""
 
 
+class PlanWarning(Model):
+    """A part of a configuration that is probably not intended."""
+
+    level: PlanWarningLevel
+    """How serious it is."""
+    message: str
+    """What is wrong, as a complete sentence."""
+    path: str
+    """The place in the configuration."""
+
+
+class PlannedChange(Model):
+    """A change to one object."""
+
+    action: PlannedAction
+    """What happens to the object."""
+    fields: list[FieldChange]
+    """The fields that change or, for a new object, that differ from their defaults."""
+    id: str | None
+    """Its ID. Null for the settings, and for an object that does not exist yet."""
+    kind: ConfiguredKind
+    """The kind of object."""
+    name: str
+    """Its name."""
+    path: str | None
+    """Its entry in the configuration, or null if it has none."""
+    revokes: Revocations | None = None
+    """What the change revokes, if it creates, moves or deletes a resource."""
+
+
 class PlansUpdatedMessage(WebhookMessageBase):
     """The body of a webhook request."""
 
@@ -5265,6 +5137,11 @@ class RequireApprovalRule(Model):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["require_approval"]
+    except_scopes: ScopePatterns | None = None
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: Patterns | None = None
@@ -5283,10 +5160,16 @@ class RequireApprovalRule(Model):
     """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
+    resources: Patterns | None = None
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: ScopePatterns | None = None
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: bool | None = None
     """
@@ -5300,9 +5183,9 @@ class RequireApprovalRule(Model):
     """
     target_services: Patterns | None = None
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: ToolPatterns | None = None
     """
@@ -5311,40 +5194,13 @@ class RequireApprovalRule(Model):
     """
 
 
-class Resource(Model):
-    """A protected resource: a service that accepts tokens, such as an MCP server."""
+class RequirementProgressData(Model):
+    """One requirement of an approval: who counts for it, and how many approvals are `missing`."""
 
-    agent_id: str | None
-    """The ID of the resource's own agent, or null."""
-    allowed_people: AllowedPeople | None
-    """The people on whose behalf agents can get its tokens, or null for nobody."""
-    created_at: datetime
-    """When the resource was registered."""
-    default_scope: list[str] | None
-    """The scopes used when a request specifies none, or null."""
-    documentation: str | None
-    """The URL of the resource's developer documentation, or null."""
-    id: str
-    """The resource's unique identifier."""
-    identifier: str
-    """The resource's URL, which is the `aud` of its tokens."""
-    name: str
-    """The resource's name."""
-    person_claims: PersonClaims
-    """
-    The claims about a person that tokens, introspection and forward auth reveal to the
-    resource.
-    """
-    scopes: list[ResourceScope]
-    """The scopes that the resource defines."""
-    token_format: TokenFormat
-    """The format of its tokens."""
-    token_ttl: int
-    """The lifetime of tokens issued with a person's consent, in seconds."""
-    tools: list[Tool] | None
-    """The tools that can be called, or null if any tool can be."""
-    updated_at: datetime
-    """When the resource was last updated."""
+    approved_by: list[str]
+    approvers: Approvers
+    missing: int
+    rules: list[RequiringRuleData]
 
 
 class ResourceData(Model):
@@ -5370,36 +5226,6 @@ class ResourceDeletedEvent(AuditEventBase):
     data: ResourceData
     event: Literal["resource.deleted"]
     """The name of the event."""
-
-
-class ResourceList(Model):
-    """One page of a list."""
-
-    data: list[Resource]
-    """The results, newest first."""
-    has_more: bool
-    """Whether there may be more results after this page."""
-    limit: int
-    """
-    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
-    MiB.
-    """
-    names: Names
-    """Display names of the objects referenced in the results."""
-    next_starting_after: str | None
-    """
-    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
-    Null on the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: int | None = None
-    """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
-    """
-    total: int
-    """The total number of results across all pages."""
 
 
 class ResourceMessage(WebhookMessageBase):
@@ -5688,6 +5514,11 @@ class ThrottleRule(Model):
     denied unless it yields a non-negative integer. Defaults to 1.
     """
     effect: Literal["throttle"]
+    except_scopes: ScopePatterns | None = None
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: Patterns | None = None
@@ -5719,10 +5550,16 @@ class ThrottleRule(Model):
     across all agents. With `person`, requests without a person are counted per agent.
     Defaults to `agent`, but is required in a call rule.
     """
+    resources: Patterns | None = None
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: ScopePatterns | None = None
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: bool | None = None
     """
@@ -5731,9 +5568,9 @@ class ThrottleRule(Model):
     """
     target_services: Patterns | None = None
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: ToolPatterns | None = None
     """
@@ -5755,12 +5592,78 @@ class TokenConsumedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class TokenDeniedMessage(WebhookMessageBase):
-    """The body of a webhook request."""
+class TokenDeniedData(Model):
+    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
 
-    data: TokenDeniedMessageData
-    type: Literal["token.denied"]
+    act: Act | None = None
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_auth: str
+    client_name: str | None = None
+    cost: int | None = None
+    count: int
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    first_at: datetime | None = None
+    grant_id: str | None = None
+    grant_type: str | None
+    intent: str | None
+    is_client_unverified: bool | None = None
+    last_at: datetime | None = None
+    reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
+    request: AskedData | None = None
+    retry_after: int | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+
+
+class TokenDeniedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: TokenDeniedData
+    event: Literal["token.denied"]
     """The name of the event."""
+
+
+class TokenDeniedMessageData(Model):
+    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
+
+    act: Act | None = None
+    agent_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_auth: str
+    client_name: str | None = None
+    cost: int | None = None
+    count: int
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    first_at: datetime | None = None
+    grant_id: str | None = None
+    grant_type: str | None
+    intent: str | None
+    is_client_unverified: bool | None = None
+    last_at: datetime | None = None
+    policy_id: str | None = None
+    reason: str
+    rejected: str | None = None
+    repeat_of: int | None = None
+    request: AskedData | None = None
+    retry_after: int | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
 
 
 class TokenIssuedMessage(WebhookMessageBase):
@@ -5777,6 +5680,40 @@ class TokenRevokedMessage(WebhookMessageBase):
     data: TokenRevokedMessageData
     type: Literal["token.revoked"]
     """The name of the event."""
+
+
+class Tool(Model):
+    """A tool that a resource offers."""
+
+    audit_arguments: ArgumentNames | None = None
+    """
+    Up to eight argument paths to record in the audit log, each truncated at 128 bytes.
+    The log cannot be erased, so leave out personal data. By default, none.
+    """
+    hidden: bool | None = None
+    """A hidden tool cannot be called, but rules can still name it. Defaults to `false`."""
+    input_schema: InputSchema | None = None
+    """
+    The JSON Schema of the arguments, as in MCP. Rules are checked against it, and a call
+    with an unlisted name is denied. Only names, types, enums, defaults, `required` and
+    whether an object is open are stored and returned. Without it, any arguments are allowed.
+    """
+    name: str
+    """The tool's name."""
+    scope: str
+    """The scope that every call of the tool needs. Must be one of the resource's scopes."""
+    summary: str | None = None
+    """
+    The headline that reviewers see, such as `Refund {cents} of order {order}`. Each path in
+    braces stands for an argument, formatted with its unit. Defaults to the tool's title.
+    """
+    title: str | None = None
+    """The name that reviewers see, such as `Refund an order`. Defaults to `name`."""
+    units: Units | None = None
+    """
+    The units of numeric arguments, by path. `{"body.amount": "EUR/100"}` shows 14900 as
+    `149.00 EUR` in approvals, budgets and denials.
+    """
 
 
 class TrustAnchorMessage(WebhookMessageBase):
@@ -6058,85 +5995,120 @@ class AgentUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class Approval(Model):
-    """A token request or call that a policy held for review, and its outcome."""
+class ApprovalData(Model):
+    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token."""
 
-    agent: ApprovalAgent | None
-    """The agent's current details, or null if it no longer exists."""
-    answered_at: datetime | None
-    """When the request was approved or denied."""
-    answered_by: str | None
-    """The ID of the API key or person that denied the request or gave the final approval."""
-    approval_url: str
-    """The URL of the page where a reviewer approves or denies the request."""
-    approvers: Approvers
-    """Who must approve, as specified by the rule."""
-    asked_by: list[str]
-    """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
-    client: ApprovalClient | None
-    """The client that the person connected. Null if the request has no grant, or it was revoked."""
-    created_at: datetime
-    """When the request was made."""
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
     expires_at: datetime
-    """The deadline for approving the request and using the approval."""
-    id: str
-    """The approval's unique identifier."""
-    policy_id: str
-    """The ID of the policy that requires the approval."""
-    reason: str | None
-    """The reason given for the denial."""
-    request: ApprovalRequest
-    """The token request or call."""
-    reviews: list[Review]
-    """The approvals given so far, oldest first."""
+    intent: str | None
+    is_client_unverified: bool | None = None
+    requirements: list[RequirementProgressData]
     rule: int
-    """The zero-based index of the rule in that policy."""
-    stale: bool
-    """
-    Whether the agent has changed since the token was requested, in these or any other fields
-    that policies can use. A stale approval is void: request the token again.
-    """
-    status: ApprovalStatus
-    """The approval's status. `consumed` means that the token was issued or the call was admitted."""
-    summary: list[SummaryPart] | None
-    """
-    The call's headline, or null if the request has no call. Join the parts without a separator.
-    They fill in the tool's current `summary`, name the resource, and count the other arguments.
-    """
-    token_id: str | None
-    """The ID of the issued token."""
-    tool: str | None
-    """The name of the tool, or null if the request has no call."""
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
 
 
-class ApprovalList(Model):
-    """One page of a list."""
+class ApprovalDeniedData(Model):
+    """A token request denied by an approver."""
 
-    data: list[Approval]
-    """The results, newest first."""
-    has_more: bool
-    """Whether there may be more results after this page."""
-    limit: int
-    """
-    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
-    MiB.
-    """
-    names: Names
-    """Display names of the objects referenced in the results."""
-    next_starting_after: str | None
-    """
-    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
-    Null on the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: int | None = None
-    """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
-    """
-    total: int
-    """The total number of results across all pages."""
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    expires_at: datetime
+    intent: str | None
+    is_client_unverified: bool | None = None
+    reason: str | None
+    requirements: list[RequirementProgressData]
+    rule: int
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
+
+
+class ApprovalDeniedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: ApprovalDeniedData
+    event: Literal["approval.denied"]
+    """The name of the event."""
+
+
+class ApprovalDeniedMessageData(Model):
+    """A token request denied by an approver."""
+
+    agent_id: str
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    expires_at: datetime
+    intent: str | None
+    is_client_unverified: bool | None = None
+    policy_id: str
+    reason: str | None
+    requirements: list[RequirementProgressData]
+    rule: int
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    token_id: str | None = None
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
+
+
+class ApprovalMessageData(Model):
+    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token."""
+
+    agent_id: str
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    expires_at: datetime
+    intent: str | None
+    is_client_unverified: bool | None = None
+    policy_id: str
+    requirements: list[RequirementProgressData]
+    rule: int
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    token_id: str | None = None
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
 
 
 class ApprovalRequestedData(Model):
@@ -6145,13 +6117,13 @@ class ApprovalRequestedData(Model):
     act: Act | None = None
     approval_id: str
     approval_url: str
-    approvers: Approvers
     arguments: dict[str, Any] | None = None
     call_hash: str | None = None
     client_auth: str | None = None
     client_name: str | None = None
     cost: int | None = None
     encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
     expires_at: datetime
     grant_id: str | None = None
     grant_type: str | None = None
@@ -6159,6 +6131,7 @@ class ApprovalRequestedData(Model):
     is_client_unverified: bool | None = None
     may_act: str | None
     request: AskedData | None = None
+    requirements: list[RequirementProgressData]
     rule: int
     scope: list[str]
     single_use: bool
@@ -6168,6 +6141,7 @@ class ApprovalRequestedData(Model):
     tool: str | None = None
     truncated_arguments: list[str] | None = None
     ttl: int
+    waiting_for: str | None
 
 
 class ApprovalRequestedEvent(AuditEventBase):
@@ -6185,13 +6159,13 @@ class ApprovalRequestedMessageData(Model):
     agent_id: str
     approval_id: str
     approval_url: str
-    approvers: Approvers
     arguments: dict[str, Any] | None = None
     call_hash: str | None = None
     client_auth: str | None = None
     client_name: str | None = None
     cost: int | None = None
     encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
     expires_at: datetime
     grant_id: str | None = None
     grant_type: str | None = None
@@ -6200,6 +6174,7 @@ class ApprovalRequestedMessageData(Model):
     may_act: str | None
     policy_id: str
     request: AskedData | None = None
+    requirements: list[RequirementProgressData]
     rule: int
     scope: list[str]
     single_use: bool
@@ -6210,6 +6185,28 @@ class ApprovalRequestedMessageData(Model):
     tool: str | None = None
     truncated_arguments: list[str] | None = None
     ttl: int
+    waiting_for: str | None
+
+
+class ApprovalRequirement(Model):
+    """One requirement of an approval. Rules with equal `approvers` share one."""
+
+    approved_by: list[str]
+    """The IDs of the API keys and people whose approval counts for it, oldest first."""
+    approvers: Approvers
+    """Who must approve."""
+    missing: int
+    """How many more approvals it needs. 0 means that it is met."""
+    rules: list[ApprovalRule]
+    """The rules that ask for it."""
+
+
+class ApprovalReviewedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: ApprovalData
+    event: Literal["approval.reviewed"]
+    """The name of the event."""
 
 
 class AuditRetentionChangedEvent(AuditEventBase):
@@ -6225,6 +6222,14 @@ class BatchVerdicts(Model):
 
     results: list[Verdict]
     """One result per token, in request order."""
+
+
+class CallDeniedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: CallDeniedMessageData
+    type: Literal["call.denied"]
+    """The name of the event."""
 
 
 class Cluster(Model):
@@ -6260,6 +6265,52 @@ class Cluster(Model):
     Nodes waiting for an operator to admit or promote them, ordered by ID. A node drops off this
     list 30 seconds after its last request.
     """
+
+
+class ConfiguredResource(Model):
+    """A resource in a configuration."""
+
+    agent: str | None = None
+    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
+    agent_id: str | None = None
+    """
+    The ID of the resource's own agent, which can introspect and exchange the tokens that
+    the resource receives.
+    """
+    allowed_people: AllowedPeople | None = None
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
+    default_scope: Scopes | None = None
+    """The scopes to use when a request specifies none."""
+    documentation: str | None = None
+    """The URL of the resource's developer documentation."""
+    id: str | None = None
+    """The resource's ID. Needed only to change its name and its identifier at once."""
+    identifier: str
+    """
+    The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+    tokens and approvals for this URL.
+    """
+    name: str
+    """
+    The name by which rules refer to the resource. Must be unique in the environment, ignoring
+    case, and cannot be `any`, a URL or an ID.
+    """
+    person_claims: PersonClaims | None = None
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource. By default, none.
+    """
+    scopes: list[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: TokenFormat | None = None
+    """
+    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+    `rai_test_`.
+    """
+    token_ttl: int | None = None
+    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
+    tools: list[Tool] | None = None
+    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
 
 
 class Containment(Model):
@@ -6352,7 +6403,10 @@ class Replay(Model):
     null.
     """
     skipped_rules: list[SkippedRule]
-    """Active rules that a replay cannot evaluate, proposed ones first. At most 200."""
+    """
+    The rules that the changes affect and that the replay could not evaluate, proposed ones first.
+    At most 200.
+    """
     stopped: ReplayStop | None
     """The limit that stopped the replay, or null if it reached the start of the period."""
     to: datetime
@@ -6370,6 +6424,44 @@ class Replay(Model):
     full. They count as neither examined nor changed. List the argument in the tool's
     `audit_arguments` to judge future calls.
     """
+    verdict: ReplayVerdict
+    """What the replay concludes. Do not infer this from `changed`."""
+
+
+class Resource(Model):
+    """A protected resource: a service that accepts tokens, such as an MCP server."""
+
+    agent_id: str | None
+    """The ID of the resource's own agent, or null."""
+    allowed_people: AllowedPeople | None
+    """The people on whose behalf agents can get its tokens, or null for nobody."""
+    created_at: datetime
+    """When the resource was registered."""
+    default_scope: list[str] | None
+    """The scopes used when a request specifies none, or null."""
+    documentation: str | None
+    """The URL of the resource's developer documentation, or null."""
+    id: str
+    """The resource's unique identifier."""
+    identifier: str
+    """The resource's URL, which is the `aud` of its tokens."""
+    name: str
+    """The resource's name."""
+    person_claims: PersonClaims
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource.
+    """
+    scopes: list[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: TokenFormat
+    """The format of its tokens."""
+    token_ttl: int
+    """The lifetime of tokens issued with a person's consent, in seconds."""
+    tools: list[Tool] | None
+    """The tools that can be called, or null if any tool can be."""
+    updated_at: datetime
+    """When the resource was last updated."""
 
 
 class ResourceCreatedEvent(AuditEventBase):
@@ -6378,6 +6470,36 @@ class ResourceCreatedEvent(AuditEventBase):
     data: ResourceData
     event: Literal["resource.created"]
     """The name of the event."""
+
+
+class ResourceList(Model):
+    """One page of a list."""
+
+    data: list[Resource]
+    """The results, newest first."""
+    has_more: bool
+    """Whether there may be more results after this page."""
+    limit: int
+    """
+    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+    MiB.
+    """
+    names: Names
+    """Display names of the objects referenced in the results."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+    Omitted if both are exact.
+    """
+    total: int
+    """The total number of results across all pages."""
 
 
 Rule = TypeAliasType(
@@ -6392,6 +6514,14 @@ A policy rule. With `tools` it applies to calls, and without to token requests. 
 if all of its fields match; an omitted field matches everything. In lists, `*` matches any
 sequence of characters.
 """
+
+
+class TokenDeniedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: TokenDeniedMessageData
+    type: Literal["token.denied"]
+    """The name of the event."""
 
 
 class AgentRule(Model):
@@ -6414,6 +6544,131 @@ class AgentRules(Model):
     """Display names of the objects referenced in the rules."""
     total: int
     """The number of rules that may apply. `data` has fewer only if it would exceed 1 MiB."""
+
+
+class Approval(Model):
+    """A token request or call that a policy held for review, and its outcome."""
+
+    agent: ApprovalAgent | None
+    """The agent's current details, or null if it no longer exists."""
+    amounts: list[Amount] | None = None
+    """The call's numeric arguments that have a unit. Omitted if there are none."""
+    answered_at: datetime | None
+    """When the request was approved or denied."""
+    answered_by: str | None
+    """The ID of the API key or person that denied the request or gave the final approval."""
+    approval_url: str
+    """The URL of the page where a reviewer approves or denies the request."""
+    asked_by: list[str]
+    """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
+    assumed_arguments: list[AssumedArgument] | None = None
+    """
+    The declared defaults of the arguments that the call omits. Rules assume them, but the call
+    is not changed. Omitted if there are none.
+    """
+    client: ApprovalClient | None
+    """The client that the person connected. Null if the request has no grant, or it was revoked."""
+    created_at: datetime
+    """When the request was made."""
+    evaluation_error: EvaluationError | None = None
+    """Present if a rule requires the approval only because it could not be evaluated."""
+    expires_at: datetime
+    """The deadline for approving the request and using the approval."""
+    id: str
+    """The approval's unique identifier."""
+    policy_id: str
+    """The ID of the first policy that requires the approval. `requirements` lists all."""
+    reason: str | None
+    """The reason given for the denial."""
+    request: ApprovalRequest
+    """The token request or call."""
+    requirements: list[ApprovalRequirement]
+    """Who must approve, according to the matching rules. All requirements must be met."""
+    reviews: list[Review]
+    """The reviews that count, oldest first."""
+    rule: int
+    """The zero-based index of the rule in that policy."""
+    stale: bool
+    """
+    Whether the agent has changed since the token was requested, in these or any other fields
+    that policies can use, or an approved request has lost a review that it needs. A stale
+    approval is void: make the request again.
+    """
+    status: ApprovalStatus
+    """The approval's status. `consumed` means that the token was issued or the call was admitted."""
+    summary: list[SummaryPart] | None
+    """
+    The call's headline, or null if the request has no call. Join the parts without a separator.
+    They fill in the tool's current `summary`, name the resource, and count the other arguments.
+    """
+    token_id: str | None
+    """The ID of the issued token."""
+    tool: str | None
+    """The name of the tool, or null if the request has no call."""
+    waiting_for: str | None
+    """The open requirements in words, or null if all are met."""
+
+
+class ApprovalApprovedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: ApprovalData
+    event: Literal["approval.approved"]
+    """The name of the event."""
+
+
+class ApprovalConsumedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: ApprovalData
+    event: Literal["approval.consumed"]
+    """The name of the event."""
+
+
+class ApprovalDeniedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: ApprovalDeniedMessageData
+    type: Literal["approval.denied"]
+    """The name of the event."""
+
+
+class ApprovalList(Model):
+    """One page of a list."""
+
+    data: list[Approval]
+    """The results, newest first."""
+    has_more: bool
+    """Whether there may be more results after this page."""
+    limit: int
+    """
+    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+    MiB.
+    """
+    names: Names
+    """Display names of the objects referenced in the results."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+    Omitted if both are exact.
+    """
+    total: int
+    """The total number of results across all pages."""
+
+
+class ApprovalMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: ApprovalMessageData
+    type: Literal["approval.approved", "approval.consumed", "approval.reviewed"]
+    """The name of the event."""
 
 
 class ApprovalRequestedMessage(WebhookMessageBase):
@@ -6476,6 +6731,8 @@ class PatchPolicy(Model):
     """The policy's display name."""
     priority: int | None = None
     """The priority of the policy's rules. The matching rule with the highest priority wins."""
+    revision: int | None = None
+    """The policy's `revision` when you read it. The request fails if it has changed since."""
     rules: list[Rule] | None = None
     """The new rules, which replace all existing ones."""
 
@@ -6514,7 +6771,7 @@ class Policy(Model):
 
 
 class PolicyChangeCreate(Model):
-    """Creates a policy. Its ID is returned in the response."""
+    """Creates a policy."""
 
     action: Literal["create"]
     policy: CreatePolicy
@@ -6529,8 +6786,6 @@ class PolicyChangeUpdate(Model):
     """The ID of the policy to change."""
     policy: PatchPolicy
     """The fields to change."""
-    revision: int | None = None
-    """The policy's `revision` when you read it. The request fails if it has changed since."""
 
 
 PolicyChange = TypeAliasType(
@@ -6607,9 +6862,9 @@ class Configuration(Model):
     agents: list[ConfiguredAgent] | None = None
     """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
     policies: list[ConfiguredPolicy] | None = None
-    """The policies, matched by `id` or else by name. A rule's `target_services` may name resources."""
+    """The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources."""
     resources: list[ConfiguredResource] | None = None
-    """The resources, matched by `identifier`."""
+    """The resources, matched by `id`, then by name, then by `identifier`."""
     settings: PatchSettings | None = None
     """The settings. Omitted fields keep their values."""
     trusted_issuers: list[ConfiguredIssuer] | None = None

@@ -189,6 +189,10 @@ GroupPatterns: TypeAlias = Sequence[str]
 IdentityClaims: TypeAlias = Mapping[str, str | int | bool]
 
 
+class InputSchema(TypedDict):
+    pass
+
+
 IssuerKind: TypeAlias = Literal["workload", "spiffe"]
 
 
@@ -622,8 +626,6 @@ class PolicyChangeDelete(TypedDict):
     action: Literal["delete"]
     id: str
     """The ID of the policy to change."""
-    revision: NotRequired[int | None]
-    """The policy's `revision` when you read it. The request fails if it has changed since."""
 
 
 class PreviewContainmentParams(TypedDict):
@@ -785,7 +787,7 @@ class SimulatedPerson(TypedDict):
 StatsDimension: TypeAlias = Literal["agent", "scope", "target", "policy", "tool"]
 
 
-StatsRanking: TypeAlias = Literal["issued", "denied", "calls"]
+StatsRanking: TypeAlias = Literal["issued", "denied", "calls", "evaluation_errors"]
 
 
 class StreamAuditLogParams(TypedDict):
@@ -803,26 +805,6 @@ class StreamAuditLogParams(TypedDict):
 TokenFormat: TypeAlias = Literal["jwt", "prefixed"]
 
 
-class Tool(TypedDict):
-    """A tool that a resource offers."""
-
-    audit_arguments: NotRequired[ArgumentNames | None]
-    """
-    Up to eight top-level arguments to record in the audit log, each truncated at 128 bytes.
-    The log cannot be erased, so leave out personal data. By default, none.
-    """
-    name: str
-    """The tool's name."""
-    scope: str
-    """The scope that every call of the tool needs. Must be one of the resource's scopes."""
-    summary: NotRequired[str | None]
-    """
-    The headline that reviewers see, such as `Refund {cents/100} EUR of order {order}`. Each
-    name in braces stands for a top-level argument, and `/100` shows 14900 as 149.00.
-    Defaults to the tool's name.
-    """
-
-
 ToolPatterns: TypeAlias = Sequence[str]
 
 
@@ -833,6 +815,9 @@ class TransferLeaderParams(TypedDict):
 
 class TrustedJwks(TypedDict):
     keys: Sequence[Mapping[str, str]]
+
+
+Units: TypeAlias = Mapping[str, str]
 
 
 class UpdateAgentParams(TypedDict):
@@ -924,6 +909,11 @@ class UpdateIdentityProviderParams(TypedDict):
     """
     groups: NotRequired[ProviderGroups | None]
     """Groups that rules can refer to without a warning before any member has signed in."""
+    groups_can_approve: NotRequired[bool]
+    """
+    Whether a member of a group that an approval requires can see and decide it without the
+    `approver` role. While it is false, the unused reviews that relied on it do not count.
+    """
     groups_claim: NotRequired[str]
     """The claim that holds a person's groups."""
     jwks: NotRequired[TrustedJwks | None]
@@ -1262,10 +1252,16 @@ class AllowRule(TypedDict):
     """The model providers to match."""
     owners: NotRequired[Patterns | None]
     """The agent owners to match."""
+    resources: NotRequired[Patterns | None]
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: NotRequired[ScopePatterns | None]
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: NotRequired[bool | None]
     """
@@ -1274,9 +1270,9 @@ class AllowRule(TypedDict):
     """
     target_services: NotRequired[Patterns | None]
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
 
 
@@ -1297,8 +1293,8 @@ set.
 class Approvers(TypedDict):
     """
     Who must approve: either `subject`, or reviewers as described by the other fields. A
-    reviewer needs `approvals:write`, and must be independent of the requester and of the other
-    reviewers.
+    reviewer must be independent of the requester and of the other reviewers. If several rules
+    match a request, the approvers of each must approve.
     """
 
     allow_local: NotRequired[bool | None]
@@ -1309,7 +1305,10 @@ class Approvers(TypedDict):
     count: NotRequired[int | None]
     """The number of reviewers required. Defaults to 1."""
     groups: NotRequired[GroupNames | None]
-    """Each reviewer must be a person in one of these groups. By default, any person or key can review."""
+    """
+    Each reviewer must be a person in one of these groups, and needs no role if their identity
+    provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
+    """
     subject: NotRequired[Literal[True] | None]
     """
     Requires approval by the person the agent is acting for. If there is no such person, the
@@ -1440,44 +1439,6 @@ class ConfiguredIssuer(TypedDict):
     """
 
 
-class ConfiguredResource(TypedDict):
-    """A resource in a configuration."""
-
-    agent: NotRequired[str | None]
-    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
-    agent_id: NotRequired[str | None]
-    """
-    The ID of the resource's own agent, which can introspect and exchange the tokens that
-    the resource receives.
-    """
-    allowed_people: NotRequired[AllowedPeople | None]
-    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
-    default_scope: NotRequired[Scopes | None]
-    """The scopes to use when a request specifies none."""
-    documentation: NotRequired[str | None]
-    """The URL of the resource's developer documentation."""
-    identifier: str
-    """The resource's URL, which is the `aud` of its tokens. Cannot be changed later."""
-    name: str
-    """The resource's name."""
-    person_claims: NotRequired[PersonClaims | None]
-    """
-    The claims about a person that tokens, introspection and forward auth reveal to the
-    resource. By default, none.
-    """
-    scopes: Sequence[ResourceScope]
-    """The scopes that the resource defines."""
-    token_format: NotRequired[TokenFormat | None]
-    """
-    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
-    `rai_test_`.
-    """
-    token_ttl: NotRequired[int | None]
-    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
-    tools: NotRequired[Sequence[Tool] | None]
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
-
-
 class ConfiguredWebhook(TypedDict):
     """A webhook in a configuration."""
 
@@ -1504,22 +1465,25 @@ class ConfiguredWebhook(TypedDict):
 class ConsumeTokenParams(TypedDict):
     attempt_id: str
     """
-    A random string, unique to each request that your service receives. Reuse it only to
-    retry an attempt whose response was lost.
+    A random string of at least 16 characters, new for each request that your service
+    receives. Reuse it only to retry an attempt whose response was lost.
     """
     authorization_details: NotRequired[AuthorizationDetails | None]
     """
     The call that your service was asked to run. The token must be bound to the same call, or
     to none if this is omitted.
     """
-    environment: NotRequired[Environment | None]
-    """The required environment. In production, always send `live`."""
+    environment: Environment
+    """
+    The environment that your service belongs to. Take it from your configuration, never from
+    the token.
+    """
     max_staleness: NotRequired[int | None]
     """Has no effect, because a node without a lease cannot consume tokens."""
-    organization_id: NotRequired[str | None]
+    organization_id: str
     """
-    Only accept tokens from this organization. By default, tokens from any organization are
-    accepted.
+    The organization that your service belongs to. Take it from your configuration, never from
+    the token, because any tenant can get a token for your URL.
     """
     required_scope: NotRequired[RequiredScopes | None]
     """Scopes that the token must cover. All are required."""
@@ -1632,6 +1596,12 @@ class CreateIdentityProviderParams(TypedDict):
     """
     groups: NotRequired[ProviderGroups | None]
     """Groups that rules can refer to without a warning before any member has signed in."""
+    groups_can_approve: NotRequired[bool | None]
+    """
+    Whether a member of a group that an approval requires can see and decide it without the
+    `approver` role. All providers share group names, so this defaults to true only if the
+    organization has no other provider.
+    """
     groups_claim: NotRequired[str | None]
     """The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`."""
     issuer: str
@@ -1680,40 +1650,6 @@ class CreatePersonParams(TypedDict):
     """The name shown on pages and in the dashboard."""
     roles: FirstRoles
     """The person's roles."""
-
-
-class CreateResourceParams(TypedDict):
-    agent_id: NotRequired[str | None]
-    """
-    The ID of the resource's own agent, which can introspect and exchange the tokens that
-    the resource receives.
-    """
-    allowed_people: NotRequired[AllowedPeople | None]
-    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
-    default_scope: NotRequired[Scopes | None]
-    """The scopes to use when a request specifies none."""
-    documentation: NotRequired[str | None]
-    """The URL of the resource's developer documentation."""
-    identifier: str
-    """The resource's URL, which is the `aud` of its tokens. Cannot be changed later."""
-    name: str
-    """The resource's name."""
-    person_claims: NotRequired[PersonClaims | None]
-    """
-    The claims about a person that tokens, introspection and forward auth reveal to the
-    resource. By default, none.
-    """
-    scopes: Sequence[ResourceScope]
-    """The scopes that the resource defines."""
-    token_format: NotRequired[TokenFormat | None]
-    """
-    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
-    `rai_test_`.
-    """
-    token_ttl: NotRequired[int | None]
-    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
-    tools: NotRequired[Sequence[Tool] | None]
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
 
 
 class CreateTrustedIssuerParams(TypedDict):
@@ -1797,6 +1733,11 @@ class DenyRule(TypedDict):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["deny"]
+    except_scopes: NotRequired[ScopePatterns | None]
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: NotRequired[ToolPatterns | None]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: NotRequired[Patterns | None]
@@ -1815,10 +1756,16 @@ class DenyRule(TypedDict):
     """The model providers to match."""
     owners: NotRequired[Patterns | None]
     """The agent owners to match."""
+    resources: NotRequired[Patterns | None]
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: NotRequired[ScopePatterns | None]
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: NotRequired[bool | None]
     """
@@ -1827,9 +1774,9 @@ class DenyRule(TypedDict):
     """
     target_services: NotRequired[Patterns | None]
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: NotRequired[ToolPatterns | None]
     """
@@ -2139,6 +2086,11 @@ class RequireApprovalRule(TypedDict):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["require_approval"]
+    except_scopes: NotRequired[ScopePatterns | None]
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: NotRequired[ToolPatterns | None]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: NotRequired[Patterns | None]
@@ -2157,10 +2109,16 @@ class RequireApprovalRule(TypedDict):
     """The model providers to match."""
     owners: NotRequired[Patterns | None]
     """The agent owners to match."""
+    resources: NotRequired[Patterns | None]
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: NotRequired[ScopePatterns | None]
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: NotRequired[bool | None]
     """
@@ -2174,9 +2132,9 @@ class RequireApprovalRule(TypedDict):
     """
     target_services: NotRequired[Patterns | None]
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: NotRequired[ToolPatterns | None]
     """
@@ -2205,6 +2163,11 @@ class ThrottleRule(TypedDict):
     denied unless it yields a non-negative integer. Defaults to 1.
     """
     effect: Literal["throttle"]
+    except_scopes: NotRequired[ScopePatterns | None]
+    """
+    Only for call rules: skips the tools that their resource lists under these scopes. With
+    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    """
     except_tools: NotRequired[ToolPatterns | None]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
     frameworks: NotRequired[Patterns | None]
@@ -2236,10 +2199,16 @@ class ThrottleRule(TypedDict):
     across all agents. With `person`, requests without a person are counted per agent.
     Defaults to `agent`, but is required in a call rule.
     """
+    resources: NotRequired[Patterns | None]
+    """
+    The registered resources to match, by name or ID, without wildcards. The rule follows
+    them when they are renamed or moved, and responses show their current names. A token
+    request for `any` overlaps every resource, but no list covers it.
+    """
     scopes: NotRequired[ScopePatterns | None]
     """
-    The scopes to match. An `allow` rule must cover every requested scope. Other rules match
-    if they overlap any requested scope.
+    Only for token rules: the scopes to match. An `allow` rule must cover every requested
+    scope. Other rules match if they overlap any requested scope.
     """
     signed: NotRequired[bool | None]
     """
@@ -2248,9 +2217,9 @@ class ThrottleRule(TypedDict):
     """
     target_services: NotRequired[Patterns | None]
     """
-    The targets to match. Use a resource's identifier, not its name. A request for `any`
-    overlaps every target, but only `any` or `*` covers it. URLs are normalized before
-    comparison.
+    Only for token rules: patterns for the requested `target_service`. For a registered
+    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    `*` covers it. URLs are normalized before comparison.
     """
     tools: NotRequired[ToolPatterns | None]
     """
@@ -2264,6 +2233,40 @@ class ThrottleRule(TypedDict):
     """
 
 
+class Tool(TypedDict):
+    """A tool that a resource offers."""
+
+    audit_arguments: NotRequired[ArgumentNames | None]
+    """
+    Up to eight argument paths to record in the audit log, each truncated at 128 bytes.
+    The log cannot be erased, so leave out personal data. By default, none.
+    """
+    hidden: NotRequired[bool | None]
+    """A hidden tool cannot be called, but rules can still name it. Defaults to `false`."""
+    input_schema: NotRequired[InputSchema | None]
+    """
+    The JSON Schema of the arguments, as in MCP. Rules are checked against it, and a call
+    with an unlisted name is denied. Only names, types, enums, defaults, `required` and
+    whether an object is open are stored and returned. Without it, any arguments are allowed.
+    """
+    name: str
+    """The tool's name."""
+    scope: str
+    """The scope that every call of the tool needs. Must be one of the resource's scopes."""
+    summary: NotRequired[str | None]
+    """
+    The headline that reviewers see, such as `Refund {cents} of order {order}`. Each path in
+    braces stands for an argument, formatted with its unit. Defaults to the tool's title.
+    """
+    title: NotRequired[str | None]
+    """The name that reviewers see, such as `Refund an order`. Defaults to `name`."""
+    units: NotRequired[Units | None]
+    """
+    The units of numeric arguments, by path. `{"body.amount": "EUR/100"}` shows 14900 as
+    `149.00 EUR` in approvals, budgets and denials.
+    """
+
+
 class UpdateResourceParams(TypedDict):
     agent_id: NotRequired[str | None]
     """The ID of the resource's own agent."""
@@ -2273,8 +2276,13 @@ class UpdateResourceParams(TypedDict):
     """The scopes to use when a request specifies none."""
     documentation: NotRequired[str | None]
     """The URL of the resource's developer documentation."""
+    identifier: NotRequired[str]
+    """
+    The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
+    approvals for the old and the new URL are revoked.
+    """
     name: NotRequired[str]
-    """The resource's name."""
+    """The resource's name. Its rules follow it."""
     person_claims: NotRequired[PersonClaims]
     """
     The claims about a person that tokens, introspection and forward auth reveal to the
@@ -2320,6 +2328,92 @@ class VerifyTokenBatchParams(TypedDict):
     """The tokens, each optionally with its own conditions."""
 
 
+class ConfiguredResource(TypedDict):
+    """A resource in a configuration."""
+
+    agent: NotRequired[str | None]
+    """The resource's own agent, which can introspect and exchange the tokens that the resource receives."""
+    agent_id: NotRequired[str | None]
+    """
+    The ID of the resource's own agent, which can introspect and exchange the tokens that
+    the resource receives.
+    """
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
+    default_scope: NotRequired[Scopes | None]
+    """The scopes to use when a request specifies none."""
+    documentation: NotRequired[str | None]
+    """The URL of the resource's developer documentation."""
+    id: NotRequired[str | None]
+    """The resource's ID. Needed only to change its name and its identifier at once."""
+    identifier: str
+    """
+    The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+    tokens and approvals for this URL.
+    """
+    name: str
+    """
+    The name by which rules refer to the resource. Must be unique in the environment, ignoring
+    case, and cannot be `any`, a URL or an ID.
+    """
+    person_claims: NotRequired[PersonClaims | None]
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource. By default, none.
+    """
+    scopes: Sequence[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: NotRequired[TokenFormat | None]
+    """
+    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+    `rai_test_`.
+    """
+    token_ttl: NotRequired[int | None]
+    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
+    tools: NotRequired[Sequence[Tool] | None]
+    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+
+
+class CreateResourceParams(TypedDict):
+    agent_id: NotRequired[str | None]
+    """
+    The ID of the resource's own agent, which can introspect and exchange the tokens that
+    the resource receives.
+    """
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody."""
+    default_scope: NotRequired[Scopes | None]
+    """The scopes to use when a request specifies none."""
+    documentation: NotRequired[str | None]
+    """The URL of the resource's developer documentation."""
+    identifier: str
+    """
+    The resource's URL, which is the `aud` of its tokens. Registering it revokes all earlier
+    tokens and approvals for this URL.
+    """
+    name: str
+    """
+    The name by which rules refer to the resource. Must be unique in the environment, ignoring
+    case, and cannot be `any`, a URL or an ID.
+    """
+    person_claims: NotRequired[PersonClaims | None]
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource. By default, none.
+    """
+    scopes: Sequence[ResourceScope]
+    """The scopes that the resource defines."""
+    token_format: NotRequired[TokenFormat | None]
+    """
+    The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
+    `rai_test_`.
+    """
+    token_ttl: NotRequired[int | None]
+    """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
+    tools: NotRequired[Sequence[Tool] | None]
+    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+
+
 Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
 """
 A policy rule. With `tools` it applies to calls, and without to token requests. It matches
@@ -2337,6 +2431,8 @@ class UpdatePolicyParams(TypedDict):
     """The policy's display name."""
     priority: NotRequired[int]
     """The priority of the policy's rules. The matching rule with the highest priority wins."""
+    revision: NotRequired[int]
+    """The policy's `revision` when you read it. The request fails if it has changed since."""
     rules: NotRequired[Sequence[Rule]]
     """The new rules, which replace all existing ones."""
 
@@ -2409,12 +2505,14 @@ class PatchPolicy(TypedDict):
     """The policy's display name."""
     priority: NotRequired[int]
     """The priority of the policy's rules. The matching rule with the highest priority wins."""
+    revision: NotRequired[int]
+    """The policy's `revision` when you read it. The request fails if it has changed since."""
     rules: NotRequired[Sequence[Rule]]
     """The new rules, which replace all existing ones."""
 
 
 class PolicyChangeCreate(TypedDict):
-    """Creates a policy. Its ID is returned in the response."""
+    """Creates a policy."""
 
     action: Literal["create"]
     policy: CreatePolicy
@@ -2429,8 +2527,6 @@ class PolicyChangeUpdate(TypedDict):
     """The ID of the policy to change."""
     policy: PatchPolicy
     """The fields to change."""
-    revision: NotRequired[int | None]
-    """The policy's `revision` when you read it. The request fails if it has changed since."""
 
 
 PolicyChange: TypeAlias = PolicyChangeCreate | PolicyChangeUpdate | PolicyChangeDelete
@@ -2438,8 +2534,13 @@ PolicyChange: TypeAlias = PolicyChangeCreate | PolicyChangeUpdate | PolicyChange
 
 
 class ReplayPoliciesParams(TypedDict):
+    changed_resources: NotRequired[Sequence[str] | None]
+    """
+    The IDs of resources that will be updated or deleted together with these changes. A replay
+    knows only their current definitions, so it skips the changed rules that cover them.
+    """
     changes: Sequence[PolicyChange]
-    """The changes, as for `POST /v1/policies/apply`. They are not applied."""
+    """The changes, at most one per policy. They are not applied."""
     from_: NotRequired[datetime | str | None]
     """The start of the period. Defaults to 7 days before its end."""
     limit: NotRequired[int | None]
@@ -2461,7 +2562,7 @@ class SimulatePoliciesParams(TypedDict):
     """
     changes: NotRequired[Sequence[PolicyChange] | None]
     """
-    Policy changes, as for `POST /v1/policies/apply`. The simulation runs as if they had
+    Policy changes, at most one per policy. The simulation runs as if they had
     been applied. The ID shown for a new policy is never used.
     """
     delegated_by: NotRequired[Sequence[str] | None]
@@ -2496,13 +2597,6 @@ class SimulatePoliciesParams(TypedDict):
     """The lifetime of the token, in seconds. Defaults to 300."""
 
 
-class ApplyPoliciesParams(TypedDict):
-    changes: Sequence[PolicyChange]
-    """The changes, at most one per policy. Their order does not matter."""
-    dry_run: NotRequired[bool | None]
-    """Whether to validate the changes without applying them. Defaults to false."""
-
-
 class Configuration(TypedDict):
     """
     An environment's objects. A section that is omitted is not managed. Within an entry, an omitted
@@ -2512,9 +2606,9 @@ class Configuration(TypedDict):
     agents: NotRequired[Sequence[ConfiguredAgent] | None]
     """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
     policies: NotRequired[Sequence[ConfiguredPolicy] | None]
-    """The policies, matched by `id` or else by name. A rule's `target_services` may name resources."""
+    """The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources."""
     resources: NotRequired[Sequence[ConfiguredResource] | None]
-    """The resources, matched by `identifier`."""
+    """The resources, matched by `id`, then by name, then by `identifier`."""
     settings: NotRequired[PatchSettings | None]
     """The settings. Omitted fields keep their values."""
     trusted_issuers: NotRequired[Sequence[ConfiguredIssuer] | None]
