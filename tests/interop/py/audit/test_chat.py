@@ -102,6 +102,23 @@ def test_a_message_says_who_wants_what_and_the_next_gives_the_outcome(tenant, ch
         assert not re.search(r"(key|res)_0", text), text
 
 
+def test_a_review_that_leaves_a_requirement_open_says_what_is_missing(tenant, channels):
+    rule = {"effect": "require_approval", "tools": ["refund"], "approvers": {"groups": ["finance"]}}
+    tenant.post("/v1/policies", {"name": "Finance", "rules": [rule]}, 201)
+    both = channels()
+    reviewer = new_key(tenant, name="night-shift")
+
+    call = request_call(tenant, token_for(tenant, tenant.agent()))
+    for channel in both:
+        assert "Needs 1 reviewer, and 1 reviewer in finance" in channel.next().text
+
+    review(reviewer, call, "approve")
+    for channel in both:
+        message = channel.next()
+        assert "still needs 1 reviewer in finance" in message.text and "approved" not in message.text
+        assert message.links == [call["approval_url"]]
+
+
 def test_a_message_from_the_test_environment_says_so(tenant):
     tester = new_key(tenant, "test")
     with serving() as server:
