@@ -108,7 +108,7 @@ async fn a_test_token_or_another_organizations_never_vouches_for_itself() {
     let url = &shop.node.api.url;
     let session = shop.node.api.get("/v1/session").await.expect(200);
     let organization = text(&session, "organization_id");
-    let issuer = text(&session, "issuer");
+    let issuer = format!("{url}/o/{organization}/live");
 
     let own_test = shop
         .node

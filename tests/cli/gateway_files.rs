@@ -190,7 +190,7 @@ async fn renaming_a_resource_in_git_and_reverting_it_keeps_its_rules() {
     repository.assert_rules_apply().await;
 
     // Renaming the upstream changes the name and the URL at once, so only the ID can match.
-    repository.edit("gateway.yaml", "  files:", &format!("  store:\n    resource_id: {id}"));
+    repository.edit("gateway.yaml", "  files:", &format!("  store:\n    id: {id}"));
     repository.write("store.tools.yaml", OPERATIONS);
     repository.run("apply -f gateway.yaml --yes").await.expect(0, "name: files → store");
     assert_eq!(repository.resource().await["id"], id);

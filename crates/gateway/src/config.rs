@@ -122,7 +122,7 @@ pub struct UpstreamConfig {
     /// The resource's name. Defaults to the upstream's.
     pub resource_name: Option<String>,
     /// The resource's ID, which keeps it when its name and its URL change at once.
-    pub resource_id: Option<String>,
+    pub id: Option<String>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: Option<Value>,
     /// The scopes of a token request that names none.

@@ -72,7 +72,6 @@ impl<'a> Upstream<'a> {
         let upstream = format!("upstreams.{}", self.name);
         let mut origins = vec![
             Origin::new("", gateway_file, &upstream),
-            Origin::new(".id", gateway_file, format!("{upstream}.resource_id")),
             Origin::new(".name", gateway_file, format!("{upstream}.resource_name")),
             Origin::new(".identifier", gateway_file, "public_url"),
         ];
@@ -89,7 +88,7 @@ impl<'a> Upstream<'a> {
         let tools: Vec<_> = self.tools.iter().map(tool_entry).collect();
 
         without_nulls(json!({
-            "id": own.resource_id,
+            "id": own.id,
             "name": own.resource_name.as_deref().unwrap_or(self.name),
             "identifier": self.config.resource_url(self.name),
             "scopes": self.scopes(own),
