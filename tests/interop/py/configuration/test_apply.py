@@ -162,6 +162,8 @@ def test_deleting_needs_prune_and_a_confirmation_and_spares_absent_sections(repo
     repo.write({"agents": [company()["agents"][1]], "resources": [], "webhooks": [], "trusted_issuers": []})
     with repo.unchanged():
         assert "--prune" in repo.apply()
+    assert '"Mail" cannot be deleted' in repo.rejects("--prune", "--yes")
+    repo.patch("policies", "Mail needs a person", is_active=False)
     question = repo.rejects("--prune", code=64)
     assert "--yes" in question and "mailer" in question, question
     with repo.recording() as events:

@@ -266,11 +266,12 @@ def test_a_resumed_call_is_decided_again(pay, client, upstream, rule):
 
 
 def test_a_call_that_was_held_past_the_gateway_is_validated_when_resumed(pay, client, upstream):
-    call = {"tool": "refund", "arguments": {"cents": 20000, "force": True}, "attempt_id": "a" * 16}
-    body = call | {"target_service": pay.url, "required_scope": ["pay.write"]}
+    call = {"tool": "refund", "arguments": {"cents": 20000, "notify": "yes"}, "attempt_id": "a" * 16}
+    tenant = {it: pay.node.get("/v1/session")[it] for it in ("organization_id", "environment")}
+    body = call | tenant | {"target_service": pay.url, "required_scope": ["pay.write"]}
     approval = pay.node.call("POST", "/v1/calls", client.token, json=body).json()["approval_id"]
     review(pay.node, approval)
-    assert '"force" is not in the schema' in tool_text(resume(client, approval), is_error=True)
+    assert "arguments/notify" in tool_text(resume(client, approval), is_error=True)
     assert not upstream.requests
 
 
