@@ -6,6 +6,8 @@
 use serde_json::{Value, json};
 
 const AGENT: &str = "agent_01m85w1d6twbt4wf9yx5qzyesm";
+const ORGANIZATION: &str = "org_01m85w1d6twbt4wf9yx5qzyesm";
+const PAYMENTS: &str = "https://payments.example.com";
 const TOKEN: &str = "rai_live_eyJhbGciOiJFZER…";
 
 /// Returns the example for an operation.
@@ -21,12 +23,14 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "environment": "live",
         }),
         "consumeToken" => json!({
-            "token": TOKEN, "target_service": "payments", "attempt_id": "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8",
+            "token": TOKEN, "target_service": PAYMENTS, "attempt_id": "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8",
+            "organization_id": ORGANIZATION, "environment": "live",
             "authorization_details": [{"type": "refund", "arguments": {"order": 8, "cents": 4900}}],
         }),
         "decideCall" => json!({
             "tool": "refund", "arguments": {"order": 8, "cents": 4900},
-            "target_service": "payments", "required_scope": ["db.write"], "environment": "live",
+            "target_service": PAYMENTS, "required_scope": ["db.write"],
+            "organization_id": ORGANIZATION, "environment": "live",
             "attempt_id": "6c0e2f4a-91b7-4d38-a5c2-3e8d17f0b94a",
         }),
         "verifyTokenBatch" => json!({"tokens": [TOKEN], "required_scope": ["db.write"]}),

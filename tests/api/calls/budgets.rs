@@ -9,6 +9,7 @@ use crate::{
     api::people::actions::with,
     testkit::{
         harness::{assert_fields, until_true},
+        mcp_host::open_resource,
         tool_caller::{ToolCaller, approval_above, budget, decided},
     },
 };
@@ -143,6 +144,7 @@ async fn edits_keep_what_was_spent_until_the_window_ends() {
 async fn every_spelling_of_the_target_and_no_other_target_spends_a_budget() {
     let shop = Shop::with(&[budget(3)]).await;
     let other = "https://other.example";
+    open_resource(&shop.api, other, &["refund"]).await;
     let elsewhere = shop.holder(&json!({"target_service": other})).await;
     decided("allowed", ToolCaller { target: other, ..elsewhere }.refund(3).await);
     assert_eq!(shop.spent().await, 0);

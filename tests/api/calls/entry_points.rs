@@ -38,7 +38,7 @@ async fn only_a_reusable_token_for_the_resource_and_scope_can_call() {
     api.post("/v1/tokens/revoke", &json!({"token": revoked.token()})).await.expect(200);
     let of_paused = ToolCaller::of(api, &paused).await;
     api.patch(&format!("/v1/agents/{paused}"), &json!({"status": "paused"})).await.expect(200);
-    let details = json!([{"type": "lookup"}]);
+    let details = json!([{"type": "lookup", "arguments": {}}]);
     for other in [
         revoked,
         of_paused,

@@ -12,7 +12,7 @@ use crate::{
         browser::Person,
         harness::{assert_fields, text},
         mcp_host::RESOURCE,
-        tool_caller::{ToolCaller, approve, budget, decided, policy},
+        tool_caller::{ToolCaller, approve, budget, decided},
     },
 };
 
@@ -20,11 +20,18 @@ fn caller(files: &Fixture, token: &str, scope: &'static str) -> ToolCaller {
     ToolCaller { target: RESOURCE, scope, ..ToolCaller::new(&files.node.api, token) }
 }
 
+/// Creates a policy, and returns its path. Files stays the only resource, so hosts need not name it.
+async fn policy(files: &Fixture, rules: &[Value]) -> String {
+    let body = json!({"name": "files", "rules": rules});
+    let created = files.node.api.post("/v1/policies", &body).await.expect(201);
+    format!("/v1/policies/{}", text(&created, "id"))
+}
+
 /// Starts a node on which people confirm each use of `files.delete`. Also returns the policy's path.
 async fn asking_each_time(more: &[Value]) -> (Fixture, String) {
     let files = Fixture::start().await;
     let rule = json!({"effect": "require_approval", "scopes": ["files.delete"], "approvers": {"subject": true}});
-    let path = policy(&files.node.api, &[&[rule], more].concat()).await;
+    let path = policy(&files, &[&[rule], more].concat()).await;
     (files, path)
 }
 
@@ -128,7 +135,7 @@ async fn rules_and_budgets_refer_to_the_person_behind_the_token() {
     let per_person = with(&budget(100), &json!({"per": "person", "resources": ["Files"]}));
     let condition = format!("person.id != '{}'", files.person.id);
     let only_ada = json!({"effect": "deny", "tools": ["export"], "condition": condition});
-    policy(&files.node.api, &[per_person, only_ada]).await;
+    policy(&files, &[per_person, only_ada]).await;
     let [ada, ada_again, bob] =
         [files.connect().await, files.connect().await, colleague(&files).await]
             .map(|tokens| caller(&files, &tokens.access, "files.write"));

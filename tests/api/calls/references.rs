@@ -216,7 +216,7 @@ async fn a_token_for_any_target_overlaps_a_rules_resources_but_is_not_covered_by
         shop.issue(&json!({"target_service": target})).await.expect(status);
     }
 
-    shop.node.update_settings(json!({"default_effect": "deny"})).await;
+    shop.api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
     shop.set_rules(&[json!({"effect": "allow", "resources": ["Payments"]})]).await;
     for (target, status) in [(PAY, 201), ("any", 403), ("other", 403)] {
         shop.issue(&json!({"target_service": target})).await.expect(status);

@@ -58,7 +58,7 @@ async fn a_replay_names_each_changed_rule_that_it_could_not_evaluate() {
 #[tokio::test]
 async fn a_replay_gives_no_verdict_for_a_resource_that_changes_or_has_moved() {
     let (shop, path) = shop().await;
-    let rule = with(&deny_if("call.arguments.cents > 900"), &json!({"resources": ["Payments"]}));
+    let rule = with(&deny_if("call.arguments.cents > 1"), &json!({"resources": ["Payments"]}));
     let no_verdict = json!(["incomplete", "resource"]);
 
     let changing = json!({"changed_resources": [path.rsplit('/').next()]});

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::testkit::{
     harness::{Caller, TestNode, free_address, text},
+    mcp_host::open_resource,
     process::{authrai, run_to_end},
 };
 
@@ -97,6 +98,7 @@ fn with_real_ids(mut body: Value, responses: &BTreeMap<&str, Value>) -> Value {
         match field.as_str() {
             "agent_id" => *value = responses["createAgent"]["id"].clone(),
             "trusted_issuer_id" => *value = responses["createTrustedIssuer"]["id"].clone(),
+            "organization_id" => *value = responses["getSession"]["organization_id"].clone(),
             "token" => *value = token.clone(),
             "tokens" => *value = json!([token]),
             _ => {}
@@ -105,8 +107,10 @@ fn with_real_ids(mut body: Value, responses: &BTreeMap<&str, Value>) -> Value {
     body
 }
 
-/// Returns a caller with a token of `agent` that fits `call`.
+/// Registers the target of `call`, and returns a caller with a token of `agent` that fits the call.
 async fn holder(api: &Caller, agent: &Value, call: &Value) -> Caller {
+    open_resource(api, &text(call, "target_service"), &["db.write"]).await;
+
     let request = json!({
         "agent_id": agent["id"], "scope": call["required_scope"], "target_service": call["target_service"],
     });
@@ -135,7 +139,8 @@ async fn every_example_of_the_openapi_document_succeeds() {
     let node = node_with_peers(folder.path()).await;
     let mut examples = examples(&node.api.get("/openapi.json").await.expect(200));
     let approval = json!({"id": node.api.approval(&json!({})).await});
-    let mut responses = BTreeMap::from([("requestApproval", approval)]);
+    let session = node.api.get("/v1/session").await.expect(200);
+    let mut responses = BTreeMap::from([("requestApproval", approval), ("getSession", session)]);
     for &(operation, parent) in ORDER {
         let example = examples.remove(operation).unwrap_or_else(|| panic!("no {operation}"));
         let Example { method, path, by_operator, body } = example;

@@ -48,7 +48,10 @@ fn changed(route: &str, mut body: Value) -> Value {
     let (field, value) = match route {
         "/v1/agents/{id}/identities" => ("claims", json!({"sub": "other"})),
         "/v1/domains" => ("domain", json!("b.example")),
-        "/v1/resources" => ("identifier", json!("https://b.example")),
+        "/v1/resources" => {
+            body["name"] = json!("b");
+            ("identifier", json!("https://b.example"))
+        }
         "/v1/tokens" => ("intent", json!("other")),
         "/v1/trusted-issuers" | "/v1/identity-providers" => ("issuer", json!("https://b.example")),
         "/v1/webhooks" => ("description", json!("other")),

@@ -185,7 +185,7 @@ async fn a_form_works_only_for_its_session_its_request_and_its_tenant() {
     assert_error_page(&browser.send(request.body(body)).await, 403, "cross_site_request");
     assert_eq!(node.api.count("grant.created").await, 0);
 
-    let test = node.key("test", &["resources:write", "policies:read"]).await;
+    let test = node.key("test", &["resources:write", "policies:read", "policies:write"]).await;
     mcp_host::resource(&test).await;
     let body = json!({"name": "app", "owner": "o", "redirect_uris": [REDIRECT]});
     let agent = text(&node.api.post("/v1/agents", &body).await.expect(201), "id");

@@ -27,7 +27,7 @@ impl Shop {
             {"name": "lookup", "scope": "read"},
         ]);
         let resource = mcp_host::open_resource(api, PAY, &["pay", "read"]).await;
-        api.patch(&resource, &json!({"tools": tools})).await.expect(200);
+        api.patch(&resource, &json!({"name": "Payments", "tools": tools})).await.expect(200);
         let agent = api.agent("support-bot").await;
         let body = json!({"agent_id": agent, "scope": ["pay", "read"], "target_service": PAY});
         let token = text(&api.post("/v1/tokens", &body).await.expect(201), "token");
@@ -163,7 +163,10 @@ async fn an_invalid_simulation_of_a_call_names_its_field() {
     let ambiguous = json!({"tool": "refund", "arguments": {"To": 1, "to": 2}});
     for (fields, field) in [
         (json!({"ttl": 60}), "ttl"),
-        (json!({"authorization_details": [{"type": "refund"}]}), "authorization_details"),
+        (
+            json!({"authorization_details": [{"type": "refund", "arguments": {}}]}),
+            "authorization_details",
+        ),
         (json!({"target_service": null}), "target_service"),
         (json!({"scope": ["pay.*"]}), "scope"),
         (json!({"scope": [], "target_service": "unregistered"}), "scope"),

@@ -175,7 +175,7 @@ async fn details_with_a_tool_that_the_resource_does_not_list_are_recorded() {
     let (api, target) = (&node.api, "https://pay.example");
     let resource = json!({"identifier": target, "name": "Pay", "scopes": [{"name": "refund"}], "tools": [{"name": "refund", "scope": "refund"}]});
     api.post("/v1/resources", &resource).await.expect(201);
-    let (bot, details) = (Bot::new(api, "bot").await, json!([{"type": "payout"}]));
+    let (bot, details) = (Bot::new(api, "bot").await, json!([{"type": "payout", "arguments": {}}]));
     let body = json!({"agent_id": bot.id, "scope": ["refund"], "target_service": target, "authorization_details": details});
     api.post("/v1/tokens", &body).await.expect(422);
     assert_eq!(api.newest("token.denied").await["data"]["reason"], "tool_not_allowed");
