@@ -70,7 +70,7 @@ pub async fn confirm(
         return confirm_move(client, request, flags).await;
     }
 
-    // Only operations with an effect have the flag.
+    // Reads have no effect, and no `--yes` flag to look up.
     let Some(effect) = effect(operation) else { return Ok(()) };
     if Confirm::of(flags).yes {
         return Ok(());
