@@ -72,6 +72,21 @@ function summaryOf(changes: Change[], phrase: (action: string) => string) {
   return totals.flatMap(([total, action]) => (total ? `${number(total)} ${phrase(action)}` : [])).join(", ");
 }
 
+function Revokes({ revokes: { tokens, grants, approvals, is_complete } }: { revokes: Schema<"Revocations"> }) {
+  return (
+    <Text size="xs" c="dimmed">
+      Revokes {!is_complete && "at least "}
+      {count(tokens, "token")}, {count(grants, "grant")} and {count(approvals, "approval")}.
+    </Text>
+  );
+}
+
+/** Returns whether a change moves or deletes a resource, or registers one whose URL is in use. */
+function revokesAccess({ action, revokes }: Change): boolean {
+  if (!revokes) return false;
+  return action !== "create" || !revokes.is_complete || revokes.tokens + revokes.grants + revokes.approvals > 0;
+}
+
 /** Names a change's object. Agents are revoked rather than deleted. */
 function ChangeRow({ change, after, children }: { change: Change; after?: ReactNode; children?: ReactNode }) {
   const { action, kind, name, id } = change;
@@ -92,6 +107,7 @@ function ChangeRow({ change, after, children }: { change: Change; after?: ReactN
           )}
         </>
       )}
+      {change.revokes && revokesAccess(change) && <Revokes revokes={change.revokes} />}
       {children}
     </Row>
   );
@@ -140,8 +156,12 @@ export function PlanDetails({ plan: { changes, warnings, unlisted, missing_permi
       {warnings.length > 0 && (
         <Some
           of={warnings}
-          row={({ path, message }, index) => (
-            <Row key={index} before={<Status status="warning" tone="waiting" />} after={lineOf(path)}>
+          row={({ level, path, message }, index) => (
+            <Row
+              key={index}
+              before={<Status status={level} tone={level === "warning" ? "waiting" : undefined} />}
+              after={lineOf(path)}
+            >
               <Message text={message} />
             </Row>
           )}
@@ -178,21 +198,24 @@ function Applied({ changes }: Pick<Plan, "changes">) {
   );
 }
 
+const isDestructive = (change: Change) => change.action === "delete" || revokesAccess(change);
+
 /** The digest makes the server reject the request if it would do anything but what `plan` shows. */
 export function apply(body: { configuration: Schema<"Configuration">; prune: boolean }, { changes, digest }: Plan) {
-  const deletions = changes.filter(({ action }) => action === "delete");
+  const destructive = changes.filter(isDestructive);
   confirm({
     title: `Apply ${count(changes.length, "change")}?`,
     body: (
       <Stack gap="sm">
         <Text>
-          {summaryOf(changes, (action) => `to ${action}`)}. {deletions.length > 0 && "Deleting cannot be undone."}
+          {summaryOf(changes, (action) => `to ${action}`)}.{" "}
+          {destructive.length > 0 && "Deleting and revoking cannot be undone."}
         </Text>
-        <ChangeList changes={[...deletions, ...changes.filter(({ action }) => action !== "delete")]} />
+        <ChangeList changes={[...destructive, ...changes.filter((change) => !isDestructive(change))]} />
       </Stack>
     ),
     label: "Apply changes",
-    isNonDestructive: !deletions.length,
+    isNonDestructive: !destructive.length,
     action: (api) => api.POST("/v1/configuration/apply", { body: { ...body, digest } }),
     report: (applied) => <Applied changes={applied.changes} />,
   });
