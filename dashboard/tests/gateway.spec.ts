@@ -44,7 +44,8 @@ function outputOf(command: ChildProcess, text?: string) {
 test("How do I protect an MCP server that someone else wrote?", async ({ page, api, visit, clicks }) => {
   await once(upstream.listen(0, "127.0.0.1").unref(), "listening");
   const key = await api.newOrganization("Borrowers");
-  const narrow = { name: "Gateway", environment: "live", permissions: ["resources:read", "resources:write"] };
+  const permissions = ["agents:read", "resources:read", "resources:write", "policies:write"];
+  const narrow = { name: "Gateway", environment: "live", permissions };
   const AUTHRAI_KEY = (await api.as(key).post("/api-keys", narrow)).key;
   await visit("/", { key });
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Connect MCP" }).click();

@@ -75,8 +75,9 @@ export function GatewaySteps() {
         </SimpleGrid>
         <AudienceField value={audience} onChange={setAudience} />
         <Text>
-          Set <Code>AUTHRAI_KEY</Code> to a {useIdentity().environment} API key with <Code>resources:read</Code> and{" "}
-          <Code>resources:write</Code>, and run this on a machine that can reach the server.
+          Set <Code>AUTHRAI_KEY</Code> to a {useIdentity().environment} API key with <Code>agents:read</Code>,{" "}
+          <Code>resources:read</Code>, <Code>resources:write</Code> and <Code>policies:write</Code>, and run this on a
+          machine that can reach the server.
         </Text>
         {add ? (
           <Snippet label="the command that adds the server" code={add} />

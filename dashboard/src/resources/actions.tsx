@@ -1,8 +1,8 @@
 // A resource's action menu.
 
 import { useCan } from "../api/session";
-import { ActionMenu, confirm, titled } from "../ui/actions";
-import { editResource, type Resource } from "./form";
+import { ActionMenu, confirm, Guarantee, titled } from "../ui/actions";
+import { editResource, type Resource, useCanDefineResources } from "./form";
 
 export function ResourceMenu({
   resource,
@@ -14,14 +14,15 @@ export function ResourceMenu({
   onDeleted?: () => void;
 }) {
   const mayWrite = useCan()("resources:write");
+  const mayDelete = useCanDefineResources();
   const at = { params: { path: { id: resource.id } } };
   const remove = () =>
     confirm({
       title: titled("Delete", resource.name),
-      body: "People can no longer connect hosts to it, and connected hosts cannot get new tokens. Existing tokens stay valid until they expire.",
+      body: "All of its tokens, grants and approvals are revoked, and its tools can no longer be called. If an active rule names it, change that rule first.",
       label: "Delete resource",
       action: (api) => api.DELETE("/v1/resources/{id}", at),
-      report: () => "Resource deleted.",
+      report: () => <Guarantee>The resource is deleted, and its tokens, grants and approvals are revoked.</Guarantee>,
       onDone: onDeleted,
     });
   return (
@@ -32,7 +33,7 @@ export function ResourceMenu({
       read={(api) => api.GET("/v1/resources/{id}", at)}
       items={[
         mayWrite && { label: "Edit…", onClick: () => editResource(resource) },
-        mayWrite && { label: "Delete…", danger: true, onClick: remove },
+        mayDelete && { label: "Delete…", danger: true, onClick: remove },
       ]}
     />
   );

@@ -1,12 +1,14 @@
 // The form for registering or editing a resource.
 
-import { Checkbox, Group, MultiSelect, NumberInput, Select, TextInput } from "@mantine/core";
+import { Alert, Checkbox, Group, MultiSelect, NumberInput, Select, Text, TextInput } from "@mantine/core";
 import { type UseFormReturnType, useForm } from "@mantine/form";
 import type { Schema } from "../api/client";
 import { useCan } from "../api/session";
 import { fixed, More, type Pairs, PairsField } from "../ui/fields";
 import { ApiForm, changed, closeDialog, openDialog, orNull, notify } from "../ui/form";
 import { Picker } from "../ui/picker";
+import { Untrusted } from "../ui/untrusted";
+import { HideToolsField } from "./hide-tools";
 import { AllowedPeopleField } from "./people";
 import { ToolListField } from "./tool-list";
 
@@ -19,6 +21,14 @@ export const PERSON_CLAIMS = {
   sub_id: "identity provider ID",
 } as const;
 export const FORMATS = { jwt: "Plain JWT", prefixed: "JWT prefixed with rai_live_ or rai_test_" } as const;
+
+/** Rules depend on a resource's existence, name, URL and tools, so changing those also requires `policies:write`. */
+export function useCanDefineResources(): boolean {
+  const can = useCan();
+  return can("resources:write") && can("policies:write");
+}
+
+const isMoved = (old: Resource, identifier: string) => identifier !== old.identifier;
 
 const valuesOf = (resource?: Resource) => ({
   identifier: resource?.identifier ?? "",
@@ -49,15 +59,22 @@ const bodyOf = (values: Values) => ({
 export const registerResource = (onDone: (resource: Resource) => void) =>
   openDialog("Register a resource", <ResourceForm onDone={onDone} />, { size: "lg" });
 
-export const editResource = (resource: Resource) =>
-  openDialog(
-    "Edit resource",
-    <ResourceForm resource={resource} onDone={() => notify("The change applies to new tokens and calls.")} />,
-    { size: "lg" },
+function reportEdit(old: Resource, { identifier }: Resource) {
+  notify(
+    isMoved(old, identifier)
+      ? "Resource moved. All earlier tokens, grants and approvals for both URLs are revoked."
+      : "The change applies to new tokens and calls.",
   );
+}
+
+export const editResource = (resource: Resource) =>
+  openDialog("Edit resource", <ResourceForm resource={resource} onDone={(saved) => reportEdit(resource, saved)} />, {
+    size: "lg",
+  });
 
 function ResourceForm({ resource, onDone }: { resource?: Resource; onDone: (resource: Resource) => void }) {
   const form = useForm({ initialValues: valuesOf(resource) });
+  const canDefine = useCanDefineResources();
   const names = new Set(form.values.scopes.map(([name]) => name).filter(Boolean));
   return (
     <ApiForm<Values, Resource>
@@ -76,15 +93,28 @@ function ResourceForm({ resource, onDone }: { resource?: Resource; onDone: (reso
         onDone(result);
       }}
     >
-      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
+      {!canDefine && (
+        <Text c="dimmed">Changing its name, URL or tools also requires the policies:write permission.</Text>
+      )}
+      <TextInput
+        label="Name"
+        required
+        data-autofocus
+        {...fixed(!canDefine)}
+        description="Rules refer to it by this name, which must be unique in the environment."
+        {...form.getInputProps("name")}
+      />
       <TextInput
         label="URL"
         required
-        {...fixed(Boolean(resource))}
+        {...fixed(!canDefine)}
         placeholder="https://files.example.com/mcp"
-        description="The exact URL that clients call. It cannot be changed later."
+        description={`The exact URL that clients call.${resource ? "" : " Earlier tokens and approvals for it are revoked."}`}
         {...form.getInputProps("identifier")}
       />
+      {resource && isMoved(resource, form.values.identifier) && (
+        <MoveConfirmation key={form.values.identifier} from={resource.identifier} to={form.values.identifier} />
+      )}
       <PairsField
         label="Scopes"
         description="People see each scope's description on the consent page."
@@ -97,12 +127,27 @@ function ResourceForm({ resource, onDone }: { resource?: Resource; onDone: (reso
         data={[...new Set([...names, ...form.values.default_scope])]}
         {...form.getInputProps("default_scope")}
       />
-      <ToolListField scopes={[...names]} errors={form.errors} {...form.getInputProps("tools")} />
+      {canDefine ? (
+        <ToolListField scopes={[...names]} errors={form.errors} {...form.getInputProps("tools")} />
+      ) : (
+        resource?.tools && <HideToolsField saved={resource.tools} {...form.getInputProps("tools")} />
+      )}
       <AllowedPeopleField {...form.getInputProps("allowed_people")} />
       <More form={form} fields={["agent_id", "token_ttl", "token_format", "person_claims", "documentation"]}>
         <AdvancedFields form={form} />
       </More>
     </ApiForm>
+  );
+}
+
+/** The browser submits the form only if the box is checked. */
+function MoveConfirmation({ from, to }: { from: string; to: string }) {
+  return (
+    <Alert color="red" role="note" title="Moving a resource revokes access">
+      All tokens, grants and approvals for <Untrusted text={from} /> and <Untrusted text={to} /> are revoked, so people
+      must reconnect their hosts. The resource keeps its rules and budgets.
+      <Checkbox mt="sm" label="Move it and revoke them" required />
+    </Alert>
   );
 }
 

@@ -93,7 +93,7 @@ export function ToolListField({ scopes, value = null, onChange, error, errors }:
         justify="start"
         aria-expanded={false}
         leftSection={<IconChevronRight size={14} />}
-        rightSection={<span className="dimmed mono">{tool.scope}</span>}
+        rightSection={<span className="dimmed mono">{tool.hidden ? "hidden" : tool.scope}</span>}
         onClick={() => open(index)}
       >
         {tool.name || "Unnamed tool"}
@@ -106,6 +106,7 @@ export function ToolListField({ scopes, value = null, onChange, error, errors }:
         description="Calls to any other tool are then denied."
         checked={value !== null}
         onChange={({ target }) => change(target.checked ? [blank] : null)}
+        error={value === null && error}
       />
       {value && (
         <RowsField label="Tools" value={value} onChange={change} blank={blank} error={!errorAt("tools[") && error}>

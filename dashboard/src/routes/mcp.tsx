@@ -4,11 +4,10 @@ import { Button, Group, Text } from "@mantine/core";
 import { IconCheck } from "@tabler/icons-react";
 import { createFileRoute } from "@tanstack/react-router";
 import { useGet } from "../api/hooks";
-import { useCan } from "../api/session";
 import { GatewaySteps } from "../mcp/gateway";
 import { EXAMPLE, hosts } from "../mcp/snippets";
 import { Connect, Protect, SignIn, Step } from "../mcp/steps";
-import { registerResource, type Resource } from "../resources/form";
+import { registerResource, type Resource, useCanDefineResources } from "../resources/form";
 import { AllowedPeople } from "../resources/people";
 import { Untrusted } from "../ui/untrusted";
 import { Loaded } from "../ui/loaded";
@@ -102,7 +101,7 @@ function Register({ resource }: { resource?: Resource }) {
             onChange={choose}
           />
         )}
-        {useCan()("resources:write") && (
+        {useCanDefineResources() && (
           <Button variant={resource ? "default" : "filled"} onClick={() => registerResource(({ id }) => choose(id))}>
             Register {resource ? "another" : "a"} server
           </Button>

@@ -3,9 +3,8 @@
 import { Button } from "@mantine/core";
 import { IconServer } from "@tabler/icons-react";
 import { createFileRoute, useNavigate } from "@tanstack/react-router";
-import { useCan } from "../api/session";
 import { ResourceMenu } from "../resources/actions";
-import { registerResource, type Resource } from "../resources/form";
+import { registerResource, type Resource, useCanDefineResources } from "../resources/form";
 import { useCounts } from "../stats/stats";
 import { curl, Empty } from "../ui/empty";
 import { Untrusted } from "../ui/untrusted";
@@ -37,7 +36,7 @@ function Resources() {
     { title: "Registered", end: true, cell: (it) => <Time at={it.created_at} /> },
     { title: "", cell: (it) => <ResourceMenu resource={it} inRow /> },
   ];
-  const action = useCan()("resources:write") && <Button onClick={register}>Register a resource</Button>;
+  const action = useCanDefineResources() && <Button onClick={register}>Register a resource</Button>;
   return (
     <Page
       title="Resources"
