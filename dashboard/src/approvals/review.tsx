@@ -61,7 +61,10 @@ export function useReviewEligibility({ request, requirements, waiting_for, asked
   const canHelp = reasons.includes(false);
   const blockers: [boolean, string][] = [
     [stale, "The agent changed after making this request, so the request is stale. The agent must send a new one."],
-    [!canHelp && reviews.some(({ by }) => by === me), `Your review is recorded. It is still waiting for ${waiting_for}.`],
+    [
+      !canHelp && reviews.some(({ by }) => by === me),
+      `Your review is recorded. It is still waiting for ${waiting_for}.`,
+    ],
     [!canHelp, [...new Set(reasons)].join(" ")],
   ];
 

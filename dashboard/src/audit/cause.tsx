@@ -34,7 +34,8 @@ function rulesAt(event: AuditEvent, side: "from" | "to") {
  */
 async function rulesOf(id: string, seq: number, log: Log, canRead: boolean) {
   const deleted = (error: unknown) => (hasStatus(error, 404) ? null : Promise.reject(error));
-  const now = canRead ? await get("/v1/policies/{id}", { path: { id } }).catch(deleted) : undefined;
+  const saved = canRead ? await get("/v1/policies/{id}", { path: { id } }).catch(deleted) : undefined;
+  const now = saved && ({ ...saved, rules: (await latestRulesOf(id, log)) ?? saved.rules } as Policy);
   const query = {
     ...log,
     about: id,
@@ -51,13 +52,19 @@ async function rulesOf(id: string, seq: number, log: Log, canRead: boolean) {
   return { past: later ?? (after.has_more ? undefined : now?.rules), now, oldName: name };
 }
 
+/** Returns a policy's latest rules in the log. Unlike the policy itself, events refer to resources by ID. */
+async function latestRulesOf(id: string, log: Log) {
+  const query = { ...log, about: id, event: "policy.created,policy.updated", order: "desc", limit: 20 } as const;
+  const { data } = await get("/v1/audit", { query });
+  return data.map((event) => rulesAt(event, "to")).find(Boolean);
+}
+
 /** How to describe a policy denial, by the deciding rule's effect. */
 const DENIALS: Record<Effect, string> = {
   deny: "denied this request.",
   allow: "decided this request.",
   throttle: "denied this request because it matched more throttles than one request may.",
-  require_approval:
-    "requires an approval this request could not get: either nobody could confirm it, or other rules require a different approval.",
+  require_approval: "requires confirmation by the person the agent is acting for, but this request had no such person.",
 };
 
 function verdictOf(event: Stopped, rule: Rule | undefined): string {

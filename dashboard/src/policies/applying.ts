@@ -1,5 +1,5 @@
 // Finds the call rules that can apply to a resource or to one of its tools. Mirrors the server's matching
-// for display, except for unusual spellings of a URL.
+// for display.
 
 import type { Schema } from "../api/client";
 import type { Policy, Rule } from "./rules";
@@ -21,30 +21,38 @@ function matches(pattern: string, text: string): boolean {
   return text.startsWith(first) && text.slice(end).endsWith(last);
 }
 
-/** Returns the normal form of a target or target pattern. Some browsers escape a `*` in the host. */
+/** Returns the normal form of a target. */
 export function normalized(target: string): string {
   const url = URL.parse(target);
-  return url?.host ? url.href.replaceAll("%2A", "*").replace(/^([^/]*\/\/[^/]*)\/$/, "$1") : target;
+  return url?.host ? url.href.replace(/^([^/]*\/\/[^/]*)\/$/, "$1") : target;
 }
 
-function isAt({ target_services }: Rule, identifier: string): boolean {
-  const url = normalized(identifier);
-  // `https://host/*` includes `https://host`, and `https://host:*` includes the default port.
-  const forms = URL.parse(url)?.origin === url ? [url, `${url}/`] : [url];
-  const patterns = target_services?.flatMap((it) => [it, normalized(it), it.replace(/:\*$/, "/*").replace(":*/", "/")]);
-  return patterns?.some((pattern) => forms.some((form) => matches(pattern, form))) ?? true;
+/** Returns whether a rule covers `resource`, by naming it or by naming none. */
+export function isForResource({ resources }: Rule, { id, name }: Schema<"Resource">): boolean {
+  return resources?.some((reference) => reference === id || reference.toLowerCase() === name.toLowerCase()) ?? true;
 }
 
-/** Returns whether a call rule can apply to a tool. Its agents, scopes and condition may still rule out a call. */
-export const isForTool = ({ tools = [], except_tools }: Rule, name: string) =>
-  Boolean(tools?.some((it) => matches(it.toLowerCase(), name.toLowerCase()))) &&
-  !except_tools?.some((it) => matches(it, name));
+/** A tool has a `scope` only if its resource lists it. */
+export type CalledTool = { name: string; scope?: string };
+
+/** Returns whether a call rule can apply to a tool. Its agents and condition may still rule out a call. */
+export function isForTool({ tools, except_tools, except_scopes }: Rule, { name, scope }: CalledTool): boolean {
+  if (except_tools?.some((pattern) => matches(pattern, name))) return false;
+  if (scope && except_scopes?.some((pattern) => matches(pattern, scope))) return false;
+
+  return tools?.some((pattern) => matches(pattern.toLowerCase(), name.toLowerCase())) ?? false;
+}
+
+function isCallRuleAt(rule: Rule, resource: Schema<"Resource">): boolean {
+  if (!rule.tools || !isForResource(rule, resource)) return false;
+
+  return resource.tools?.some((tool) => isForTool(rule, tool)) ?? true;
+}
 
 /** Returns the active call rules that can apply at `resource`, and to one of its tools if it lists them. */
-export function callRulesAt({ identifier, tools }: Schema<"Resource">, policies: Policy[]): PlacedRule[] {
-  const applies = (rule: Rule) =>
-    rule.tools && isAt(rule, identifier) && (tools?.some(({ name }) => isForTool(rule, name)) ?? true);
+export function callRulesAt(resource: Schema<"Resource">, policies: Policy[]): PlacedRule[] {
   return policies
     .filter(({ is_active }) => is_active)
-    .flatMap((policy) => policy.rules.flatMap((rule, index) => (applies(rule) ? { policy, index, rule } : [])));
+    .flatMap((policy) => policy.rules.map((rule, index) => ({ policy, index, rule })))
+    .filter(({ rule }) => isCallRuleAt(rule, resource));
 }

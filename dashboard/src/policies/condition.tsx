@@ -60,9 +60,9 @@ const FIELDS = {
   },
 };
 
-/** Locates an error of the form "line 1, column 6: …". Any other error marks the whole condition. */
+/** Locates an error of the form "[is not valid. At ]line 1, column 6: …". Any other marks the whole condition. */
 function markOf(text: string, error: string): Mark {
-  const [, line, column, message] = error.match(/^line (\d+), column (\d+): (.*)/s) ?? [];
+  const [, line, column, message] = error.match(/^(?:is not valid\. At )?line (\d+), column (\d+): (.*)/s) ?? [];
   if (!message) return { from: 0, to: text.length, message: error };
   const lines = text.split("\n").slice(0, Number(line));
   const last = [...(lines.pop() ?? "")].slice(0, Number(column) - 1).join("");

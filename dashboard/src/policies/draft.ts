@@ -23,6 +23,8 @@ const RULE: Record<keyof Rule, Shape> = {
   name: "string",
   tools: ["string"],
   except_tools: ["string"],
+  except_scopes: ["string"],
+  resources: ["string"],
   scopes: ["string"],
   target_services: ["string"],
   agents: ["string"],

@@ -1,11 +1,12 @@
 // The policy editor. The form and YAML views share one draft, which the server validates, replays and simulates as it
 // changes.
 
-import { Button, SegmentedControl, Stack } from "@mantine/core";
+import { Button, SegmentedControl, Stack, Text } from "@mantine/core";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { type Action, fieldErrorsOf, type Schema } from "../api/client";
 import { useChange } from "../api/hooks";
+import { useCan } from "../api/session";
 import { Changes } from "../audit/changes";
 import { ActionMenu } from "../ui/actions";
 import { useUnsaved } from "../ui/dialog";
@@ -15,18 +16,29 @@ import { Columns, Page, Panel } from "../ui/page";
 import { below, type Change, type Draft, differences, draftOf, POLICY } from "./draft";
 import "./policies.css";
 import { PolicyForm } from "./policy-form";
-import { useDryRun } from "./queries";
+import { DRAFT_PATH, useDraftPlan } from "./queries";
 import { ReplayPanel } from "./replay";
 import type { Policy } from "./rules";
 import { DraftSimulator } from "./simulator";
 import { TemplateMenu } from "./templates";
-import { Warnings } from "./warnings";
+import { DraftWarnings } from "./warnings";
 import { fromYaml, toYaml, YamlField } from "./yaml";
 
-/** Returns the change that turns `base` into `draft`. `revision` guards against overwriting a concurrent edit. */
-function changeTo(draft: Draft, base: Policy | undefined, revision?: number): Change {
+/** Returns only the changed fields, because quotas admit an emergency denial only if nothing else is sent with it. */
+const patchOf = (base: Policy, draft: Draft) => changed(draftOf(base), draft) as Schema<"PatchPolicy">;
+
+/** Returns the change that turns `base` into `draft`, for a simulation or a replay. */
+function changeTo(draft: Draft, base: Policy | undefined): Change {
   if (!base) return { action: "create", policy: draft as Schema<"CreatePolicy"> };
-  return { action: "update", id: base.id, revision, policy: changed(draftOf(base), draft) as Schema<"PatchPolicy"> };
+  return { action: "update", id: base.id, policy: patchOf(base, draft) };
+}
+
+/** Returns the request that saves `draft`. It fails if someone has changed the policy since `base`. */
+function saveAction(draft: Draft, base: Policy | undefined): Action<Policy> {
+  if (!base) return (api) => api.POST("/v1/policies", { body: draft as Schema<"CreatePolicy"> });
+
+  const body = { ...patchOf(base, draft), revision: base.revision };
+  return (api) => api.PATCH("/v1/policies/{id}", { params: { path: { id: base.id } }, body });
 }
 
 /** Holds the draft, plus its text while the YAML view is open. `draft` is undefined if that text does not parse. */
@@ -53,28 +65,30 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
 
   // Names do not affect decisions. A fixed one avoids requests while the name is typed, and lets an unnamed draft be
   // replayed.
-  const changes = draft && [
-    changeTo({ ...draft, name: policy?.name ?? "this draft", description: policy?.description ?? null }, policy),
-  ];
-  const check = useDryRun(changes);
-  const save = useChange<Schema<"AppliedChanges">>();
+  const unnamed = draft && { ...draft, name: policy?.name ?? "this draft", description: policy?.description ?? null };
+  const changes = unnamed && [changeTo(unnamed, policy)];
+  const canCheck = useCan()("policies:read");
+  const check = useDraftPlan(canCheck ? unnamed : undefined, policy?.id);
+
+  const save = useChange<Policy>();
   const [sent, setSent] = useState<string>();
   const saveError = sent === JSON.stringify([draft, base]) ? save.error : null;
   const error = saveError ?? check.error;
-  const fieldErrors = below(fieldErrorsOf(error), "changes[0].policy.");
+  const fieldErrors = below(fieldErrorsOf(error), saveError ? "" : `configuration.${DRAFT_PATH}`);
   const isInPlace =
     fieldErrors.length > 0 &&
     (text !== undefined || fieldErrors.every(({ field }) => !/^rules(\[\d+\])?$/.test(field)));
 
   const navigate = useNavigate();
-  const action: Action<Schema<"AppliedChanges">> = (api) =>
-    api.POST("/v1/policies/apply", { body: { changes: draft ? [changeTo(draft, base, base?.revision)] : [] } });
+  const action = draft && saveAction(draft, base);
   const submit = () => {
+    if (!action) return;
+
     setSent(JSON.stringify([draft, base]));
     save.mutate(action, {
-      onSuccess({ changes: [saved] }) {
-        notify(draft?.is_active ? "Policy saved. It now applies on every node." : "Policy saved as inactive.");
-        void navigate({ to: "/policies/$id", params: { id: saved?.id ?? "" }, ignoreBlocker: true });
+      onSuccess({ id, is_active }) {
+        notify(is_active ? "Policy saved. It now applies on every node." : "Policy saved as inactive.");
+        void navigate({ to: "/policies/$id", params: { id }, ignoreBlocker: true });
       },
     });
   };
@@ -91,7 +105,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
       <Button onClick={submit} loading={save.isPending} disabled={!draft || (base && !isDirty)}>
         {base ? "Save changes" : "Create policy"}
       </Button>
-      <ActionMenu of="the draft" items={[]} json={draft} read={draft && action} />
+      <ActionMenu of="the draft" items={[]} json={draft} read={action} />
     </>
   );
   const trials = { changes, isValid: check.isSuccess, isInvalid: !draft || check.isError };
@@ -113,11 +127,15 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
       )}
       <Columns
         aside={
-          <div className="trials">
-            <Warnings warnings={check.data?.warnings} />
-            <ReplayPanel {...trials} />
-            <DraftSimulator {...trials} rule={draft?.rules[0]} />
-          </div>
+          canCheck ? (
+            <div className="trials">
+              <DraftWarnings warnings={check.data?.warnings} />
+              <ReplayPanel {...trials} />
+              <DraftSimulator {...trials} rule={draft?.rules[0]} />
+            </div>
+          ) : (
+            <Text c="dimmed">Checking a draft before you save it requires the policies:read permission.</Text>
+          )
         }
       >
         {text === undefined ? (

@@ -2,12 +2,11 @@
 
 import { Checkbox, NumberInput, Select, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
-import { EVERY, useAll } from "../api/hooks";
-import { useCan } from "../api/session";
 import { amount, budgetUnit } from "../resources/units";
 import { visible } from "../ui/untrusted";
 import { ExpressionField } from "./condition";
 import { Pairs, SecondsField, StringListField, unlessEmpty } from "./fields";
+import { useResources } from "./resources";
 import type { Effect, Rule } from "./rules";
 
 /** A rule, a setter for its fields, and the server's error for each field. */
@@ -41,9 +40,7 @@ const Message = ({ rule, set, error }: Fields) => (
 
 /** Says what a budget's limit amounts to, if its cost has a unit. */
 function LimitInUnit({ rule }: { rule: Rule }) {
-  const enabled = useCan()("resources:read");
-  const resources = useAll("/v1/resources", { enabled, every: EVERY.never, extra: "the budget's unit" }).data?.data;
-  const unit = budgetUnit(rule, resources ?? []);
+  const unit = budgetUnit(rule, useResources());
   if (!unit || typeof rule.limit !== "number") return null;
   return (
     <Text c="dimmed" size="xs">

@@ -1,17 +1,13 @@
-// Fields shared by rules and simulated requests: scopes, target services, tools and durations.
+// Fields shared by rules and simulated requests: scopes, resources, tools and durations.
 
 import { Group, NumberInput, Radio, Select, SimpleGrid, TagsInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
-import { EVERY, useAll } from "../api/hooks";
-import { useCan } from "../api/session";
+import type { Schema } from "../api/client";
 import { filterOptions } from "../ui/matching";
+import { useResources } from "./resources";
 import type { Stage } from "./rules";
 
-/** Returns registered resources to suggest. The fields accept any text, so they also work without suggestions. */
-function useResources() {
-  const enabled = useCan()("resources:read");
-  return useAll("/v1/resources", { enabled, every: EVERY.never, extra: "the suggested resources" }).data?.data ?? [];
-}
+type Resource = Schema<"Resource">;
 
 /** A case-sensitive list of strings. */
 export function StringListField({ placeholder, ...props }: TagsInput.Props) {
@@ -28,26 +24,27 @@ export function StringListField({ placeholder, ...props }: TagsInput.Props) {
   );
 }
 
-export function ScopesField(props: TagsInput.Props) {
-  const scopes = useResources().flatMap((resource) => resource.scopes.map(({ name }) => name));
+type SuggestingProps = TagsInput.Props & { resources: Resource[] };
+
+/** Suggests the scopes of `resources`. */
+export function ScopesField({ resources, ...props }: SuggestingProps) {
+  const scopes = resources.flatMap((resource) => resource.scopes.map(({ name }) => name));
   return <StringListField label="Scopes" data={[...new Set(scopes)]} splitChars={[",", " "]} {...props} />;
 }
 
-export function TargetServicesField(props: TagsInput.Props) {
-  return (
-    <StringListField label="Target services" data={useResources().map(({ identifier }) => identifier)} {...props} />
-  );
+/** A list of resource names, which can contain commas. */
+export function ResourcesField(props: TagsInput.Props) {
+  const names = useResources().map(({ name }) => name);
+  return <StringListField label="Resources" data={names} splitChars={[]} {...props} />;
 }
 
-/** Returns the tools of the resources at `targets`, or of all resources if none of them is registered. */
-export function useToolNames(targets: string[]) {
-  const all = useResources();
-  const named = all.filter(({ identifier }) => targets.includes(identifier));
-  return [...new Set((named.length ? named : all).flatMap(({ tools }) => tools?.map(({ name }) => name) ?? []))];
-}
+export const toolNames = (resources: Resource[]) => [
+  ...new Set(resources.flatMap(({ tools }) => tools?.map(({ name }) => name) ?? [])),
+];
 
-export function ToolsField({ targets, ...props }: TagsInput.Props & { targets: string[] }) {
-  return <StringListField data={useToolNames(targets)} splitChars={[",", " "]} {...props} />;
+/** Suggests the tools of `resources`. */
+export function ToolsField({ resources, ...props }: SuggestingProps) {
+  return <StringListField data={toolNames(resources)} splitChars={[",", " "]} {...props} />;
 }
 
 type StageProps = { label: string; value: Stage; onChange: (stage: Stage) => void };

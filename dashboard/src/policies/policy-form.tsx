@@ -13,9 +13,9 @@ const FORMS_MAX = 2;
 
 type Props = { draft: Draft; onChange: (draft: Draft) => void; fieldErrors: FieldError[] };
 
-/** Returns a new rule. After a call rule, it starts with the same tools and targets. */
+/** Returns a new rule. After a call rule, it starts with the same tools and resources. */
 function ruleAfter(last?: Rule): Rule {
-  return { effect: "deny", ...(last?.tools && { tools: last.tools, target_services: last.target_services }) };
+  return { effect: "deny", ...(last?.tools && { tools: last.tools, resources: last.resources }) };
 }
 
 export function PolicyForm({ draft, onChange, fieldErrors }: Props) {

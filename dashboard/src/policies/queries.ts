@@ -2,9 +2,9 @@
 
 import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
-import { type Action, send } from "../api/client";
+import { type Action, type Schema, send } from "../api/client";
 import { EVERY, getAll } from "../api/hooks";
-import type { Change } from "./draft";
+import type { Draft } from "./draft";
 import { inOrder } from "./rules";
 
 async function allPolicies() {
@@ -37,11 +37,19 @@ export function useDebouncedQuery<Body, Result>(
   });
 }
 
-/** Validates changes on the server without applying them. */
-export const useDryRun = (changes: Change[] | undefined) =>
-  useDebouncedQuery(
-    "dry run",
-    changes && { changes, dry_run: true },
+/** The draft's path in the plan's warnings. Errors also start with `configuration.`. */
+export const DRAFT_PATH = "policies[0].";
+
+/** A plan matches an entry without an ID by name, so a new policy needs a name that no saved policy has. */
+const UNUSED_NAME = `Draft ${crypto.getRandomValues(new Uint32Array(2)).join("-")}`;
+
+/** Checks a draft by planning a configuration that lists only it. `id` is the policy that the draft would replace. */
+export function useDraftPlan(draft: Draft | undefined, id: string | undefined) {
+  const entry = draft && ({ ...draft, id, name: id ? draft.name : UNUSED_NAME } as Schema<"ConfiguredPolicy">);
+  return useDebouncedQuery(
+    "draft plan",
+    entry && { configuration: { policies: [entry] } },
     300,
-    (request) => (api) => api.POST("/v1/policies/apply", request),
+    (request) => (api) => api.POST("/v1/configuration/plan", request),
   );
+}

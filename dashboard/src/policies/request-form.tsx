@@ -9,8 +9,10 @@ import { ROLES } from "../people/roles";
 import { ExpandButton, JsonField } from "../ui/fields";
 import { MultiPicker, Picker, TargetField } from "../ui/picker";
 import { filterOptions } from "../ui/matching";
+import { normalized } from "./applying";
 import { below, type FieldError, errorFor } from "./draft";
-import { ScopesField, SecondsField, StageField, StringListField, unlessEmpty, useToolNames } from "./fields";
+import { ScopesField, SecondsField, StageField, StringListField, toolNames, unlessEmpty } from "./fields";
+import { useResources } from "./resources";
 import type { Stage } from "./rules";
 
 type Call = { tool: string; arguments: string };
@@ -33,12 +35,20 @@ const SOURCES: Record<NonNullable<Request["source"]>, string> = {
 type Props = { request: Request; onChange: (request: Request) => void; fieldErrors: FieldError[] };
 type Fields = { request: Request; set: (fields: Request) => void; error: (field: string) => string | undefined };
 
+/** Returns the resource at `target`, or all resources if there is none. */
+function useTargeted(target: Request["target_service"]) {
+  const all = useResources();
+  const targeted = all.filter(({ identifier }) => normalized(identifier) === normalized(target ?? ""));
+  return targeted.length ? targeted : all;
+}
+
 export function RequestForm({ request, onChange, fieldErrors }: Props) {
   const set = (fields: Request) => onChange({ ...request, ...fields });
   // An error can be about one argument, such as `call.arguments.cents`.
   const error = (field: string) => errorFor(fieldErrors, field) ?? below(fieldErrors, `${field}.`)[0]?.message;
   const [isOpened, open] = useState(() => Boolean(request.ttl ?? request.intent));
   const { agent_id, scope, target_service, person, call } = request;
+  const resources = useTargeted(target_service);
   const fields = { request, set, error };
   const choose = (stage: Stage) =>
     onChange({
@@ -60,16 +70,17 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
         error={error("agent_id")}
       />
       <TargetField
-        label="Target service"
-        placeholder={call ? "The resource that runs the tool" : "Any service"}
+        label={call ? "Resource" : "Target service"}
+        placeholder={call ? "The URL of a registered resource" : "Any service"}
         value={target_service ?? ""}
         onChange={(it) => set({ target_service: it || undefined })}
         error={error("target_service")}
       />
-      {call && <CallFields call={call} {...fields} />}
+      {call && <CallFields call={call} tools={toolNames(resources)} {...fields} />}
       <ScopesField
         label={call ? "Required scopes" : "Requested scopes"}
         placeholder={call ? "The tool's own, if the resource lists it" : "Such as db.write"}
+        resources={resources}
         value={scope ?? []}
         onChange={(scope) => set({ scope })}
         error={error("scope")}
@@ -94,14 +105,14 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
   );
 }
 
-function CallFields({ call, request: { target_service }, set, error }: Fields & { call: Call }) {
+function CallFields({ call, tools, set, error }: Fields & { call: Call; tools: string[] }) {
   return (
     <>
       <Autocomplete
         filter={filterOptions}
         label="Tool"
         placeholder="Such as refund"
-        data={useToolNames([target_service ?? ""])}
+        data={tools}
         value={call.tool}
         onChange={(tool) => set({ call: { ...call, tool } })}
         error={error("call.tool")}
@@ -153,7 +164,7 @@ const TokenFields = ({ request, set, error }: Fields) => (
     />
     <Textarea
       label="Authorization details"
-      placeholder='[{"type": "refund", "cents": 500}]'
+      placeholder='[{"type": "refund", "arguments": {"cents": 500}}]'
       value={request.details ?? ""}
       onChange={({ target }) => set({ details: target.value })}
       error={error("authorization_details")}

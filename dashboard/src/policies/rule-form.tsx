@@ -10,20 +10,15 @@ import { MultiPicker } from "../ui/picker";
 import { ExpressionField } from "./condition";
 import { type FieldError, errorFor } from "./draft";
 import { type Fields, OWN_FIELDS } from "./effects";
-import {
-  Pairs,
-  ScopesField,
-  StageField,
-  TargetServicesField,
-  StringListField,
-  ToolsField,
-  unlessEmpty,
-} from "./fields";
+import { Pairs, ResourcesField, ScopesField, StageField, StringListField, ToolsField, unlessEmpty } from "./fields";
+import { useResourcesOf } from "./resources";
 import { EFFECT_OF, type Effect, type Rule, ruleName, STAGE_OF, type Stage, stageOf } from "./rules";
 import { RuleBadge, RuleSentence } from "./sentence";
 
 type ListField =
   | "except_tools"
+  | "except_scopes"
+  | "resources"
   | "scopes"
   | "target_services"
   | "owners"
@@ -96,6 +91,7 @@ export function RuleForm({ index, rule, onChange, fieldErrors, menu, fold }: Pro
       {isOpen && (
         <Stack gap="sm">
           <StageField label="Applies to" value={stage} onChange={(chosen) => onChange(withStage(rule, chosen))} />
+          <OtherStageErrors {...fields} />
           {stage === "call" && <CallSelectors {...fields} />}
           <SegmentedControl
             aria-label="Effect"
@@ -124,6 +120,17 @@ const listProps = ({ rule, set, error }: Fields, field: ListField) => ({
   error: error(field),
 });
 
+/** Shows errors about fields that came from the YAML view, and that this stage's form does not have. */
+function OtherStageErrors({ rule, error }: Fields) {
+  return Object.entries(STAGE_OF)
+    .filter(([field, stage]) => stage !== stageOf(rule) && error(field))
+    .map(([field]) => (
+      <Input.Error key={field}>
+        Remove {field} in the YAML view. It {error(field)}
+      </Input.Error>
+    ));
+}
+
 const Condition = ({ rule, set, error }: Fields) => (
   <ExpressionField
     kind={stageOf(rule)}
@@ -133,24 +140,25 @@ const Condition = ({ rule, set, error }: Fields) => (
   />
 );
 
-/** A call rule's resource, tools and condition. They come first, because a template leaves them for the user to fill in. */
+/** A call rule's resources, tools and condition. They come first, because a template may leave them to the user. */
 function CallSelectors(fields: Fields) {
   const { rule, set, error } = fields;
-  const targets = rule.target_services ?? [];
-  const needsTarget = Boolean(error("target_services")) && !targets.length;
+  const resources = useResourcesOf(rule);
+  const needsResource = Boolean(error("resources")) && !rule.resources?.length;
   return (
     <>
-      <TargetServicesField
-        placeholder={needsTarget ? "Choose one" : "Every service"}
-        {...listProps(fields, "target_services")}
-        {...(needsTarget && { error: "Name the resource that runs these tools." })}
-      />
       <Pairs>
+        <ResourcesField
+          placeholder={needsResource ? "Choose one" : "Every resource"}
+          description="The rule follows them when they are renamed or moved."
+          {...listProps(fields, "resources")}
+          {...(needsResource && { error: "Name the resource that runs these tools." })}
+        />
         <ToolsField
           label="Tools"
           placeholder="Every tool"
-          description="In any list, * matches any text, as in delete_*"
-          targets={targets}
+          description="A * matches any text, as in delete_*"
+          resources={resources}
           value={String(rule.tools) === "*" ? [] : (rule.tools ?? [])}
           onChange={(all) => set({ tools: unlessEmpty(all) ?? ["*"] })}
           error={error("tools")}
@@ -158,11 +166,35 @@ function CallSelectors(fields: Fields) {
         <ToolsField
           label="Except these tools"
           placeholder="No exceptions"
-          targets={targets}
+          resources={resources}
           {...listProps(fields, "except_tools")}
+        />
+        <ScopesField
+          label="Except tools with these scopes"
+          placeholder="No exceptions"
+          resources={resources}
+          {...listProps(fields, "except_scopes")}
         />
       </Pairs>
       <Condition {...fields} />
+    </>
+  );
+}
+
+function TokenSelectors(fields: Fields) {
+  return (
+    <>
+      <ScopesField
+        placeholder="Every scope"
+        description="A * matches any text, as in db.*"
+        resources={useResourcesOf(fields.rule)}
+        {...listProps(fields, "scopes")}
+      />
+      <ResourcesField
+        placeholder="Every service"
+        description="The rule follows them when they are renamed or moved."
+        {...listProps(fields, "resources")}
+      />
     </>
   );
 }
@@ -176,19 +208,14 @@ function Selectors(fields: Fields) {
   const [isOpened, open] = useState(false);
   const hasAdvanced =
     named.length > 0 ||
-    [rule.model_providers, rule.model_names, rule.frameworks, rule.groups, rule.signed].some(
+    [rule.target_services, rule.model_providers, rule.model_names, rule.frameworks, rule.groups, rule.signed].some(
       (it) => (it ?? null) !== null,
     );
   const list = (field: ListField) => listProps(fields, field);
   return (
     <>
       <Pairs>
-        <ScopesField
-          placeholder="Every scope"
-          description={!rule.tools && "In any list, * matches any text, as in db.*"}
-          {...list("scopes")}
-        />
-        {!rule.tools && <TargetServicesField placeholder="Every service" {...list("target_services")} />}
+        {!rule.tools && <TokenSelectors {...fields} />}
         {canPick && (
           <MultiPicker
             kind="agent"
@@ -221,6 +248,13 @@ function Selectors(fields: Fields) {
             <StringListField label="Model providers" placeholder="Every provider" {...list("model_providers")} />
             <StringListField label="Models" placeholder="Every model" {...list("model_names")} />
             <StringListField label="Frameworks" placeholder="Every framework" {...list("frameworks")} />
+            {!rule.tools && (
+              <StringListField
+                label="Target services"
+                placeholder="Such as https://*.example.com"
+                {...list("target_services")}
+              />
+            )}
             {!rule.tools && (
               <Select
                 label="Signature"

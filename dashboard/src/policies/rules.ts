@@ -17,12 +17,6 @@ export const stageOf = ({ tools }: Rule): Stage => (tools ? "call" : "token");
 
 export const hasStage = ({ rules }: Policy, stage: Stage) => rules.some((rule) => stageOf(rule) === stage);
 
-/** Returns the tool and target with which to start simulating a call rule. Patterns are left for the user to fill in. */
-export function sampleCallOf(rule?: Rule) {
-  const exact = (patterns?: string[] | null) => patterns?.find((it) => !it.includes("*"));
-  return rule?.tools ? { tool: exact(rule.tools) ?? "", target_service: exact(rule.target_services) } : {};
-}
-
 /** Fields that are common to all effects. */
 export type Selector = Exclude<keyof Schema<"DenyRule">, "effect">;
 
@@ -46,7 +40,10 @@ export const EFFECT_OF: Record<Exclude<keyof Rule, Selector | "effect">, Effect>
 export const STAGE_OF: Partial<Record<keyof Rule, Stage>> = {
   tools: "call",
   except_tools: "call",
+  except_scopes: "call",
   cost: "call",
+  scopes: "token",
+  target_services: "token",
   signed: "token",
   single_use: "token",
 };

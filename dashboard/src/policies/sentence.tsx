@@ -30,7 +30,8 @@ const bold = (text: string) =>
       <Untrusted text={text || "(none)"} />
     </b>
   );
-const agent = (text: string) => (isId(text) ? <Name id={text} /> : bold(text));
+/** Events record a resource by its ID. */
+const named = (text: string) => (isId(text) ? <Name id={text} /> : bold(text));
 const service = (text: string) => (text.includes("*") || text === "any" ? code(text) : <Target target={text} />);
 
 /** Returns "a, b or c". */
@@ -54,7 +55,8 @@ function inWords(condition: string) {
 function shown({ value, path, format }: Field): ReactNode {
   if (format === "cel") return inWords(String(value).trim()) ?? code(String(value).replace(/\s*\n\s*/g, " "));
   if (format === "name") return bold(String(value));
-  const show = format === "patterns" ? code : ({ agents: agent, target_services: service }[path] ?? bold);
+  const show =
+    format === "patterns" ? code : ({ agents: named, resources: named, target_services: service }[path] ?? bold);
   return either(value as string[], show);
 }
 

@@ -16,7 +16,8 @@ import { RuleLink } from "./origin";
 import { useDebouncedQuery, usePolicies } from "./queries";
 import type { DraftChanges } from "./replay";
 import { type Request, RequestForm } from "./request-form";
-import { type Effect, type Policy, type Rule, ruleName, sampleCallOf } from "./rules";
+import { useSampleCall } from "./resources";
+import { type Effect, type Policy, type Rule, ruleName } from "./rules";
 import { RuleBadge, RuleSentence } from "./sentence";
 
 const MATCHES_SHOWN = 50;
@@ -163,7 +164,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
 
 /** Until the user fills it in, the form follows the draft's first `rule`. */
 export function DraftSimulator({ changes, isValid, isInvalid, rule }: DraftChanges & { rule?: Rule }) {
-  const { tool, target_service } = sampleCallOf(rule);
+  const { tool, target_service } = useSampleCall(rule);
   const [edited, setRequest] = useState<Request>();
   const request = edited ?? { target_service, call: tool === undefined ? undefined : { tool, arguments: "" } };
   const simulated = useSimulation(request, changes, !isValid);

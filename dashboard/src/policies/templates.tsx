@@ -3,49 +3,11 @@
 import { Button, Menu, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { IconChevronDown } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
-import type { Draft } from "./draft";
-import type { Rule } from "./rules";
+import type { Schema } from "../api/client";
+import { callTemplates, type Template } from "./call-templates";
 import { RuleBadge, RuleSentence } from "./sentence";
 
-type Template = Pick<Draft, "name"> & { rules: [Rule] };
-
-/** Each names a target. The server rejects the empty list, so the policy cannot be saved until one is chosen. */
-const FOR_CALLS: Record<string, Template> = {
-  "approve-tool": {
-    name: "Approve a tool",
-    rules: [{ effect: "require_approval", tools: ["delete_file"], target_services: [] }],
-  },
-  "approve-amount": {
-    name: "Approve above an amount",
-    rules: [
-      {
-        effect: "require_approval",
-        tools: ["refund"],
-        target_services: [],
-        condition: "call.arguments.cents < 0 || call.arguments.cents > 10000",
-      },
-    ],
-  },
-  budget: {
-    name: "Daily budget",
-    rules: [
-      {
-        effect: "throttle",
-        name: "daily-budget",
-        tools: ["refund"],
-        target_services: [],
-        cost: "call.arguments.cents",
-        limit: 50_000,
-        window_seconds: 86_400,
-        per: "agent",
-      },
-    ],
-  },
-  "only-tools": {
-    name: "Allow only these tools",
-    rules: [{ effect: "deny", tools: ["*"], except_tools: ["search", "read_file"], target_services: [] }],
-  },
-};
+type Resource = Schema<"Resource">;
 
 const FOR_TOKENS: Record<string, Template> = {
   approval: {
@@ -65,15 +27,9 @@ const FOR_TOKENS: Record<string, Template> = {
   },
 };
 
-const TEMPLATES = { ...FOR_CALLS, ...FOR_TOKENS };
-
-/** Returns the template with this key, if there is one. Its call rule applies at `target`. */
-export function templateOf(key: string, target?: string): Template | undefined {
-  const template = TEMPLATES[key];
-  const rule = template?.rules[0];
-  return rule?.tools && target
-    ? ({ ...template, rules: [{ ...rule, target_services: [target] }] } as Template)
-    : template;
+/** Returns the template with this key, if there is one. Its call rule applies at `resource`. */
+export function templateOf(key: string, resource?: Resource): Template | undefined {
+  return callTemplates(resource)[key] ?? FOR_TOKENS[key];
 }
 
 function Cards({ title, templates }: { title: string; templates: Record<string, Template> }) {
@@ -99,18 +55,21 @@ function Cards({ title, templates }: { title: string; templates: Record<string, 
 
 export const Templates = () => (
   <Stack component="section" aria-label="Templates">
-    <Cards title="For tool calls" templates={FOR_CALLS} />
+    <Cards title="For tool calls" templates={callTemplates()} />
     <Cards title="For token requests" templates={FOR_TOKENS} />
   </Stack>
 );
 
-/** With a `target`, offers only call rules for that resource. */
-export function TemplateMenu({ target }: { target?: string }) {
+/** With a `resource`, offers only call rules for it. */
+export function TemplateMenu({ resource }: { resource?: Resource }) {
+  const forCalls = callTemplates(resource);
+  if (!Object.keys(forCalls).length) return null;
+
   const items = (templates: Record<string, Template>) =>
     Object.entries(templates).map(([template, { name }]) => (
       <Menu.Item
         key={template}
-        renderRoot={(props) => <Link {...props} to="/policies/new" search={{ template, target_service: target }} />}
+        renderRoot={(props) => <Link {...props} to="/policies/new" search={{ template, resource: resource?.id }} />}
       >
         {name}
       </Menu.Item>
@@ -118,14 +77,14 @@ export function TemplateMenu({ target }: { target?: string }) {
   return (
     <Menu position="bottom-end">
       <Menu.Target>
-        <Button variant="default" size={target && "xs"} rightSection={<IconChevronDown size={14} />}>
-          {target ? "Add a rule" : "Templates"}
+        <Button variant="default" size={resource && "xs"} rightSection={<IconChevronDown size={14} />}>
+          {resource ? "Add a rule" : "Templates"}
         </Button>
       </Menu.Target>
       <Menu.Dropdown>
         <Menu.Label>Tool calls</Menu.Label>
-        {items(FOR_CALLS)}
-        {!target && (
+        {items(forCalls)}
+        {!resource && (
           <>
             <Menu.Label>Token requests</Menu.Label>
             {items(FOR_TOKENS)}

@@ -14,8 +14,6 @@ const SHARED = {
   "person.id": "string; absent if there is no person",
   "person.roles": "list",
   "person.groups": "list",
-  "request.scope": "list of requested scopes",
-  "request.target_service": "URL or name, or 'any'",
   "request.delegation.depth": "0 if not delegated",
   "request.delegation.subject": "ID the token acts for",
   "request.delegation.parent_agent": "ID of the delegating agent",
@@ -26,6 +24,8 @@ const SHARED = {
 export const VARIABLES: Record<Stage, Record<string, string>> = {
   token: {
     ...SHARED,
+    "request.scope": "list of requested scopes",
+    "request.target_service": "URL or name, or 'any'",
     "request.ttl": "lifetime in seconds",
     "request.intent": "the agent's stated intent",
     "request.has_call": "whether the token is for one call",

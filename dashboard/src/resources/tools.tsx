@@ -4,7 +4,7 @@ import { Button, Group } from "@mantine/core";
 import { useState } from "react";
 import { useAll } from "../api/hooks";
 import { useCan } from "../api/session";
-import { callRulesAt, isForTool, type PlacedRule } from "../policies/applying";
+import { type CalledTool, callRulesAt, isForTool, type PlacedRule } from "../policies/applying";
 import { RuleLink } from "../policies/origin";
 import { RuleBadge, RuleSentence } from "../policies/sentence";
 import { TemplateMenu } from "../policies/templates";
@@ -21,18 +21,15 @@ import type { Resource } from "./form";
 
 const TOOLS_SHOWN = 12;
 
-/** A listed tool, or one that only the audit log knows and so has no `scope`. */
-type Item = { name: string; scope?: string };
-
 const usePolicies = () => useAll("/v1/policies", { enabled: useCan()("policies:read") });
 
 /** Returns the tools that were called, busiest first, and then the other listed ones. */
-function itemsOf({ tools }: Resource, stats?: Stats): Item[] {
+function itemsOf({ tools }: Resource, stats?: Stats): CalledTool[] {
   const called = stats?.groups.map(({ key }) => ({ name: key })) ?? [];
   return [...new Map([...called, ...(tools ?? [])].map((it) => [it.name, it])).values()];
 }
 
-function Effects({ rules, tool }: { rules: PlacedRule[]; tool: string }) {
+function Effects({ rules, tool }: { rules: PlacedRule[]; tool: CalledTool }) {
   const own = new Map(rules.flatMap(({ rule }) => (isForTool(rule, tool) ? [[rule.effect, rule]] : [])));
   if (!own.size) return <span className="dimmed">None</span>;
   return (
@@ -49,7 +46,7 @@ function ToolTable({ resource, stats }: { resource: Resource; stats?: Stats }) {
   const [isAll, showAll] = useState(false);
   const items = itemsOf(resource, stats);
   const rules = policies && callRulesAt(resource, policies);
-  const columns: (Column<Item> | false)[] = [
+  const columns: (Column<CalledTool> | false)[] = [
     {
       title: "Tool",
       cell: ({ name, scope }) => (
@@ -60,7 +57,7 @@ function ToolTable({ resource, stats }: { resource: Resource; stats?: Stats }) {
         </Lead>
       ),
     },
-    rules !== undefined && { title: "Rules", cell: ({ name }) => <Effects rules={rules} tool={name} /> },
+    rules !== undefined && { title: "Rules", cell: (tool) => <Effects rules={rules} tool={tool} /> },
     ...(stats ? countColumns(stats) : []),
   ];
   if (!items.length) return <Nothing>{stats ? "No tool was called in this period." : "No tools are listed."}</Nothing>;
@@ -135,7 +132,7 @@ export function CallRules({ resource }: { resource: Resource }) {
     <Panel
       title="Call rules"
       description="They apply only if the service asks AuthRAI about each call, as the MCP adapters do. Verifying a token is not enough."
-      action={canWrite && <TemplateMenu target={resource.identifier} />}
+      action={canWrite && <TemplateMenu resource={resource} />}
     >
       <Loaded query={policies} what="the rules">
         {({ data }) => <RuleList rules={callRulesAt(resource, data)} />}

@@ -1,7 +1,7 @@
 // The units of tool arguments, such as `EUR/100`. Mirrors the server's formatting for display.
 
 import type { Schema } from "../api/client";
-import { isForTool } from "../policies/applying";
+import { isForResource, isForTool } from "../policies/applying";
 import type { Rule } from "../policies/rules";
 import { number } from "../ui/format";
 
@@ -23,9 +23,9 @@ export function budgetUnit(rule: Rule, resources: Schema<"Resource">[]): string 
   if (!path) return undefined;
 
   const units = resources
-    .filter(({ id, name }) => rule.resources?.some((named) => named === name || named === id) ?? true)
+    .filter((resource) => isForResource(rule, resource))
     .flatMap(({ tools }) => tools ?? [])
-    .filter(({ name }) => isForTool(rule, name))
+    .filter((tool) => isForTool(rule, tool))
     .flatMap((tool) => (tool.units && Object.hasOwn(tool.units, path) ? [tool.units[path]] : []));
   return new Set(units).size === 1 ? units[0] : undefined;
 }

@@ -7,7 +7,8 @@ import { useCan } from "../api/session";
 import { PolicyMenu, togglePolicy } from "../policies/actions";
 import { Budgets } from "../policies/budgets";
 import { Decisions, Denials, PolicyHistory } from "../policies/history";
-import { hasStage, type Policy, sampleCallOf, stageOf } from "../policies/rules";
+import { useSampleCall } from "../policies/resources";
+import { hasStage, type Policy, stageOf } from "../policies/rules";
 import { RuleRows } from "../policies/sentence";
 import { Warnings } from "../policies/warnings";
 import { Untrusted } from "../ui/untrusted";
@@ -40,6 +41,7 @@ function PolicyPage({ policy }: { policy: Policy }) {
   const { id, name, description, is_active, priority, rules, revision, created_at, updated_at } = policy;
   const { rule } = Route.useSearch();
   const canWrite = useCan()("policies:write");
+  const sampleCall = useSampleCall(rules[0]);
   const actions = (
     <>
       {canWrite && (
@@ -90,7 +92,7 @@ function PolicyPage({ policy }: { policy: Policy }) {
         <Panel
           title="Rules"
           action={
-            <Link to="/policies/try" search={sampleCallOf(rules[0])}>
+            <Link to="/policies/try" search={sampleCall}>
               Simulate a request
             </Link>
           }

@@ -51,7 +51,7 @@ function TryRequest() {
             <Decision simulated={simulated} />
           ) : (
             <Nothing>
-              {request.call ? "Choose an agent, a target service and a tool." : "Choose an agent and a scope."}
+              {request.call ? "Choose an agent, a resource and a tool." : "Choose an agent and a scope."}
             </Nothing>
           )}
         </Panel>
