@@ -1,22 +1,9 @@
 // Tool calls: their events, approvals, budgets and rules, and the tools of a resource.
 
-import { randomUUID } from "node:crypto";
-import type { Page } from "@playwright/test";
-import { type Api, expect, region, test } from "./node";
+import { expect, region, test } from "./node";
 import { connect } from "./oauth";
+import { BANK, pick, REFUNDS, SCOPE, shop, TARGET, TOOLS } from "./shop";
 
-const TARGET = "https://pay.example";
-const SCOPE = "notes.read";
-const TOOLS = [
-  {
-    name: "refund",
-    scope: SCOPE,
-    summary: "Refund {cents} cents of order {order}",
-    audit_arguments: ["cents", "order"],
-  },
-  { name: "search", scope: SCOPE },
-];
-const REFUNDS = { tools: ["refund"], target_services: [TARGET] };
 const BUDGET = {
   ...REFUNDS,
   effect: "throttle",
@@ -27,30 +14,6 @@ const BUDGET = {
   // 23.5 hours, so the time left reads "23 hours" from the first call until long after the test.
   window_seconds: 84_600,
 };
-
-/** Creates an organization with a resource, an agent that has a token for it, and a policy if there are `rules`. */
-async function shop(root: Api, ...rules: object[]) {
-  // Only a key with every permission can invite people.
-  const key = await root.newOrganization(`Shop ${randomUUID()}`, (await root.get("/session")).permissions);
-  const api = root.as(key);
-  const definition = { name: "Payments", identifier: TARGET, scopes: [{ name: SCOPE }], tools: TOOLS };
-  const resource = await api.post("/resources", { ...definition, allowed_people: "everyone" });
-  const policy = rules.length ? await api.post("/policies", { name: "Refunds", rules }) : undefined;
-  const agent = await api.post("/agents", { name: "clerk", owner: "tests" });
-  const issued = await api.post("/tokens", { agent_id: agent.id, scope: [SCOPE], target_service: TARGET, ttl: 3600 });
-  const call = (tool: string, values: object, token: string = issued.token) => {
-    const body = { tool, arguments: values, target_service: TARGET, required_scope: [SCOPE], attempt_id: randomUUID() };
-    return api.as(token).post("/calls", body);
-  };
-  return { key, api, resource, policy, agent, call };
-}
-
-async function pick(page: Page, field: string, option: string | RegExp) {
-  await page.getByLabel(field, { exact: true }).first().focus();
-  await page.keyboard.press("ArrowDown");
-  await page.getByRole("option", { name: option }).click();
-  await page.keyboard.press("Escape");
-}
 
 test("a reviewer sees the headline and every argument, and the feed says who approved the call", async ({
   page,
@@ -102,8 +65,9 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   api: root,
   visit,
 }) => {
-  const elsewhere = { effect: "deny", tools: ["*"], target_services: ["https://other.example"] };
-  const { key, resource, call } = await shop(root, BUDGET, elsewhere);
+  const { key, api, resource, call } = await shop(root, BUDGET);
+  await api.post("/resources", BANK);
+  await api.post("/policies", { name: "Elsewhere", rules: [{ effect: "deny", tools: ["*"], resources: [BANK.name] }] });
   for (const cents of [20_000, 20_000, 20_000]) await call("refund", { cents, order: "8, cents 1" });
   await call("search", {});
   await call("wipe", {});
@@ -126,6 +90,7 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   await events.first().getByRole("link", { name: "Details" }).click();
   const cause = region(page, "Why it was denied");
   await expect(cause).toContainText("The 1st rule of Refunds denied this call for exceeding its budget.");
+  await expect(cause).toContainText(/Calls to refund at Payments.*It still applies\./);
   await cause.getByRole("link", { name: "Refunds" }).click();
   await expect(region(page, "Budgets")).toContainText(/clerk\s*40,000 of 50,000\s*daily · resets in 23 hours/);
   await expect(region(page, "Calls denied in the last 7 days")).toContainText("1 call");
@@ -152,6 +117,36 @@ test("the overview counts calls apart from tokens, and flags an agent whose call
   await expect(region(page, "Events")).toContainText("clerk was denied wipe");
 });
 
+test("a rule that cannot be evaluated needs attention, and its event names the argument", async ({
+  page,
+  api: root,
+  visit,
+}) => {
+  const rule = { ...REFUNDS, effect: "deny", condition: "call.arguments.cents > 100", message: "Too much" };
+  const { key, call } = await shop(root, rule);
+  await call("refund", { order: 8 });
+  await visit("/", { key });
+
+  const item = region(page, "Needs attention").getByRole("listitem").filter({ hasText: "could not be evaluated" });
+  await expect(item).toContainText(/A rule of Refunds could not be evaluated for 1 request.*cents/);
+  await item.getByRole("link", { name: "Inspect" }).click();
+
+  const cause = region(page, "Why it was denied");
+  await expect(cause).toContainText(/could not be evaluated, and therefore matched:.*cents.*Calls to refund/);
+  await expect(cause).not.toContainText(rule.message);
+});
+
+test("a budget's editor and meter show amounts in the argument's unit", async ({ page, api: root, visit }) => {
+  const { key, api, resource, policy, call } = await shop(root, BUDGET);
+  await api.send("PATCH", `/resources/${resource.id}`, { tools: [{ ...TOOLS[0], units: { cents: "EUR/100" } }] });
+  await call("refund", { cents: 14_900 });
+
+  await visit(`/policies/${policy.id}`, { key });
+  await expect(region(page, "Budgets")).toContainText("149.00 EUR of 500.00 EUR");
+  await page.getByRole("link", { name: "Edit" }).click();
+  await expect(region(page, "1st rule")).toContainText("The limit is 500.00 EUR.");
+});
+
 test("a resource that only verifies tokens needs attention until it asks about a call", async ({
   page,
   api: root,
@@ -160,7 +155,7 @@ test("a resource that only verifies tokens needs attention until it asks about a
   const { key, call } = await shop(root, {
     effect: "require_approval",
     tools: ["REF*"],
-    target_services: ["HTTPS://*.example/*"],
+    resources: ["payments"],
   });
   await visit("/", { key });
   const warning = page.getByText("The call rules of Payments may not be enforced");
@@ -170,26 +165,74 @@ test("a resource that only verifies tokens needs attention until it asks about a
   await expect(page.getByText("Nothing needs your attention.")).toBeVisible();
 });
 
-test("every call template needs a target, and is valid with one", async ({ page, api: root, visit }) => {
-  const { key, api, resource, call } = await shop(root);
+test("a call template needs a resource", async ({ page, api: root, visit }) => {
+  const { key, api, call } = await shop(root);
   await visit("/policies/new?template=approve-amount", { key });
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByText("Name the resource that runs these tools.")).toBeVisible();
   expect((await api.get("/policies")).total).toBe(0);
-  await pick(page, "Target services", TARGET);
+  await pick(page, "Resources", "Payments");
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(region(page, "Rules")).toContainText("Calls to refund at Payments need approval");
   const decisions = [];
   for (const cents of [10_000, 10_001, -1, "5"]) decisions.push((await call("refund", { cents })).decision);
   expect(decisions).toEqual(["allowed", "pending", "pending", "pending"]);
+});
 
-  for (const name of ["Approve a tool", "Daily budget", "Allow only these tools"]) {
-    await visit(`/resources/${resource.id}`, { key });
+test("a resource's templates use the tools and arguments that it declares", async ({ page, api: root, visit }) => {
+  const { key, api } = await shop(root);
+  const bank = await api.post("/resources", BANK);
+  const sentences = {
+    "Approve a tool": "Calls to transfer at Bank, Inc. need approval",
+    "Approve every write": "Calls to any tool outside bank.read at Bank, Inc. need approval",
+    "Approve above an amount": "call.arguments.amount > 10000",
+    "Daily budget": "a total call.arguments.amount of 50,000",
+    "Allow only these tools": "Calls to any tool other than balance at Bank, Inc. are denied",
+  };
+
+  for (const [name, sentence] of Object.entries(sentences)) {
+    await visit(`/resources/${bank.id}`, { key });
     await page.getByRole("button", { name: "Add a rule" }).click();
     await page.getByRole("menuitem", { name }).click();
     await page.getByRole("button", { name: "Create policy" }).click();
-    await expect(region(page, "Rules")).toContainText("at Payments");
+    await expect(region(page, "Rules")).toContainText(sentence);
   }
+
+  await visit(`/resources/${bank.id}`, { key });
+  const row = (tool: string) => region(page, "Tools").getByRole("row", { name: tool });
+  await expect(row("transfer")).toContainText("budget");
+  await expect(row("balance")).toContainText("None");
+  await expect(row("close_account")).toContainText("hidden");
+});
+
+test("the editor shows the checker's errors at their fields, before and after saving", async ({
+  page,
+  api: root,
+  visit,
+}) => {
+  const { key, api } = await shop(root);
+  await api.post("/resources", BANK);
+  const rule = { effect: "deny", resources: [BANK.name], tools: ["transfer"] };
+  const { id } = await api.post("/policies", { name: "Transfers", rules: [rule] });
+  await visit(`/policies/${id}/edit`, { key });
+
+  const condition = page.getByRole("textbox", { name: "Condition" });
+  await condition.fill("call.arguments.amuont > 100");
+  await expect(condition).toHaveAccessibleDescription(/amuont.*amount/);
+  await expect(condition).not.toHaveAccessibleDescription(/column/);
+
+  await condition.fill("call.arguments.amount > 100");
+  await page.getByLabel("Resources", { exact: true }).first().fill("Paymnets");
+  await page.keyboard.press("Enter");
+  const hint = page.getByText('did you mean "Payments"?');
+  await expect(hint).toBeVisible();
+
+  const rejection = page.waitForResponse((response) => response.request().method() === "PATCH");
+  await page.getByRole("button", { name: "Save changes" }).click();
+  expect((await rejection).status()).toBe(422);
+  await expect(page.getByRole("button", { name: "Save changes" })).toBeEnabled();
+  await expect(hint).toBeVisible();
+  await expect(page.getByText("The policy was not saved.")).toBeHidden();
 });
 
 test("a rule offers only its stage's fields, and a draft is replayed and simulated on calls", async ({
@@ -199,19 +242,21 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
 }) => {
   const { key, api, call } = await shop(root);
   for (const cents of [50, 500]) await call("refund", { cents, reason: "late" });
-  const rules = [{ effect: "require_approval", single_use: true, signed: true }];
+  const rules = [
+    { effect: "require_approval", scopes: [SCOPE], target_services: [TARGET], single_use: true, signed: true },
+  ];
   const { id } = await api.post("/policies", { name: "Mixed up", rules, is_active: true });
   await visit(`/policies/${id}/edit`, { key });
   const rule = region(page, "1st rule");
   await rule.getByRole("radio", { name: "Tool calls" }).check();
-  await expect(rule.getByText(/Single-use token|Signature|^Allow$/)).toHaveCount(0);
+  await expect(rule.getByText(/Single-use token|Signature|Target services|^Scopes$|^Allow$/)).toHaveCount(0);
   await pick(page, "Tools", "refund");
   await rule.getByText("Deny", { exact: true }).click();
   await rule.getByLabel("Message to the caller").fill("Ask a colleague");
   const condition = rule.getByRole("textbox", { name: "Condition" });
-  await condition.pressSequentially("request.t");
-  await expect(page.getByRole("option", { name: /request\.target_service/ })).toBeVisible();
-  await expect(page.getByRole("option", { name: /request\.ttl/ })).toBeHidden();
+  await condition.pressSequentially("request.");
+  await expect(page.getByRole("option", { name: /request\.delegation\.depth/ })).toBeVisible();
+  await expect(page.getByRole("option", { name: /request\.(ttl|scope|target_service)/ })).toHaveCount(0);
   const replay = region(page, "What this would have changed");
   await condition.fill("call.arguments.reason == 'late'");
   await expect(replay).toContainText("Could not judge 2 calls");
@@ -221,8 +266,10 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
   const simulator = region(page, "Simulate a request with this draft");
   await simulator.getByRole("radio", { name: "Tool calls" }).check();
   await pick(page, "Agent", /clerk/);
-  await simulator.getByLabel("Target service").first().fill(TARGET);
+  await simulator.getByLabel("Resource", { exact: true }).first().fill("https://pya.example");
   await simulator.getByLabel("Tool", { exact: true }).first().fill("refund");
+  await expect(simulator.getByRole("alert")).toContainText("is not the identifier of a registered resource");
+  await simulator.getByLabel("Resource", { exact: true }).first().fill(TARGET);
   await simulator.getByLabel("Arguments").fill('{"cents": 101}');
   await expect(simulator.getByRole("figure")).toContainText("Ask a colleague");
   await simulator.getByLabel("Arguments").fill('{"cents": 100}');

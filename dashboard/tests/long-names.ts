@@ -6,13 +6,13 @@ import type { Api } from "./node";
 import { connect } from "./oauth";
 
 /** Creates one object of each kind, and the tokens, denials, calls and approvals that mention them. */
-async function seed(api: Api, name: string, host: string) {
+async function seed(api: Api, name: string, host: string, resourceName: string) {
   const identifier = `https://${host}/${"path/".repeat(12)}mcp`;
   const [scope, tool] = [`reports.${"quarterly_".repeat(5)}read`, `${"reconcile_".repeat(6)}all`];
   const described = { name, description: name };
   const scopes = [{ name: "notes.read" }, { name: scope, description: name }];
-  await api.post("/resources", {
-    name,
+  const resource = await api.post("/resources", {
+    name: resourceName,
     identifier,
     scopes,
     tools: [{ name: tool, scope }],
@@ -23,7 +23,7 @@ async function seed(api: Api, name: string, host: string) {
   const rules = [
     { effect: "deny", agents, scopes: ["never"] },
     { effect: "require_approval", agents, scopes: ["ask"] },
-    { effect: "require_approval", agents, tools: [tool], target_services: [identifier] },
+    { effect: "require_approval", agents, tools: [tool], resources: [resource.id] },
   ];
   await api.post("/policies", { ...described, rules });
   await api.post("/api-keys", { name, environment: "live" });
@@ -40,7 +40,7 @@ async function seed(api: Api, name: string, host: string) {
   // Five denials put the agent on the overview.
   for (let n = 0; n < 5; n++) await api.post("/tokens", { ...request, scope: ["never"] }).catch(() => {});
   const call = { tool, arguments: { report: name }, target_service: identifier, required_scope: [scope] };
-  await api.as(token).post("/calls", { ...call, attempt_id: randomUUID() });
+  await api.as(token).post("/calls", { ...call, ...(await api.tenant()), attempt_id: randomUUID() });
   return identifier;
 }
 
@@ -49,9 +49,10 @@ export async function seedWithName(page: Page, root: Api, name: string) {
   const key = await root.newOrganization(name, (await root.get("/session")).permissions, "unlimited");
   const api = root.as(key);
   const hostOf = (n: number) => `${"subdomain-".repeat(4)}${n}.${randomUUID().slice(0, 8)}.example.com`;
-  const identifier = await seed(api, name, hostOf(1));
+  const identifier = await seed(api, name, hostOf(1), name);
   await connect(page, api, name, identifier, name);
   await page.context().clearCookies();
-  await seed(api, name, hostOf(2));
+  // Only resources need unique names.
+  await seed(api, name, hostOf(2), `${name.slice(0, -1)}2`);
   return key;
 }

@@ -52,11 +52,22 @@ export class Api {
   get = (path: string) => this.send("GET", path);
   post = (path: string, data: object = {}) => this.send("POST", path, data);
 
-  async send(method: string, path: string, data?: object): Promise<Json> {
+  /** Returns the response, whatever its status. */
+  fetch(method: string, path: string, data?: object) {
     const headers = { Authorization: `Bearer ${this.key}` };
-    const response = await this.request.fetch(`${this.node.url}/v1${path}`, { method, headers, data });
+    return this.request.fetch(`${this.node.url}/v1${path}`, { method, headers, data });
+  }
+
+  async send(method: string, path: string, data?: object): Promise<Json> {
+    const response = await this.fetch(method, path, data);
     expect(response.ok(), await response.text()).toBe(true);
     return response.json();
+  }
+
+  /** Returns the fields that name the caller's tenant in `POST /v1/calls`. */
+  async tenant() {
+    const { organization_id, environment } = await this.get("/session");
+    return { organization_id, environment };
   }
 
   /** Creates an empty organization and returns a key, by default with every permission but `billing:write`. */

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { VARIABLES } from "../src/policies/variables";
-import { expect, test } from "./node";
+import { type Api, expect, region, test } from "./node";
 
 test("three clicks at most show who changed a policy and what it was before", async ({ page, visit, clicks }) => {
   await visit();
@@ -66,6 +66,63 @@ test("the editor overwrites someone else's change only after showing it", async 
   await expect(page.getByRole("region", { name: "About" })).toContainText("Priority7");
 });
 
+test("a new policy can share its name with saved ones, and replaces none of them", async ({ page, api, visit }) => {
+  const key = await api.newOrganization("Namesakes");
+  const saved = { name: "this draft", rules: [{ effect: "deny", scopes: ["old"] }] };
+  await api.as(key).post("/policies", saved);
+  await api.as(key).post("/policies", saved);
+
+  await visit("/policies/new", { key });
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill(saved.name);
+  await expect(region(page, "What this would have changed")).toContainText("No requests could be replayed.");
+  await page.getByRole("button", { name: "Create policy" }).click();
+  await expect(region(page, "Rules")).toContainText("Every request is denied");
+  expect((await api.as(key).get("/policies")).data).toMatchObject([{ name: saved.name }, saved, saved]);
+});
+
+/** Returns the rules for a policy of nearly maximum size. */
+function bulkyRules(letter: string) {
+  const owners = Array.from({ length: 60 }, (_, index) => `${index}${letter.repeat(190)}`);
+  return Array(5).fill({ effect: "require_approval", owners });
+}
+
+/** Rewrites a large policy until today's event quota is used up. */
+async function exhaustEventQuota(api: Api) {
+  const { id } = await api.post("/policies", { name: "Bulky", rules: bulkyRules("a"), is_active: false });
+  for (let round = 0; ; round++) {
+    const response = await api.fetch("PATCH", `/policies/${id}`, { rules: bulkyRules(round % 2 ? "a" : "b") });
+    if (response.ok()) continue;
+
+    const { code } = await response.json();
+    if (code === "event_quota_reached") return;
+    expect(code).toBe("rate_limited");
+  }
+}
+
+test("the editor saves an emergency denial at the event quota", async ({ page, api: root, visit }) => {
+  test.slow();
+  const key = await root.newOrganization("Spendthrifts", undefined, "free");
+  const api = root.as(key);
+  const { id } = await api.post("/policies", { name: "Brake", rules: [{ effect: "allow", scopes: ["db.write"] }] });
+  await exhaustEventQuota(api);
+
+  await visit(`/policies/${id}/edit`, { key });
+  await region(page, "1st rule").getByText("Deny", { exact: true }).click();
+  const priority = page.getByRole("textbox", { name: "Priority" });
+  await priority.fill("7");
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await expect(page.getByRole("alert")).toContainText(/The policy was not saved.*quota/s);
+
+  await priority.fill("100");
+  await page.getByRole("button", { name: "Save changes" }).click();
+  await expect(region(page, "Rules")).toContainText("db.write is denied");
+
+  await visit("/policies/new", { key });
+  await page.getByRole("textbox", { name: "Name", exact: true }).fill("Lockdown");
+  await page.getByRole("button", { name: "Create policy" }).click();
+  await expect(region(page, "Rules")).toContainText("Every request is denied");
+});
+
 test("condition completions match the documented variables", () => {
   const reference = readFileSync(new URL("../../docs/rules.md", import.meta.url), "utf8");
   const tables = reference.match(/^\| variable \|.*(\n\|.*)+/gm)?.join("\n") ?? "";
@@ -100,5 +157,7 @@ test("text that was typed but not picked stays in the rule, and a rule that matc
   await api.as(key).post("/policies", { name: "By name", rules: [{ effect: "deny", agents: ["typist"] }] });
   await page.getByRole("textbox", { name: "Name", exact: true }).fill("writer");
   await page.getByRole("button", { name: "Save" }).click();
-  await expect(page.getByRole("note")).toContainText('By name: This deny rule no longer applies to "writer"');
+  const name = page.getByRole("textbox", { name: "Name", exact: true });
+  await expect(name).toHaveAccessibleDescription(/"By name"/);
+  expect((await api.as(key).get(`/agents/${agent.id}`)).name).toBe("typist");
 });
