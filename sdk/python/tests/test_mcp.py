@@ -55,17 +55,19 @@ def test_a_host_without_a_token_finds_the_issuer(server: Server) -> None:
 
 def test_a_tool_knows_its_caller_until_the_token_is_revoked(server: Server) -> None:
     agent = server.node.agent("mcp.*")
-    token = agent.token("mcp.*", resource=server.url)
+    # The token endpoint would expand the wildcard to the resource's scopes.
+    request = {"agent_id": agent.id, "scope": ["mcp.*"], "target_service": server.url}
+    token = server.node.request("POST", "/v1/tokens", request)["token"]
 
     async def whoami() -> Any:
-        async with httpx2.AsyncClient(headers=token.headers, timeout=30) as http:
+        async with httpx2.AsyncClient(headers={"Authorization": f"Bearer {token}"}, timeout=30) as http:
             async with Client(streamable_http_client(server.url, http_client=http)) as client:
                 return (await client.call_tool("whoami")).content[0]
 
     text = asyncio.run(whoami()).text
-    assert text.startswith(f"{agent.id} of tests") and token.text not in text
+    assert text.startswith(f"{agent.id} of tests") and token not in text
     agent.revoke(token)
-    assert server.post(token.text, call("whoami")).status_code == 401
+    assert server.post(token, call("whoami")).status_code == 401
 
 
 @pytest.mark.parametrize("resource", ["https://other.example/mcp", None])
@@ -107,7 +109,7 @@ def test_a_host_gets_the_scopes_of_all_tools_with_its_first_token(server: Server
 
 
 def test_a_tool_without_declared_scopes_cannot_be_called(server: Server) -> None:
-    response = server.post(server.token("mcp.*"), call("forgotten"))
+    response = server.post(server.token("mcp.read mcp.write"), call("forgotten"))
     assert "tool_scopes" in response.json()["error"]["message"] and "forgotten" not in server.ran
 
 
@@ -133,7 +135,7 @@ def test_no_encoding_of_a_call_bypasses_its_scopes(server: Server) -> None:
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_an_outage_is_a_503_without_a_challenge(framework: str, authrai: DevNode) -> None:
     with serving(partial(files, framework), authrai, url="http://127.0.0.1:1", timeout=0.05) as server:
-        response = server.post(server.token("mcp.*"), call("delete"))
+        response = server.post(server.token("mcp.read mcp.write"), call("delete"))
     assert (response.status_code, server.ran) == (503, [])
     assert "Retry-After" in response.headers and "WWW-Authenticate" not in response.headers
 

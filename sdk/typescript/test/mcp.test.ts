@@ -138,7 +138,9 @@ for (const [kind, listenerOf] of Object.entries(SERVERS)) {
     }
     await agent.revoke(reader);
     assert.match(await challenge("list", reader.headers), /^401 .*invalid_token/);
-    assert.equal(await challenge("remove", await headersFor("files.*", url)), "200 null");
+    // The token endpoint would expand the wildcard to the resource's scopes.
+    const wide = await node.api.tokens.issue({ agent_id: agent.id, scope: ["files.*"], target_service: url });
+    assert.equal(await challenge("remove", { Authorization: `Bearer ${wide.token}` }), "200 null");
     assert.deepEqual(ran, ["remove"]);
   });
 
