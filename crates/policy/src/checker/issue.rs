@@ -52,11 +52,12 @@ impl<'a> Issue<'a> {
         Self { cause, ..self }
     }
 
-    /// Whether the same rule had this error before a change, given its issues at that time.
+    /// Whether the same rule had this error before a change, given its issues at that time. An error
+    /// that a hidden tool used to excuse is new.
     pub fn is_among(&self, earlier: &[Issue<'_>]) -> bool {
         let mut causes = earlier
             .iter()
-            .filter(|other| other.level == Level::Error || other.is_excused)
+            .filter(|other| other.level == Level::Error || other.is_excused && self.is_excused)
             .filter(|other| other.field == self.field && other.position == self.position)
             .map(|other| &other.cause);
         let Cause::Tools(tools) = &self.cause else {
