@@ -166,7 +166,10 @@ fn a_call_whose_cost_is_invalid_is_denied_without_review() {
     let padded = json!({"cents": [99_999, "x".repeat(3_000)]});
     let invalid = [cents(-99_999), cents(0.5), cents("5"), cents(Value::Null), visible(json!({}))];
     for arguments in invalid.into_iter().chain([json!({"Cents": 5}), padded].map(visible)) {
-        assert_eq!(decide(&set, call("refund", &arguments)), denied(at(1)), "{arguments:?}");
+        let result = decide(&set, call("refund", &arguments));
+        assert_eq!(result.decision, denied_by(1), "{arguments:?}");
+        assert_eq!(result.error.map(|error| error.rule), Some(at(1)), "{arguments:?}");
+        assert_eq!(result.throttles, [], "{arguments:?}");
     }
 }
 
@@ -345,7 +348,7 @@ fn a_recorded_call_is_judged_unless_its_outcome_depends_on_a_missing_argument() 
         (vec![large("require_approval")], None),
         (vec![large("deny"), by_order("require_approval")], None),
         (vec![large("deny"), by_order("deny")], Some(denied_by(1))),
-        (vec![large("require_approval"), by_order("require_approval")], Some(held_by(1))),
+        (vec![large("require_approval"), by_order("require_approval")], Some(held_by_all([0, 1]))),
         (vec![deny_if("has(call.arguments.force)")], None),
         (vec![deny_if("call.arguments.cents > 1 && call.arguments.order == 9")], Some(ALLOWED)),
         (vec![deny_if("call.arguments.cents > 1 && call.arguments.note > 1")], None),

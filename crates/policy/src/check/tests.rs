@@ -65,10 +65,10 @@ fn a_field_or_variable_of_the_other_stage_is_rejected() {
     let budget = RuleDraft {
         name: Some("daily".into()),
         per: Some("agent".into()),
-        target_services: list("https://pay.example"),
+        resources: Some(vec![ResourceId::from_ulid(1)]),
         ..limited(on_tools("throttle"))
     };
-    let seen = "'a' in request.scope && request.delegation.depth > 0 && has(person.id)";
+    let seen = "request.delegation.depth > 0 && has(person.id)";
     for (rule, expected) in [
         (when(seen, on_tools("deny")), vec![]),
         (when("request.has_call", draft("deny")), vec![]),
@@ -81,7 +81,9 @@ fn a_field_or_variable_of_the_other_stage_is_rejected() {
         (costing("request.ttl", budget.clone()), vec!["cost"]),
         (costing("1", on_tools("deny")), vec!["cost"]),
         (costing("1", limited(draft("throttle"))), vec!["cost"]),
-        (limited(on_tools("throttle")), vec!["name", "per", "target_services"]),
+        (limited(on_tools("throttle")), vec!["name", "per", "resources"]),
+        (when("'a' in request.scope", on_tools("deny")), vec!["condition"]),
+        (RuleDraft { target_services: list("a"), ..on_tools("deny") }, vec!["target_services"]),
         (RuleDraft { except_tools: list("a"), ..draft("deny") }, vec!["except_tools"]),
         (RuleDraft { signed: Some(true), ..on_tools("deny") }, vec!["signed"]),
         (RuleDraft { single_use: Some(true), ..on_tools("require_approval") }, vec!["single_use"]),

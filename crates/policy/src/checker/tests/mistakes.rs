@@ -246,5 +246,6 @@ fn names_from_a_schema_cannot_control_the_terminal() {
             assert!(!finding.message.contains(char::is_control), "{finding:?}");
         }
     }
-    assert_first(&tenant.check_rule(&on("t", "call.arguments.zzzz == 1")), Level::Error, r"\u{1b}");
+    let findings = tenant.check_rule(&on("t", "call.arguments.mode == 'zzzz'"));
+    assert_first(&findings, Level::Error, "202e");
 }
