@@ -9,6 +9,7 @@
 
 mod drafts;
 pub(super) mod fixed;
+mod lanes;
 pub mod replay;
 mod scheduling;
 mod scopes;
@@ -45,7 +46,7 @@ use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 
-use self::scheduling::{Lane, Lanes};
+use self::lanes::{Lane, Lanes};
 use super::{
     CommandError,
     slot::{Slot, call},

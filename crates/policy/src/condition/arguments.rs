@@ -3,16 +3,19 @@
 //! Every way to reach a member goes through [`Object::member`]. It supplies the declared default of
 //! an omitted member, and fails if the object has another spelling of the name.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    rc::Rc,
-};
+use std::collections::BTreeSet;
 
-use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
+use authrai_core::protected_resource::{Property, Signature, Type};
 use authrai_token::visible::Visible;
-use serde_json::{Map, Value as Json};
 
-use super::{Session, call::scan_cost, failure::Cause, meter::Meter, spelling, value::Value};
+use super::{
+    call::scan_cost,
+    cause::Cause,
+    meter::Meter,
+    session::Session,
+    spelling,
+    value::{Members, Object, Value, type_of},
+};
 use crate::PolicyInput;
 
 /// The cost of parsing and freeing one value of the arguments.
@@ -20,22 +23,6 @@ const PARSED_VALUE_STEPS: u64 = 3;
 /// The cost of parsing a declared default, besides one step per this many bytes.
 const DEFAULT_STEPS: u64 = 2;
 const DEFAULT_BYTES_PER_STEP: u64 = 2;
-
-/// An object and its declaration.
-#[derive(Clone)]
-pub struct Object<'a> {
-    members: Members<'a>,
-    declared: Option<ObjectType<'a>>,
-}
-
-#[derive(Clone)]
-pub enum Members<'a> {
-    Json(&'a Map<String, Json>),
-    /// The members of a declared default.
-    Default(Rc<BTreeMap<String, Value<'a>>>),
-    /// The members that an audit event recorded. There may have been others.
-    Recorded(&'a BTreeMap<String, Visible>),
-}
 
 /// Parses large arguments, which conditions cannot read otherwise. Returns `None` if they are parsed
 /// already, or if the attempt of `session` cannot afford it.
@@ -67,20 +54,6 @@ fn value_of<'a>(visible: &'a Visible, declared: Type<'a>) -> Result<Value<'a>, C
 }
 
 impl<'a> Object<'a> {
-    pub fn new(members: Members<'a>, declared: Type<'a>) -> Self {
-        Self { members, declared: object_type(declared) }
-    }
-
-    pub fn of_default(members: Map<String, Json>, declared: Type<'a>) -> Self {
-        let mut values = BTreeMap::new();
-        for (name, json) in members {
-            let property = object_type(declared).and_then(|object| object.get(&name));
-            values.insert(name, Value::of_default(json, type_of(property)));
-        }
-
-        Self::new(Members::Default(Rc::new(values)), declared)
-    }
-
     /// Whether the tool declares this value as an object.
     pub const fn is_declared(&self) -> bool {
         self.declared.is_some()
@@ -160,14 +133,6 @@ impl<'a> Object<'a> {
             Members::Recorded(members) => members.contains_key(name),
         }
     }
-}
-
-const fn object_type(declared: Type<'_>) -> Option<ObjectType<'_>> {
-    if let Type::Object(object) = declared { Some(object) } else { None }
-}
-
-fn type_of(property: Option<Property<'_>>) -> Type<'_> {
-    property.map_or(Type::Dyn, Property::ty)
 }
 
 fn default_of<'a>(property: Property<'a>, meter: &mut Meter) -> Result<Option<Value<'a>>, Cause> {

@@ -15,7 +15,7 @@ use chrono::{DateTime, TimeDelta, Timelike};
 
 use super::{
     call::{CLOCK_ACCESSORS, DATE_ACCESSORS},
-    failure::Cause,
+    cause::Cause,
     meter::Meter,
     value::Value as Operand,
 };

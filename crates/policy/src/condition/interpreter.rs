@@ -4,10 +4,12 @@
 //! their result. Every other operation fails if an operand does.
 
 use super::{
-    Session, arguments,
-    failure::{Cause, Fault},
+    arguments,
+    cause::Cause,
+    failure::Fault,
     operators::{self, BUILT_ITEM_STEPS},
     program::{Access, Body, Guarded, Loop, Node},
+    session::Session,
     value::{List, Value},
 };
 use crate::PolicyInput;

@@ -5,7 +5,7 @@
 
 use authrai_core::limits;
 
-use super::{call::scan_cost, failure::Cause};
+use super::{call::scan_cost, cause::Cause};
 
 /// The steps that are left for one request.
 #[derive(Debug)]

@@ -13,6 +13,7 @@
 
 mod arguments;
 mod call;
+mod cause;
 mod check;
 mod dynamic;
 mod failure;
@@ -29,6 +30,7 @@ mod program;
 mod re2;
 mod rewrite;
 mod rounding;
+mod session;
 mod shape;
 mod spelling;
 mod tool;
@@ -47,15 +49,9 @@ pub use self::{
     outline::{Form, Literal, Loop, Matcher, Mode, Outline, Selection, Term, Test, VariableType},
     outliner::outline,
     parse::{ConditionError, on_parser_stack},
+    session::Session,
 };
-use self::{
-    failure::{Cause, Fault},
-    interpreter::Interpreter,
-    meter::Meter,
-    program::Node,
-    spelling::Spellings,
-    value::Value,
-};
+use self::{cause::Cause, failure::Fault, interpreter::Interpreter, program::Node, value::Value};
 use crate::PolicyInput;
 
 /// A compiled expression.
@@ -66,27 +62,6 @@ pub struct Condition {
     pub steps: u64,
     /// False if the expression certainly does not read `call.arguments`.
     pub(crate) may_read_arguments: bool,
-}
-
-/// What the conditions of one request share: its remaining steps, and an index of its arguments.
-/// It must not be used for another request.
-#[derive(Debug)]
-pub struct Session {
-    pub(crate) meter: Meter,
-    spellings: Spellings,
-}
-
-impl Session {
-    /// Starts an attempt that is abandoned instead of taking more than `steps`.
-    pub(crate) fn within(steps: u64) -> Self {
-        Self { meter: Meter::new(steps), spellings: Spellings::default() }
-    }
-}
-
-impl Default for Session {
-    fn default() -> Self {
-        Self::within(u64::MAX)
-    }
 }
 
 impl Condition {

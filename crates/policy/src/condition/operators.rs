@@ -10,13 +10,12 @@ use std::cmp::Ordering;
 use cel::common::ast::{CallExpr, operators as op};
 
 use super::{
-    Session,
-    arguments::Object,
-    failure::Cause,
+    cause::Cause,
     functions::{self, LibraryFunction},
     meter::Meter,
     rounding,
-    value::{List, Value},
+    session::Session,
+    value::{List, Object, Value},
 };
 
 /// The cost of an item in a new list. Building costs more than reading, which bounds memory.

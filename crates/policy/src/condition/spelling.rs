@@ -11,7 +11,7 @@ use std::{
 use authrai_token::call::folded;
 use serde_json::{Map, Value as Json};
 
-use super::{failure::Cause, meter::Meter};
+use super::{cause::Cause, meter::Meter};
 
 const SEPARATORS: [char; 2] = ['_', '-'];
 

@@ -5,12 +5,10 @@
 
 use std::{collections::BTreeMap, ops::Deref, rc::Rc};
 
-use authrai_core::protected_resource::Type;
-use authrai_token::json::JSON_INTEGER_MAX;
+use authrai_core::protected_resource::{ObjectType, Property, Type};
+use authrai_token::{json::JSON_INTEGER_MAX, visible::Visible};
 use chrono::{DateTime, FixedOffset, TimeDelta};
-use serde_json::{Number, Value as Json};
-
-use super::arguments::{Members, Object};
+use serde_json::{Map, Number, Value as Json};
 
 /// A value. Cloning one takes constant time.
 #[derive(Clone)]
@@ -41,6 +39,22 @@ pub enum List<'a> {
     Json(&'a [Json], Type<'a>),
     Texts(&'a [String]),
     Built(Rc<[Value<'a>]>),
+}
+
+/// An object and its declaration. [`super::arguments`] reads its members.
+#[derive(Clone)]
+pub struct Object<'a> {
+    pub members: Members<'a>,
+    pub declared: Option<ObjectType<'a>>,
+}
+
+#[derive(Clone)]
+pub enum Members<'a> {
+    Json(&'a Map<String, Json>),
+    /// The members of a declared default.
+    Default(Rc<BTreeMap<String, Value<'a>>>),
+    /// The members that an audit event recorded. There may have been others.
+    Recorded(&'a BTreeMap<String, Visible>),
 }
 
 impl<'a> Value<'a> {
@@ -100,6 +114,31 @@ impl<'a> Value<'a> {
             Self::Metadata(_) => "a map",
         }
     }
+}
+
+impl<'a> Object<'a> {
+    pub fn new(members: Members<'a>, declared: Type<'a>) -> Self {
+        Self { members, declared: object_type(declared) }
+    }
+
+    pub fn of_default(members: Map<String, Json>, declared: Type<'a>) -> Self {
+        let mut values = BTreeMap::new();
+        for (name, json) in members {
+            let property = object_type(declared).and_then(|object| object.get(&name));
+            values.insert(name, Value::of_default(json, type_of(property)));
+        }
+
+        Self::new(Members::Default(Rc::new(values)), declared)
+    }
+}
+
+const fn object_type(declared: Type<'_>) -> Option<ObjectType<'_>> {
+    if let Type::Object(object) = declared { Some(object) } else { None }
+}
+
+/// Returns the declared type of a member, which is `Dyn` without a declaration.
+pub fn type_of(property: Option<Property<'_>>) -> Type<'_> {
+    property.map_or(Type::Dyn, Property::ty)
 }
 
 fn item_type(declared: Type<'_>) -> Type<'_> {

@@ -5,7 +5,7 @@ use std::fmt;
 use chrono::DateTime;
 
 use super::{
-    failure::Cause,
+    cause::Cause,
     meter::Meter,
     value::{List, Value},
 };

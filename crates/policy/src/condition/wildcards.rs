@@ -20,7 +20,7 @@ use cel::common::ast::{CallExpr, ComprehensionExpr, Expr, IdedExpr, LiteralValue
 
 use super::{
     call::{MATCHES, scan_cost},
-    failure::Cause,
+    cause::Cause,
     meter::Meter,
     rewrite::{is_field, is_target},
     shape::Shape,

@@ -13,7 +13,7 @@ use authrai_policy::{PolicySet, RuleError, ValidationCost, on_parser_stack};
 use authrai_sys::clock;
 
 use super::{
-    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, scheduling::Lane,
+    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, lanes::Lane,
 };
 use crate::actors::CommandError;
 

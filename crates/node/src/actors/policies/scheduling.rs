@@ -8,68 +8,19 @@
 //! The first attempt runs inline, and the last on threads of its own. A caller with huge arguments
 //! therefore delays neither requests nor the ordinary calls of its own organization.
 
-use std::{io, sync::Arc};
+use std::sync::Arc;
 
-use authrai_core::{id::OrgId, limits::CALL_RUN_STEPS_MAX};
+use authrai_core::limits::CALL_RUN_STEPS_MAX;
 use authrai_policy::{Explanation, PolicySet};
-use authrai_sys::fair::{FairQueue, Threads, half_the_cpus};
 
-use super::{CacheEntry, ExplanationResult, Policies, ResolvedRequest, compiled, cost_of};
+use super::{
+    CacheEntry, ExplanationResult, Policies, ResolvedRequest, compiled, cost_of, lanes::Lane,
+};
 use crate::{actors::CommandError, limits};
-
-/// A pool of policy threads.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Lane {
-    /// For work that takes milliseconds.
-    Ordinary,
-    /// For call rules on very large arguments, which can take most of a second.
-    Heavy,
-}
 
 /// The attempts that follow the inline one, and the steps that each allows the call rules.
 const ATTEMPTS: [(Lane, u64); 3] =
     [(Lane::Ordinary, 20_000), (Lane::Ordinary, 150_000), (Lane::Heavy, u64::MAX)];
-
-/// The threads that evaluate and validate policies.
-#[derive(Clone)]
-pub(super) struct Lanes {
-    ordinary: Threads<OrgId>,
-    heavy: Threads<OrgId>,
-    /// An organization's evaluations run in order of arrival. Admitting only a few per person or
-    /// agent makes its callers take turns.
-    callers: FairQueue<[u8; 16]>,
-}
-
-impl Lanes {
-    /// Fails if [`Threads::new`] does.
-    pub(super) fn new() -> io::Result<Self> {
-        // With two or more CPUs, one organization cannot occupy them all with either kind of work.
-        let ordinary = limits::POLICY_THREADS.per_key_at_most(half_the_cpus());
-        Ok(Self {
-            ordinary: Threads::new("policies", ordinary)?,
-            heavy: Threads::new("policies-heavy", limits::HEAVY_POLICY_THREADS)?,
-            callers: FairQueue::new(limits::CALL_EVALUATIONS),
-        })
-    }
-
-    /// Runs `work` via [`Threads::run`]. Fails if `work` panics.
-    pub(super) async fn run<T: Send + 'static>(
-        &self,
-        lane: Lane,
-        org: OrgId,
-        cost: u64,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, CommandError> {
-        let threads = match lane {
-            Lane::Ordinary => &self.ordinary,
-            Lane::Heavy => &self.heavy,
-        };
-
-        let outcome = threads.run(org, cost, work).await;
-        outcome
-            .map_err(|error| CommandError::Failed(format!("policy evaluation panicked: {error}")))
-    }
-}
 
 impl Policies {
     /// Decides the request on this thread, if its policies are compiled and that takes few steps.

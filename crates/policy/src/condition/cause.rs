@@ -1,0 +1,120 @@
+//! What can go wrong in one operation of a condition.
+//!
+//! A [`Cause`] has no room for a value, so a message cannot repeat anything that a caller sent.
+
+use authrai_core::{limits, person::UnknownGroups, policy::EvaluationErrorKind as Kind};
+
+use super::value::Value;
+
+/// What went wrong in one operation. Strings are type names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    Missing,
+    Null,
+    ContainsNull,
+    Spelling,
+    /// `call.tool` is compared with a name that differs only by case.
+    ToolCase,
+    Expected {
+        wanted: &'static str,
+        found: &'static str,
+    },
+    /// A function does not accept an operand of this type.
+    Operand(&'static str),
+    /// A function does not accept operands of these two types.
+    Operands(&'static str, &'static str),
+    DifferentNames,
+    /// An overflow, a division by zero or a failed conversion.
+    NoResult,
+    CostOutOfRange,
+    ConditionLimit,
+    CallLimit,
+    Wildcard,
+    /// The requested scopes cover a list without being equal to it.
+    CoversList,
+    UnknownGroups(UnknownGroups),
+    NotRecorded,
+    Internal,
+}
+
+impl Cause {
+    pub(super) const fn expected(wanted: &'static str, found: &Value<'_>) -> Self {
+        Self::Expected { wanted, found: found.type_name() }
+    }
+
+    pub(super) const fn mismatch(left: &Value<'_>, right: &Value<'_>) -> Self {
+        Self::Operands(left.type_name(), right.type_name())
+    }
+
+    pub(super) const fn is_limit(self) -> bool {
+        matches!(self, Self::ConditionLimit | Self::CallLimit)
+    }
+
+    pub(super) const fn kind(self) -> Kind {
+        match self {
+            Self::Missing => Kind::Missing,
+            Self::Null | Self::ContainsNull => Kind::Null,
+            Self::Spelling | Self::ToolCase => Kind::Spelling,
+            Self::Expected { .. }
+            | Self::Operand(_)
+            | Self::Operands(..)
+            | Self::DifferentNames => Kind::WrongType,
+            Self::NoResult | Self::CostOutOfRange => Kind::InvalidValue,
+            Self::ConditionLimit | Self::CallLimit => Kind::Limit,
+            Self::Wildcard | Self::CoversList => Kind::Wildcard,
+            Self::UnknownGroups(_) => Kind::UnknownGroups,
+            Self::NotRecorded => Kind::NotRecorded,
+            Self::Internal => Kind::Internal,
+        }
+    }
+
+    /// Returns a clause about `subject`, the value to which `function` was applied.
+    pub(super) fn describe(self, subject: &str, function: &str) -> String {
+        const NULL_TESTS: &str = "which only `== null` and `!= null` can test";
+
+        match self {
+            Self::Missing => format!("{subject} is missing"),
+            Self::Null => format!("{subject} is null, {NULL_TESTS}"),
+            Self::ContainsNull => format!("{subject} contains a null, {NULL_TESTS}"),
+            Self::Spelling => format!(
+                "{subject} is ambiguous, because the call has a name that differs only by case, \
+                 `_` or `-`"
+            ),
+            Self::ToolCase => format!("{subject} matches only in another case"),
+            Self::Expected { wanted, found } => format!("{subject} is {found}, not {wanted}"),
+            Self::Operand(found) => {
+                format!("{subject} has the wrong type: `{function}` cannot be applied to {found}")
+            }
+            Self::Operands(left, right) => format!(
+                "{subject} has the wrong type: `{function}` cannot be applied to {left} and {right}"
+            ),
+            Self::DifferentNames => {
+                format!("{subject} cannot be compared, because the objects have different names")
+            }
+            Self::NoResult => format!("{subject} has a value for which `{function}` has no result"),
+            Self::CostOutOfRange => format!("{subject} is negative or too large for a cost"),
+            Self::ConditionLimit => format!(
+                "{subject} is too large to evaluate within the limit of {} steps per condition",
+                limits::CONDITION_RUN_STEPS_MAX
+            ),
+            Self::CallLimit => format!(
+                "{subject} cannot be evaluated within the limit of {} steps for all rules of one \
+                 call, because the arguments are too large",
+                limits::CALL_RUN_STEPS_MAX
+            ),
+            Self::Wildcard => format!(
+                "{subject} has a wildcard that may include what the condition tests for; request \
+                 something narrower"
+            ),
+            Self::CoversList => format!(
+                "{subject} includes all the scopes the condition lists, but does not equal that \
+                 list; request exactly those scopes"
+            ),
+            Self::UnknownGroups(why) => {
+                format!("the person's groups are unknown because {}", why.as_str())
+            }
+            Self::NotRecorded => format!("{subject} was not recorded"),
+            Self::Internal => "this node cannot run the expression; save the rule again".to_owned(),
+        }
+    }
+}
