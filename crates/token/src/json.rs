@@ -18,6 +18,12 @@ use serde_path_to_error::{Path, Segment, Track};
 /// hashes rely on this.
 pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 
+/// Whether the magnitude of `number` is at most [`JSON_INTEGER_MAX`]. It only compares, so every
+/// machine gives the same answer.
+pub fn is_in_exact_range(number: &serde_json::Number) -> bool {
+    number.as_f64().is_some_and(|value| value.abs() <= JSON_INTEGER_MAX as f64)
+}
+
 /// How many values an object counts as, excluding its members. Objects cost about this many times
 /// more memory and time than other values.
 pub const OBJECT_VALUES: usize = 8;

@@ -1,14 +1,14 @@
 //! Approval records.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{ApprovalStatus, Requirement, Review};
+use super::ApprovalStatus;
 use crate::{
-    Hash, Millis, Party, Rejection, Seconds, SecretHolders,
+    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor,
     call::Call,
     capacity::requester::Requester,
     codec,
@@ -16,9 +16,34 @@ use crate::{
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
     limits,
     person::OnBehalfOf,
-    policy::{EvaluationError, RuleRef},
+    policy::{Approvers, EvaluationError, RuleRef},
     token::TokenFingerprint,
 };
+
+/// One condition for an approval. Rules with equal approvers share a requirement.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Requirement {
+    /// Who must approve.
+    pub approvers: Approvers,
+    /// The rules that ask for it, at their positions when the request was made. Never empty.
+    pub rules: Vec<RuleRef>,
+}
+
+/// One reviewer's approval, or the subject's confirmation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Review {
+    pub by: Party,
+    /// The indexes in [`Approval::requirements`] that the review counts for. Never empty.
+    pub counts_for: BTreeSet<u8>,
+    /// The reviewer and their secret holders.
+    pub secret_holders: SecretHolders,
+    /// The person's epoch at review time, or 0 for a key.
+    pub epoch: u64,
+    /// The sponsors of the reviewer's session. The review no longer counts if any of them loses
+    /// access.
+    pub sponsors: Vec<Sponsor>,
+    pub at: Millis,
+}
 
 /// Identifies who the agent is acting for. An approval is bound to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,24 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Approval, Review};
+use super::{Approval, Requirement, Review};
 use crate::{
     Hash, Party, Rejection, Seconds, State, codec,
     id::Tenant,
-    policy::{ApprovalRules, Approvers, Effect, RuleRef},
+    policy::{ApprovalRules, Approvers, Effect},
 };
-
-/// One condition for an approval. Rules with equal approvers share a requirement.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Requirement {
-    /// Who must approve.
-    pub approvers: Approvers,
-    /// The rules that ask for it, at their positions when the request was made. Never empty.
-    pub rules: Vec<RuleRef>,
-}
 
 /// The combined terms of all rules that require approval of a request.
 pub(crate) struct Terms {

@@ -5,33 +5,15 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
-
-use super::{Approval, Progress, waiting_for};
+use super::{Approval, Progress, Review, waiting_for};
 use crate::{
-    Millis, Party, Permission, Rejection, SecretHolders, Sponsor, State,
+    Millis, Party, Permission, Rejection, SecretHolders, State,
     authority::caller::Caller,
     id::Environment,
     limits,
     person::Person,
     policy::{Approvers, Reviewers},
 };
-
-/// One reviewer's approval, or the subject's confirmation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Review {
-    pub by: Party,
-    /// The indexes in [`Approval::requirements`] that the review counts for. Never empty.
-    pub counts_for: BTreeSet<u8>,
-    /// The reviewer and their secret holders.
-    pub secret_holders: SecretHolders,
-    /// The person's epoch at review time, or 0 for a key.
-    pub epoch: u64,
-    /// The sponsors of the reviewer's session. The review no longer counts if any of them loses
-    /// access.
-    pub sponsors: Vec<Sponsor>,
-    pub at: Millis,
-}
 
 /// Why a caller does not qualify as one of a rule's reviewers.
 enum Ineligible {

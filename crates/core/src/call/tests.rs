@@ -348,7 +348,7 @@ fn a_call_needs_its_agents_own_reusable_token_for_its_target() {
         let call = new_call(1, of, bearer).with(|it| it.target_service = target.into());
         assert_eq!(node.run(&by_caller(call)), Err(Rejection::CallerUnknown(())), "{case}");
     }
-    let call = Action::from(new_call(1, 1, OWN));
+    let call = Action::from(node.world.call(1, OWN));
     assert_eq!(kind(node.run(&command(Actor::Agent(agent(4)), call.clone()))), "Forbidden");
     assert_eq!(kind(node.run(&command(Actor::Agent(agent(1)), call))), ALLOWED);
 }

@@ -234,7 +234,7 @@ fn contain(suspensions: &[Suspension], environment: Environment) -> Action {
 fn exposed(world: &mut World, n: u8) -> Vec<Suspension> {
     let id = u128::from(n);
     let actions: [Action; 4] = [
-        new_token(10 + id, id, S0, 300).into(),
+        world.current(new_token(10 + id, id, S0, 300)).into(),
         new_issuer(n, IssuerKind::Workload).into(),
         new_identity(id, id, id).into(),
         new_webhook(n).into(),

@@ -66,7 +66,7 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
         let signing_key = if state.restored.is_some() { sig(2) } else { sig(1) };
         let new = hashed(IssueToken { signing_key, ..new_token(9, 1, S0, 300) })
             .with(|it| it.signed = signed);
-        world.clone().run_as(ALICE, new.into()).is_ok()
+        world.clone().run_as(ALICE, world.current(new).into()).is_ok()
     };
     let accepts = |command: Command| world.rejection(&command).is_none();
     let single_use = WorkloadProof { single_use: true, ..proof(2, 2, 1) };

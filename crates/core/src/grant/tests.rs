@@ -136,7 +136,6 @@ fn token_stays_within_its_grant_and_rejection_preserves_the_code() {
         ("scope", token().with(|it| it.scope = texts(&["db.write"]))),
         ("scope", token().with(|it| it.scope = texts(&["db.*"]))),
         ("target_service", token().with(|it| it.target_service = ANY_TARGET.into())),
-        ("subject_token", token().with(|it| it.source.basis = Basis::Exchange(tok(1)))),
     ] {
         assert_eq!(invalid_field(world.state.decide(T0, &by_holder(token))), field);
     }

@@ -49,7 +49,7 @@ impl RevokedTargets {
     }
 
     /// Whether something that `tenant` decided for `target` in `policy_epoch` is revoked.
-    pub(crate) fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
+    pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
         if self.counts.get(&tenant) == 0 {
             return false;
         }

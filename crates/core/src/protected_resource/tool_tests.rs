@@ -1,3 +1,5 @@
+//! Tests of the validation of a resource's tools.
+
 use serde_json::{Value, json};
 
 use super::*;

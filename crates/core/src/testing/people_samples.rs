@@ -271,6 +271,13 @@ impl World {
         )
     }
 
+    /// Returns `token` as if it was evaluated against the current policies and resources.
+    pub fn current(&self, mut token: IssueToken) -> IssueToken {
+        let tenant = self.state.agents[&token.request.agent].tenant;
+        token.evaluation.policy_epoch = self.state.policies.epoch(tenant);
+        token
+    }
+
     /// Returns token `n` of a grant.
     pub fn grant_token(&self, n: u128, grant: u128, presented: Presented) -> IssueToken {
         let of = self.state.grants.get(&grt(grant)).map_or(agent(1), |grant| grant.agent);

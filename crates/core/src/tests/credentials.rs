@@ -51,8 +51,9 @@ fn of_key(action: Action) -> Command {
 fn of_agent(credential: &Credential) -> Vec<Command> {
     let is_signed = matches!(credential, Credential::AgentSignature(_));
     let signed = is_signed.then(|| signed(1, S0));
-    let token = new_token(2, 1, S0, 300).with(|it| it.signed = signed);
-    let denied = evaluation(1, S0, PolicyDecision::Deny(None));
+    let world = world();
+    let token = world.current(new_token(2, 1, S0, 300)).with(|it| it.signed = signed);
+    let denied = world.evaluate(1, Vec::new(), PolicyDecision::Deny(None));
     let request = deny_token(1, 1, denied).with(|it| it.signed = signed);
     let actions: [Action; 3] =
         [token.into(), request.into(), RevokeToken(TokenRef::Id(tok(1))).into()];
@@ -62,7 +63,7 @@ fn of_agent(credential: &Credential) -> Vec<Command> {
 /// Returns in-flight commands for every kind of credential.
 fn in_flight() -> Vec<Command> {
     let of_keys: [Action; 4] = [
-        new_token(2, 4, S0, 300).into(),
+        world().current(new_token(2, 4, S0, 300)).into(),
         RevokeToken(TokenRef::Id(tok(1))).into(),
         new_agent(9).into(),
         new_key(10, 1, Environment::Live).into(),

@@ -34,7 +34,7 @@ fn change_set_encodings_are_stable() {
     let client_address = Some([192, 0, 2, 1].into());
     check(&[(
         Command { client_address, ..command(ALICE, Tick.into()) },
-        "010100000000000000000000000000000001057265715f313c00000100c0000201",
+        "010100000000000000000000000000000001057265715f313c0000000100c0000201",
     )]);
 }
 

@@ -92,7 +92,10 @@ fn every_rule_costs_a_minimum_of_steps() {
     let expensive = CreatePolicy { id: pol(4), rules, ..policy_of(0) };
     world.events(ALICE, Action::CreatePolicy(expensive));
     let rejection = Rejection::PoliciesTooExpensive(limits::POLICY_STEPS_PER_TENANT_MAX);
-    world.rejects("more steps than the limit", ALICE, create(5), rejection);
+    let throttling = new_policy(5, vec![throttle(2, Per::Agent)]);
+    world.rejects("more steps than the limit", ALICE, throttling.into(), rejection);
+    // Unconditional denials have a reserve.
+    world.events(ALICE, create(5));
 }
 
 #[test]

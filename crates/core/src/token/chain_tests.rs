@@ -178,11 +178,12 @@ fn only_the_holder_the_named_agent_and_the_service_can_exchange_a_token() {
     world.events(ALICE, CreateResource { agent: Some(agent(7)), ..new_resource(1) }.into());
     let target = "https://R1.example/";
     let token = new_token(20, 4, S0, 300).with(|it| it.target_service = target.into());
-    world.events(ALICE, delegable(hashed(token), 5).into());
+    world.events(ALICE, delegable(world.current(hashed(token)), 5).into());
     let parent = tok(20);
     let exchange = |of: u128, target: &str| {
         let new = new_token(21, of, S0, 300).with(|it| it.target_service = target.into());
-        world.state.decide(T0, &command(ALICE, exchanged(hashed(new), parent).into()))
+        let new = exchanged(world.current(hashed(new)), parent);
+        world.state.decide(T0, &command(ALICE, new.into()))
     };
     for (of, target, refused) in [
         (4, target, None),

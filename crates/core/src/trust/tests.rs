@@ -141,7 +141,8 @@ fn an_agent_has_a_limited_number_of_identities() {
 #[test]
 fn only_a_key_that_can_write_agents_widens_a_trust_anchor() {
     let mut world = World::new();
-    let permissions = [Permission::TrustedIssuersWrite, Permission::ResourcesWrite];
+    let permissions =
+        [Permission::TrustedIssuersWrite, Permission::ResourcesWrite, Permission::PoliciesWrite];
     let permissions = permissions.into_iter().collect();
     world.events(ALICE, CreateApiKey { permissions, ..new_key(9, 1, Environment::Live) }.into());
     let pasted = CreateTrustedIssuer {

@@ -64,7 +64,7 @@ fn approved() -> World {
 
 #[test]
 fn token_with_a_call_is_single_use_and_valid_only_for_that_call() {
-    let mut world = World::new();
+    let mut world = World::with_people();
     world.accepts(&by_holder(payment(&world, 2, Some(FIVE), false)));
     world.accepts(&by_holder(payment(&world, 3, None, true)));
     world.accepts(&by_holder(exchanged(payment(&world, 4, Some(FIVE), false), tok(1))));
@@ -79,7 +79,7 @@ fn token_with_a_call_is_single_use_and_valid_only_for_that_call() {
 
 #[test]
 fn token_with_a_call_lasts_at_most_five_minutes() {
-    let world = World::new();
+    let world = World::with_people();
     let token = payment(&world, 2, Some(FIVE), false).with(|it| it.ttl_s = 900);
     let parties = token.request.parties(&world.state).expect("an agent");
     assert_eq!(token.request.claims(&parties, tok(2), S0, &[7; 16]).exp, S0 + 300);
@@ -90,7 +90,7 @@ fn token_with_a_call_lasts_at_most_five_minutes() {
 
 #[test]
 fn single_use_token_is_valid_only_for_the_consuming_attempt() {
-    let mut world = World::new();
+    let mut world = World::with_people();
     world.accepts(&by_holder(payment(&world, 2, Some(FIVE), true)));
     world.accepts(&by_holder(payment(&world, 3, None, false)));
     let child = by_holder(exchanged(world.service_token(4, 1), tok(2)));

@@ -65,6 +65,7 @@ fn the_loser_of_a_race_for_an_approval_opens_none_without_its_arguments() {
 fn an_approval_is_bound_to_its_digest_scope_and_target() {
     const ELSEWHERE: &str = "https://r2.example";
     let mut node = reviewed();
+    node.world.events(ALICE, new_resource(2).into());
     node.issue(30, 1, |it| it.target_service = ELSEWHERE.into());
     let id = node.approved(OWN, 5);
     let other_iban = json!({ "cents": 5, "iban": "other" });

@@ -46,6 +46,7 @@ fn an_attempt_belongs_to_one_caller() {
 fn an_attempt_belongs_to_one_request() {
     const ELSEWHERE: &str = "https://r2.example";
     let (mut node, first) = admitted(OWN);
+    node.world.events(ALICE, new_resource(2).into());
     node.issue(30, 1, |it| it.target_service = ELSEWHERE.into());
     let answers = [
         node.attempt(OWN, |it| {
@@ -64,6 +65,8 @@ fn an_attempt_belongs_to_one_request() {
 #[test]
 fn tenants_do_not_share_attempts() {
     let mut node = Node::new(Vec::new());
+    let same_url = CreateResource { id: res(2), ..new_resource(1) };
+    node.world.events(BOB, same_url.into());
     node.issue(30, 3, |_| {});
     for bearer in [OWN, 30] {
         assert_eq!(kind(node.attempt(bearer, |_| {})), ALLOWED);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use authrai_token::json::is_in_exact_range;
 use serde_json::Value;
 
 use crate::limits;
@@ -40,9 +41,7 @@ fn room_after(value: &Value, room: usize, depth: usize) -> Option<usize> {
     let room = room.checked_sub(1).filter(|_| depth <= DEPTH_MAX)?;
     match value {
         Value::Null | Value::Bool(_) => Some(room),
-        Value::Number(number) => {
-            (number.as_f64()?.abs() <= limits::JSON_INTEGER_MAX as f64).then_some(room)
-        }
+        Value::Number(number) => is_in_exact_range(number).then_some(room),
         Value::String(text) => room.checked_sub(text.len()),
         Value::Array(items) => {
             items.iter().try_fold(room, |room, item| room_after(item, room, depth + 1))

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use serde_json::Value;
 
 use super::{
-    Kind, NODE_BYTES, Node, literal,
+    literal,
+    node::{Kind, NODE_BYTES, Node},
     reader::Reader,
     shape::{Shape, Source},
 };

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::Kind;
+use super::node::Kind;
 
 /// Schemas that describe one value, and have not been read yet.
 pub(super) enum Source<'a> {

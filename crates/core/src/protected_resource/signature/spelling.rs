@@ -4,8 +4,8 @@ use super::ObjectType;
 
 /// Longer names get no suggestion, because the cost of comparing grows with their length.
 const NAME_MAX_BYTES: usize = 64;
-/// The minimum similarity for a suggestion, where 1 means identical.
-const SIMILARITY_MIN: f64 = 0.8;
+/// A typo changes at most one in this many characters.
+const CHARS_PER_TYPO: usize = 3;
 
 impl<'a> ObjectType<'a> {
     /// Returns the listed name that is most similar to `name`, if it is similar enough.
@@ -16,9 +16,18 @@ impl<'a> ObjectType<'a> {
 
         let name = name.to_lowercase();
         self.properties()
-            .map(|(listed, _)| (listed, strsim::jaro_winkler(&name, &listed.to_lowercase())))
-            .filter(|(_, similarity)| *similarity >= SIMILARITY_MIN)
-            .max_by(|(_, left), (_, right)| left.total_cmp(right))
-            .map(|(listed, _)| listed)
+            .filter_map(|(listed, _)| Some((distance(&name, &listed.to_lowercase())?, listed)))
+            .min()
+            .map(|(_, listed)| listed)
     }
+}
+
+/// Returns the edit distance, if `name` looks like a typo of `listed` or one contains the other.
+fn distance(name: &str, listed: &str) -> Option<usize> {
+    let edits = strsim::osa_distance(name, listed);
+    let is_typo = edits * CHARS_PER_TYPO <= name.len().max(listed.len());
+    let is_part = name.len().min(listed.len()) >= CHARS_PER_TYPO
+        && (listed.contains(name) || name.contains(listed));
+
+    (is_typo || is_part).then_some(edits)
 }

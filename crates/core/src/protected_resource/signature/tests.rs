@@ -1,3 +1,5 @@
+//! Tests of the reduction of JSON Schemas to signatures.
+
 use proptest::{collection, prelude::*, sample::select};
 use serde_json::json;
 

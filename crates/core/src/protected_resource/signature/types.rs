@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Kind, Node};
+use super::node::{Kind, Node};
 
 static DYN: Node = Node::new(Kind::Dyn);
 

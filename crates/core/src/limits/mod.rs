@@ -2,6 +2,8 @@
 //!
 //! A command that exceeds a limit is rejected with an error naming it. No limit applies silently.
 
+mod policies;
+
 // These limits are defined alongside their formats, which other programs also read.
 pub use authrai_token::{
     JWK_ID_MAX_BYTES, RSA_BYTES, TOKEN_MAX_BYTES,
@@ -100,93 +102,18 @@ pub const ROTATION_GRACE_MAX_S: u64 = 7 * 86_400;
 /// times larger.
 pub const ITEM_MAX_BYTES: usize = 256 * 1024;
 
-/// Maximum policies per environment.
-pub const POLICIES_PER_TENANT_MAX: usize = 1_000;
-/// Policies beyond [`POLICIES_PER_TENANT_MAX`] that an environment can create in an emergency: those
-/// that only deny, without conditions.
-pub const EMERGENCY_POLICIES_MAX: usize = 100;
-/// Steps beyond [`POLICY_STEPS_PER_TENANT_MAX`] that such policies can take.
-pub const EMERGENCY_POLICY_STEPS_MAX: u64 = 50_000;
-/// Maximum encoded size of a policy.
-pub const POLICY_MAX_BYTES: usize = 64 * 1024;
-/// Maximum policy changes per request.
-pub const POLICY_CHANGES_MAX: usize = 1_000;
-/// Maximum total encoded size of the policies changed by one request.
-pub const POLICY_CHANGES_MAX_BYTES: usize = 512 * 1024;
-/// Maximum changes in a change set. All policy changes count as one.
-pub const CHANGES_MAX: usize = 1_000;
-/// Maximum audit data of a change set.
-pub const CHANGES_MAX_BYTES: usize = 4 * 1024 * 1024;
-/// Maximum suspensions in one log entry.
-pub const SUSPENSIONS_MAX: usize = 250;
-/// Maximum rules per policy.
-pub const RULES_MAX: usize = 100;
-/// Highest policy priority.
-pub const PRIORITY_MAX: u16 = 10_000;
-/// Default policy priority.
-pub const PRIORITY_DEFAULT: u16 = 100;
-/// Maximum patterns in each of a rule's lists.
-pub const PATTERNS_MAX: usize = 64;
-/// Maximum pattern length.
-pub const PATTERN_MAX_BYTES: usize = 200;
-/// Maximum throttles that can apply to one token request. A request that matches more is denied.
-pub const THROTTLES_PER_EVALUATION_MAX: usize = 64;
-/// Maximum requests, or total cost, that a throttle can allow per window.
-pub const THROTTLE_LIMIT_MAX: u64 = JSON_INTEGER_MAX;
-/// Maximum length of a rule's `message`.
-pub const RULE_MESSAGE_MAX_CHARS: usize = 250;
-/// Maximum throttle window: 31 days.
-pub const THROTTLE_WINDOW_MAX_S: u64 = 31 * 86_400;
-/// Default time an approval waits for a decision.
-pub const APPROVAL_TTL_DEFAULT_S: u64 = 3_600;
-/// Maximum time an approval can wait for a decision: 30 days.
-pub const APPROVAL_TTL_MAX_S: u64 = 30 * 86_400;
-/// Maximum length of a rule's condition.
-pub const CONDITION_MAX_BYTES: usize = 1_024;
-/// Maximum nesting depth of a condition.
-pub const CONDITION_DEPTH_MAX: usize = 16;
-/// Maximum cost of evaluating one condition, in steps: about one per subexpression and per 64 bytes
-/// read, multiplied by loop iterations. A regular expression costs one step per byte read per 16
-/// automaton states.
-pub const CONDITION_STEPS_MAX: u64 = 20_000;
-/// The size of a call's arguments, as JSON, for which the cost of a condition is computed when it
-/// is saved.
-pub const NOMINAL_ARGUMENTS_BYTES: u64 = 2 * 1024;
-/// Maximum steps that a condition or a cost may take on the actual arguments. That is enough for
-/// the costliest accepted regular expression to search 64 KiB.
-pub const CONDITION_RUN_STEPS_MAX: u64 = 1_000_000;
-/// Maximum steps that all call rules may take for one call, over all agents in its chain.
-pub const CALL_RUN_STEPS_MAX: u64 = 4_000_000;
-/// Maximum cost of evaluating all of an environment's active policies, in steps.
-pub const POLICY_STEPS_PER_TENANT_MAX: u64 = 500_000;
-/// Maximum warnings reported per policy. The same limit applies to notes.
-pub const WARNINGS_MAX: usize = 20;
-/// Maximum warnings reported by one check. The same limit applies to notes.
-pub const FINDINGS_MAX: usize = 1_000;
-/// Maximum work spent looking for errors in one change or configuration, in steps of about ten
-/// nanoseconds.
-pub const CHECK_STEPS_MAX: usize = 300_000_000;
-/// Maximum work per request for each part of a check that can only find warnings, in the same steps.
-pub const CHECK_ADVICE_STEPS_MAX: usize = 30_000_000;
-/// Base cost of a rule, excluding its patterns and condition.
-pub const RULE_STEPS: u64 = 1;
-/// Cost of a pattern, and of each `*` after the first.
-pub const PATTERN_STEPS: u64 = 16;
-/// Cost multiplier for each `*` after the first in a scope pattern. Scope patterns cost more
-/// because they are matched against every requested scope.
-pub const SCOPE_SEARCHES: u64 = 16;
-/// Maximum length of a string built by a condition.
-pub const CONDITION_TEXT_MAX_BYTES: u64 = 64 * 1024;
-/// Maximum memory per compiled regular expression in a condition.
-pub const CONDITION_REGEX_MAX_BYTES: usize = 64 * 1024;
-/// Fixed cost of a regular expression, charged once per condition because its compiled form stays
-/// in memory.
-pub const REGEX_STEPS: u64 = 50;
-/// Cost of a character class in a case-insensitive regular expression. Compiling one iterates over
-/// all its characters, up to a million.
-pub const FOLDED_CLASS_STEPS: u64 = 4_000;
-/// Stack size of the condition parser thread. The parser uses about 150 KiB per nesting level.
-pub const CONDITION_PARSER_STACK_BYTES: usize = 16 * 1024 * 1024;
+pub use policies::{
+    APPROVAL_TTL_DEFAULT_S, APPROVAL_TTL_MAX_S, CALL_RUN_STEPS_MAX, CHANGES_MAX, CHANGES_MAX_BYTES,
+    CHECK_ADVICE_STEPS_MAX, CHECK_STEPS_MAX, CONDITION_DEPTH_MAX, CONDITION_MAX_BYTES,
+    CONDITION_PARSER_STACK_BYTES, CONDITION_REGEX_MAX_BYTES, CONDITION_RUN_STEPS_MAX,
+    CONDITION_STEPS_MAX, CONDITION_TEXT_MAX_BYTES, EMERGENCY_POLICIES_MAX,
+    EMERGENCY_POLICY_STEPS_MAX, FINDINGS_MAX, FOLDED_CLASS_STEPS, NOMINAL_ARGUMENTS_BYTES,
+    PATTERN_MAX_BYTES, PATTERN_STEPS, PATTERNS_MAX, POLICIES_PER_TENANT_MAX, POLICY_CHANGES_MAX,
+    POLICY_CHANGES_MAX_BYTES, POLICY_MAX_BYTES, POLICY_STEPS_PER_TENANT_MAX, PRIORITY_DEFAULT,
+    PRIORITY_MAX, REGEX_STEPS, RULE_MESSAGE_MAX_CHARS, RULE_STEPS, RULES_MAX, SCOPE_SEARCHES,
+    SUSPENSIONS_MAX, THROTTLE_LIMIT_MAX, THROTTLE_WINDOW_MAX_S, THROTTLES_PER_EVALUATION_MAX,
+    WARNINGS_MAX,
+};
 
 /// How long a signed request remains valid.
 pub const SIGNATURE_WINDOW_S: u64 = 60;
