@@ -126,7 +126,7 @@ mod tests {
                 "approval: Every request needs 2 reviewers for researcher",
             ),
             (
-                json!({"effect": "require_approval", "tools": ["refund"], "target_services": ["https://wiki"],
+                json!({"effect": "require_approval", "tools": ["refund"], "resources": ["Wiki"],
                     "approvers": {"groups": ["finance"]}, "condition": "c"}),
                 "approval: Calls to refund at Wiki need approval by 1 reviewer in finance if c",
             ),
@@ -174,9 +174,11 @@ mod tests {
                         said(&changed) != said(rule)
                     })
                 };
-                let is_for_calls = ["except_tools", "cost"].contains(&field.as_str());
+                let is_for_calls =
+                    ["except_tools", "except_scopes", "cost"].contains(&field.as_str());
                 assert!(is_for_calls || shows(&rule), "{schema}.{field}");
-                assert!(shows(&call_rule), "{schema}.{field} in a call rule");
+                let is_for_tokens = ["scopes", "target_services"].contains(&field.as_str());
+                assert!(is_for_tokens || shows(&call_rule), "{schema}.{field} in a call rule");
             }
         }
     }

@@ -51,6 +51,7 @@ fn every_rejection_has_a_status() {
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Consumed), 409, "approval_consumed"),
         (Rejection::ApprovalDenied(Some("no".into())), 409, "approval_denied"),
         (Rejection::AttemptReused(()), 409, "attempt_id_reused"),
+        (Rejection::UnknownResource(()), 422, "unknown_resource"),
         (Rejection::ApprovalMismatch(()), 422, "validation_failed"),
         (Rejection::PoliciesTooExpensive(5), 422, "validation_failed"),
         (Rejection::WebhookDisabled(()), 409, "webhook_disabled"),

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_core::{
-    agent::*, api_key::*, audit::chain, dns_domain::*, grant::*, id::*, person::*, reply::*,
-    signing_key::*, testing::world::*, token::*, *,
+    agent::*, api_key::*, audit::chain, dns_domain::*, grant::*, id::*, person::*,
+    protected_resource::*, reply::*, signing_key::*, testing::world::*, token::*, *,
 };
 use proptest::{collection::vec, prelude::*};
 
@@ -149,10 +149,15 @@ fn is_live(state: &State, id: &TokenId) -> bool {
 
 /// Returns whether the token is live, ignoring its expiry and token context.
 fn is_live_apart(state: &State, id: &TokenId) -> bool {
-    let Some(TokenRecord { live: token, .. }) = state.tokens.get(id) else { return false };
+    let Some(TokenRecord { live: token, access, .. }) = state.tokens.get(id) else { return false };
     let agent = &state.agents[&token.agent];
     let key = state.signing_keys.get(&token.signing_key);
+    let is_target_revoked = access.as_ref().is_some_and(|access| {
+        state.revoked_targets.revokes(agent.tenant, &access.target_service, access.policy_epoch)
+    });
+
     !token.revoked
+        && !is_target_revoked
         && agent.status == AgentStatus::Active
         && agent.token_epoch == token.token_epoch
         && key.is_some_and(|key| key.revoked_at.is_none())
@@ -184,6 +189,16 @@ fn tokens_for(state: &State, is_wanted: impl Fn(OnBehalfOf) -> bool) -> Vec<Toke
     tokens.map(|token| token.live.id).collect()
 }
 
+/// Returns the tokens whose target is a resource's URL.
+fn tokens_at(state: &State, resource: ResourceId) -> Vec<TokenId> {
+    let is_at_resource = |token: &&TokenRecord| {
+        let tenant = state.agents[&token.live.agent].tenant;
+        let target = token.access.as_ref().map(|access| &*access.target_service);
+        target.and_then(|url| state.resources.at(tenant, url)).is_some_and(|it| it.id == resource)
+    };
+    state.tokens.iter().filter(is_at_resource).map(|token| token.live.id).collect()
+}
+
 /// Returns the tokens that a successful command permanently revoked.
 fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
     let matching = |is_revoked: &dyn Fn(&LiveToken) -> bool| {
@@ -210,6 +225,12 @@ fn revoked_tokens(before: &State, action: &Action) -> Vec<TokenId> {
         | Action::OffboardPerson(OffboardPerson(id))
         | Action::ErasePerson(ErasePerson(id)) => tokens_for(before, |it| it.person == *id),
         Action::EndGrant(EndGrant(id)) => tokens_for(before, |it| it.grant == Some(*id)),
+        Action::DeleteResource(DeleteResource(id)) => tokens_at(before, *id),
+        Action::UpdateResource(UpdateResource { id, identifier: Some(new), .. })
+            if before.resources.get(id).is_some_and(|old| *old.key != *new.key) =>
+        {
+            tokens_at(before, *id)
+        }
         Action::ApplyChanges(set) => {
             let changes = set.changes.iter().cloned();
             changes.flat_map(|it| revoked_tokens(before, &action_of(it))).collect()

@@ -2,12 +2,14 @@
 
 use authrai_cluster::Unproposable;
 use authrai_core::{
-    Rejection, Tick, codec,
+    Rejection, Tick,
+    call::DecideCall,
+    codec,
     idempotency::IdempotencyClaim,
     limits,
     policy::RuleRef,
     reply::Outcome,
-    testing::{call_samples::*, people_samples::*, samples::*, world::*},
+    testing::{call_samples::*, client_samples::*, people_samples::*, samples::*, world::*},
 };
 
 use super::*;
@@ -46,10 +48,16 @@ fn a_batch_has_the_effect_of_its_commands_in_their_order() {
 #[test]
 fn each_call_in_a_batch_gets_the_sequence_number_of_its_own_event() {
     let mut machine = machine();
-    let token = new_token(2, 1, S0, 300).with(|it| it.target_service = SERVICE.into());
-    let call = |n| by_caller(new_call(n, 1, 2));
-    let batch = vec![by_holder(token), call(1), request(3), call(2), call(1)];
-    let applied = apply_batch(&mut machine, 2, T0, &batch);
+    let mut world = World::new();
+    let resource = command(ALICE, new_resource(1).into());
+    world.accepts(&resource);
+    apply(&mut machine, 2, T0, &resource).reply.expect("accepted");
+
+    let token = |n| by_holder(world.service_token(n, 1));
+    let evaluation = world.service_token(2, 1).evaluation;
+    let call = |n| by_caller(DecideCall { evaluation: evaluation.clone(), ..new_call(n, 1, 2) });
+    let batch = vec![token(2), call(1), token(3), call(2), call(1)];
+    let applied = apply_batch(&mut machine, 3, T0, &batch);
     let admitted = applied.reply.iter().filter_map(|reply| match reply {
         Ok(Outcome::CallAdmitted(admission)) => Some(admission.seq),
         _ => None,

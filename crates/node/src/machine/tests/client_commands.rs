@@ -107,6 +107,10 @@ pub(super) fn clients() -> impl Strategy<Value = Action> {
             .prop_map(|(id, name, agent)| {
                 UpdateResource { name, agent, ..update_resource(id) }.into()
             }),
+        1 => (1u128..5, 1u8..4).prop_map(|(id, url)| {
+            let CreateResource { identifier: url, key, .. } = new_resource(url);
+            UpdateResource { identifier: Some(Identifier { url, key }), ..update_resource(id) }.into()
+        }),
         1 => (1u128..5).prop_map(|id| DeleteResource(res(id)).into()),
         5 => (1u8..5, 1u8..4, kinds(), any::<bool>()).prop_map(|(id, url, kind, single_use)| {
             let new = new_issuer(url, kind);

@@ -227,7 +227,8 @@ pub(super) fn policy_setup() -> Vec<Command> {
         command(ALICE, Action::CreatePolicy(policy)),
     ];
     let token = new_token(30, 1, S0, 3_600).with(|it| it.target_service = SERVICE.into());
-    [by_holder(token)].into_iter().chain(people_commands::setup()).chain(others).collect()
+    let token = by_holder(World::with_people().current(token));
+    people_commands::setup().into_iter().chain([token]).chain(others).collect()
 }
 
 pub(super) fn policies() -> impl Strategy<Value = Action> {

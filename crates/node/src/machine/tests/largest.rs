@@ -401,14 +401,18 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
     let plans = (1..limits::PLANS_MAX)
         .map(|n| new_plan(&format!("{n:0>40}"), n as u16, Some(limits::PLAN_LIMIT_MAX / 2)))
         .collect();
+    let mut token = new_token(9, 9, S0, 300);
+    // Its call needs the resource, whose creation starts a new epoch.
+    token.evaluation.policy_epoch = 1;
+
     vec![
         ("agent", run(ALICE, Action::CreateAgent(new_agent(9)))),
         ("policy", run(BOB, Action::CreatePolicy(policy))),
         ("webhook", run(ALICE, Action::CreateWebhook(new_webhook(1)))),
         ("operator key", run(OPERATOR, Action::CreateOperatorKey(new_operator(9)))),
-        ("token", run(ALICE, Action::IssueToken(new_token(9, 9, S0, 300)))),
         ("client", run(ALICE, new_client(10).into())),
         ("resource", run(ALICE, new_resource(1).into())),
+        ("token", run(ALICE, token.into())),
         ("trusted issuer", run(ALICE, new_issuer(1, IssuerKind::Workload).into())),
         ("identity", run(ALICE, new_identity(1, 9, 1).into())),
         ("settings", run(ALICE, deny_by_default().into())),

@@ -38,6 +38,7 @@ fn machine() -> AuthMachine {
 fn machine_with_people() -> AuthMachine {
     let mut machine = machine();
     let token = new_token(3, 1, S0, 100).with(|it| it.single_use = true);
+    let token = World::with_people().current(token);
     let consume = ConsumeToken { token: token.fingerprint(), attempt: hash(1) };
     let others = [by_provider(new_scim_user(1)), by_holder(token), command(NODE, consume.into())];
     for (index, command) in (105..).zip(people_commands::setup().into_iter().chain(others)) {
@@ -84,7 +85,7 @@ fn a_snapshot_has_every_kind_of_record_and_reads_back() {
     assert_eq!(joined(&magic, &frames), bytes);
     let mut tags: Vec<u8> = frames.iter().map(|frame| frame[1]).collect();
     tags.dedup();
-    let last = [11, 13, 14, 15, 27, 40, 45, 46, 47, 71, 80, 81, 82, 83, 84, 200, 12];
+    let last = [11, 13, 14, 15, 27, 40, 45, 46, 47, 71, 74, 80, 81, 82, 83, 84, 200, 12];
     assert_eq!(tags, (1..=9).chain(last).collect::<Vec<u8>>());
     assert_eq!(restored(&bytes).state(), machine.state());
 }

@@ -24,7 +24,7 @@ pub(super) fn call(fill: Fill) -> Arc<Call> {
     let audited =
         |name| AuditedArgument { name, form: ArgumentForm::Truncated, text: text.clone() };
     Arc::new(Call {
-        tool: "t".repeat(TOOL_MAX_BYTES),
+        tool: "0".repeat(TOOL_MAX_BYTES),
         call_id: Some(fill.bytes(CALL_ID_MAX_BYTES)),
         bytes: arguments.len() as u64,
         arguments: Some(arguments.into()),
