@@ -57,12 +57,6 @@ pub const REGISTRATION_JSON: Limits = Limits { values: 512, depth: 8 };
 
 /// Maximum people examined per search page, which is as many as an organization can have.
 pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZATION_MAX;
-/// Maximum objects of each kind listed when a person leaves or a key leaks.
-pub const SEEN_SECRETS_MAX: usize = 100;
-/// Maximum tokens that containment revokes one by one. Beyond that, it revokes all of their agents'.
-pub const CONTAINED_TOKENS_MAX: usize = 10_000;
-/// Maximum agents in a configuration.
-pub const CONFIGURED_AGENTS_MAX: usize = 20_000;
 /// Maximum audit data of a plan's changes, which bounds its memory and its response.
 pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;
 /// Maximum warnings in a plan.
@@ -74,14 +68,6 @@ pub const ID_PART_MIN_CHARS: usize = 6;
 pub const SECRET_MIN_CHARS: usize = 32;
 /// After reading this many audit records, a search stops looking up ids.
 pub const SEARCH_LOG_MAX_RECORDS: u64 = 80_000;
-
-/// The default replay period: 7 days.
-pub const REPLAY_PERIOD_DEFAULT_S: u64 = 7 * 24 * 3600;
-/// How long a replay runs before returning partial results. Shorter than
-/// [`authrai_node::limits::REQUEST_TIMEOUT_S`].
-pub const REPLAY_MAX_MS: u64 = 20_000;
-/// Maximum skipped rules listed in a replay response. The rest are only counted.
-pub const REPLAY_SKIPPED_MAX_RULES: usize = 200;
 
 /// Maximum SCIM request body size. Providers send whole profiles, of which we keep little.
 pub const SCIM_BODY_MAX_BYTES: usize = authrai_http::limits::SHORT_BODY_MAX_BYTES;
@@ -133,34 +119,8 @@ pub const ANSWERS_SEARCHED_MAX: usize = 250;
 /// How long a provider check waits for the other voters' failure logs.
 pub const FAILURES_WAIT_MS: u64 = 2_000;
 
-/// The default statistics period: one day.
-pub const STATS_PERIOD_DEFAULT_S: u64 = 86_400;
-/// Maximum buckets per statistics response. A week has 2,016 five-minute buckets.
-pub const STATS_MAX_BUCKETS: u64 = 2_500;
-/// Maximum buckets per response if the request specifies no interval.
-pub const STATS_DEFAULT_MAX_BUCKETS: u64 = 100;
-/// Default number of groups per statistics response.
-pub const STATS_DEFAULT_GROUPS: u64 = 20;
-/// Timeout for a statistics query. Shorter than [`authrai_node::limits::REQUEST_TIMEOUT_S`].
-pub const STATS_MAX_MS: u64 = 20_000;
-
 /// The polling interval for a client awaiting approval.
 pub const APPROVAL_INTERVAL_S: u64 = 5;
-/// Maximum counters in a policy's usage.
-pub const USAGE_COUNTERS_MAX: usize = 1_000;
 
 /// How often a write is checked while other writes keep changing the policies or resources.
 pub const CHECK_ATTEMPTS_MAX: usize = 20;
-
-/// Maximum tests in a configuration.
-pub const TESTS_MAX: usize = 100_000;
-/// Maximum length of a test's name.
-pub const TEST_NAME_MAX_CHARS: usize = 200;
-/// Maximum entries in a test's `before`.
-pub const TEST_STEPS_MAX: usize = 100;
-/// Maximum requests in a test's `before`, counting repeats.
-pub const TEST_REPEATS_MAX: u64 = 10_000;
-/// The time of a test that sets none: 2026-07-01T12:00:00Z, a Wednesday.
-pub const TEST_TIME_DEFAULT_MS: u64 = 1_782_907_200_000;
-/// The latest time of a test, at the end of 2099. Token expiries are stored in 32 bits.
-pub const TEST_TIME_MAX_MS: u64 = 4_102_444_799_999;

@@ -2,12 +2,11 @@
 //!
 //! A request passes through `layers` to a handler in `routes`, `oauth`, `scim` or `pages`. The
 //! caller's type proves authorization (`authrai_http::auth`), and `Serving` proves freshness
-//! (`authrai_http::freshness`). A handler converts a DTO from `wire` to a command, and the result
-//! to a DTO.
+//! (`authrai_http::freshness`). A handler converts a DTO from `authrai_wire` to a command, and the
+//! result to a DTO.
 //!
-//! Each module imports only those before it: `wire`, `providers`, `search`, `pages`,
-//! `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a
-//! node.
+//! Each module imports only those before it: `providers`, `search`, `pages`, `oauth`, `scim`,
+//! `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a node.
 
 pub mod check;
 mod layers;
@@ -19,7 +18,6 @@ mod router;
 mod routes;
 mod scim;
 mod search;
-mod wire;
 
 pub use layers::{
     Api,

@@ -17,7 +17,7 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 /// Libraries that only some folders may use.
 const LIBRARIES: &[(&str, &[&str])] = &[
     ("axum", &["src/api", "crates/gateway", "crates/http", "crates/net/src/server"]),
-    ("utoipa", &["src/api", "crates/http"]),
+    ("utoipa", &["src/api", "crates/http", "crates/wire"]),
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),
     ("sled", &["cluster"]),

@@ -6,12 +6,10 @@ use authrai_core::id::AgentId;
 use authrai_http::problem::{ApiResult, Problem};
 use authrai_node::actors::Sandbox;
 use authrai_sys::untrusted::quoted;
+use authrai_wire::configuration::test_case::TestAgent;
 use serde_json::{Value, json};
 
-use crate::api::{
-    routes::configuration::{matching::Index, offline::create_agent},
-    wire::configuration::test_case::TestAgent,
-};
+use crate::api::routes::configuration::{matching::Index, offline::create_agent};
 
 pub(super) struct Agents {
     defined: Index<AgentId>,

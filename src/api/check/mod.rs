@@ -22,6 +22,7 @@ use authrai_http::{
     problem::{FieldError, Problem},
 };
 use authrai_node::actors::Sandbox;
+use authrai_wire::configuration::{Configuration, test_case::TestSection};
 use serde_json::{Value, json};
 
 use self::runner::Runner;
@@ -29,10 +30,7 @@ pub use self::{
     report::{NamedRule, Report, TestResult},
     schema::schemas,
 };
-use crate::api::{
-    routes::configuration::offline::{self, Applied},
-    wire::configuration::{Configuration, test_case::TestSection},
-};
+use crate::api::routes::configuration::offline::{self, Applied};
 
 /// Checks `configuration`, which has the form that `POST /v1/configuration/plan` takes, and runs the
 /// entries of its `tests` section. The result depends on nothing else.

@@ -11,8 +11,7 @@ use authrai_core::{
 use authrai_http::problem::{ApiResult, Problem, denial};
 use authrai_node::actors::{CommandError, SandboxDecision};
 use authrai_policy::Explanation;
-
-use crate::api::wire::configuration::test_case::Outcome;
+use authrai_wire::configuration::test_case::Outcome;
 
 /// The kind of request that was decided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

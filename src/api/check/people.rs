@@ -10,9 +10,8 @@ use authrai_core::{
     session::{NewSession, SignIn},
 };
 use authrai_node::actors::{CommandError, Sandbox};
+use authrai_wire::configuration::test_case::TestPerson;
 use sha2::{Digest, Sha256};
-
-use crate::api::wire::configuration::test_case::TestPerson;
 
 /// Creates one identity provider per role, because a person cannot sign in without a role and a
 /// test's `groups` must be exactly the person's.

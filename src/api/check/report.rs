@@ -1,8 +1,7 @@
 //! The result of a check. Paths such as `tests[3]` refer to the merged configuration.
 
+use authrai_wire::configuration::{plan::PlanWarning, test_case::Outcome};
 use serde::Serialize;
-
-use crate::api::wire::configuration::{plan::PlanWarning, test_case::Outcome};
 
 /// The result of checking a valid configuration.
 #[derive(Debug, Serialize)]

@@ -15,6 +15,10 @@ use authrai_http::{
     problem::{ApiResult, Problem},
 };
 use authrai_node::actors::{CommandError, Sandbox, SandboxDecision};
+use authrai_wire::{
+    call::CallBody,
+    configuration::test_case::{Outcome, TestSource},
+};
 use serde_json::json;
 
 use super::{
@@ -22,13 +26,7 @@ use super::{
     people::{People, secret_of},
     step::{Step, TestCall},
 };
-use crate::api::{
-    routes::tokens::calls::request_for,
-    wire::{
-        call::CallBody,
-        configuration::test_case::{Outcome, TestSource},
-    },
-};
+use crate::api::routes::tokens::calls::request_for;
 
 /// The private environment of one test.
 pub(super) struct Requests {

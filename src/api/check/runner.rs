@@ -5,6 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use authrai_core::{id::AgentId, limits::FIELD_ERRORS_MAX, policy::RuleRef};
 use authrai_http::problem::{ApiResult, FieldError, Problem};
 use authrai_node::actors::Sandbox;
+use authrai_wire::{
+    configuration::test_case::{Outcome, Test, TestRequest},
+    limits::TEST_REPEATS_MAX,
+};
 
 use super::{
     agents::Agents,
@@ -14,13 +18,7 @@ use super::{
     requests::Requests,
     step::{self, Step},
 };
-use crate::{
-    api::{
-        routes::configuration::matching::Index,
-        wire::configuration::test_case::{Outcome, Test, TestRequest},
-    },
-    limits::TEST_REPEATS_MAX,
-};
+use crate::api::routes::configuration::matching::Index;
 
 /// A test with its names resolved.
 struct ResolvedTest {

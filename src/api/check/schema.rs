@@ -1,9 +1,8 @@
 //! The JSON Schema of the `tests` section, which the OpenAPI document lacks because no route takes it.
 
+use authrai_wire::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
 use utoipa::{PartialSchema, ToSchema};
-
-use crate::api::wire::configuration::test_case::{TestRequest, TestSection};
 
 /// Returns the schema of the section, and by name those that it refers to, in OpenAPI's form.
 pub fn schemas() -> (Value, Map<String, Value>) {

@@ -11,16 +11,14 @@ use authrai_http::problem::{ApiResult, Problem};
 use authrai_node::actors::Sandbox;
 use authrai_sys::{spelling::nearest, untrusted::quoted};
 use authrai_token::{call::ToolCall, scope};
+use authrai_wire::{
+    call::needed_scope,
+    configuration::test_case::{Outcome, TestPerson, TestRequest, TestSource},
+    limits::TEST_TIME_DEFAULT_MS,
+};
 use serde_json::{Value, json};
 
 use super::agents::Agents;
-use crate::{
-    api::wire::{
-        call::needed_scope,
-        configuration::test_case::{Outcome, TestPerson, TestRequest, TestSource},
-    },
-    limits::TEST_TIME_DEFAULT_MS,
-};
 
 /// A request with its names resolved, and the outcome that it must have.
 pub(super) struct Step {

@@ -16,9 +16,9 @@ use authrai_core::{
 use authrai_http::{extract::rules::check_line, problem::Problem};
 use authrai_protocol::oauth::{Bounds, Form, read_scope_list, resource_key, within};
 use authrai_token::{scope::shown, target::is_same};
+use authrai_wire::token::check_scope;
 
 use super::server::Server;
-use crate::api::wire::token::check_scope;
 
 /// Reads the target and scopes that `agent` requests, within the `bounds` of its assertions and of
 /// any token being exchanged.

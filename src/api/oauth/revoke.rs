@@ -30,6 +30,7 @@ use authrai_protocol::oauth::{
     clients::REGISTERED_PREFIX,
     grant_secrets::{Binding, GrantSecret},
 };
+use authrai_wire::token::revocation::TokenName;
 use axum::{
     extract::{Request as HttpRequest, State},
     http::{HeaderValue, StatusCode},
@@ -41,10 +42,7 @@ use super::{
     request::{Request, read_form},
     server::Server,
 };
-use crate::api::{
-    oauth::caller::{authenticate, consume_assertion, token_in},
-    wire::token::revocation::TokenName,
-};
+use crate::api::oauth::caller::{authenticate, consume_assertion, token_in};
 
 /// What the presented token refers to.
 enum Revoked {

@@ -21,6 +21,7 @@ use authrai_http::{
 use authrai_node::actors::{CommandError, SignedToken, TokenOutcome};
 use authrai_policy::Baseline;
 use authrai_protocol::oauth::resource_key;
+use authrai_wire::token::details::shown;
 use axum::{
     extract::{Request as HttpRequest, State},
     http::HeaderValue,
@@ -35,7 +36,7 @@ use super::{
     request::{Request, read_form},
     server::Server,
 };
-use crate::{api::wire::token::details::shown, limits::APPROVAL_INTERVAL_S};
+use crate::limits::APPROVAL_INTERVAL_S;
 
 /// The type of every token that this endpoint issues (RFC 8693, section 3).
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";

@@ -15,10 +15,11 @@ use authrai_http::{
 };
 use authrai_node::actors::CacheError;
 use authrai_protocol::oauth::{Bounds, Jws, problems, type_mismatch};
+use authrai_wire::trust::CheckedToken;
 use serde_json::Map;
 
 use super::workload::{self, is_signed, no_keys, proof, remove_wide};
-use crate::api::{oauth::identities::identified, wire::trust::CheckedToken};
+use crate::api::oauth::identities::identified;
 
 /// Returns all problems with a token from `issuer`, and the agent that could use it.
 pub async fn try_token(

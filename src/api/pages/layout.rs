@@ -228,3 +228,8 @@ pub async fn read_form(parts: &Parts, body: Body) -> ApiResult<Form> {
         Code::BAD_REQUEST.problem("The form has a duplicate field. Go back and reload the page.")
     })
 }
+
+/// Renders a party's name, or its ID if the name is no longer available.
+pub fn name(name: Option<String>, id: &impl ToString) -> Markup {
+    html! { span.name { (untrusted(&name.unwrap_or_else(|| id.to_string()))) } }
+}

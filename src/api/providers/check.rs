@@ -18,15 +18,13 @@ use authrai_http::{
 use authrai_node::actors::{CacheError, FetchFailure};
 use authrai_protocol::oauth::{ProviderMetadata, is_entra};
 use authrai_sys::secrets;
+use authrai_wire::{
+    identity_provider::{CheckedProvider, RecentFailure, UnlinkedPerson},
+    time,
+};
 
 use super::client::{ProviderClient, RedeemError, client_rejection, quote, too_many_fetches};
-use crate::{
-    api::wire::{
-        identity_provider::{CheckedProvider, Finding, RecentFailure, UnlinkedPerson},
-        time,
-    },
-    limits,
-};
+use crate::limits;
 
 const REACH: &str = "Check the provider and the nodes' network access. If `issuer` is wrong, \
                      recreate the identity provider with the correct one.";
@@ -285,15 +283,5 @@ fn sentence(clause: &str) -> String {
     match clause.strip_prefix("the ") {
         Some(rest) => format!("The {rest}."),
         None => format!("{clause}."),
-    }
-}
-
-impl CheckedProvider {
-    fn problem(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
-        self.problems.push(Finding { problem: problem.into(), remedy: remedy.into() });
-    }
-
-    fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
-        self.warnings.push(Finding { problem: problem.into(), remedy: remedy.into() });
     }
 }

@@ -12,14 +12,13 @@ use authrai_net::{
 use authrai_node::actors::FetchFailure;
 use authrai_protocol::oauth::{ClientMethod, ProviderMetadata};
 use authrai_sys::{fair::Full, secrets::Key, untrusted::shortened};
+use authrai_wire::identity_provider::redirect_uri;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use url::{Url, form_urlencoded};
 use zeroize::Zeroizing;
-
-use crate::api::wire::identity_provider::redirect_uri;
 
 /// Encrypts a provider's client secret.
 pub fn seal_secret(key: &Key, provider: ProviderId, secret: &str) -> Vec<u8> {

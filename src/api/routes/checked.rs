@@ -16,8 +16,9 @@ use authrai_http::{
 };
 use authrai_node::actors::{CommandError, Completed, RequestContext};
 use authrai_policy::Level;
+use authrai_wire::policy::finding;
 
-use crate::{api::wire::policy::finding, limits::CHECK_ATTEMPTS_MAX};
+use crate::limits::CHECK_ATTEMPTS_MAX;
 
 /// An epoch that no tenant reaches. A command that carries it can be rejected, or replayed for its
 /// `Idempotency-Key`, but never changes anything.

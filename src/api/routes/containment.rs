@@ -17,14 +17,14 @@ use authrai_http::{
     schema,
 };
 use authrai_node::actors::{CommandError, Completed};
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use super::audit::name_of_deleted_key;
-use crate::api::wire::footprint::{
+use authrai_wire::footprint::{
     Footprint,
     reports::{ContainApiKey, Containment, LeakedSince, RevokedAccess},
     suspensions::{Contained, Suspensions},
 };
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::audit::name_of_deleted_key;
 
 /// How far a client's clock may be ahead.
 const CLOCK_SKEW_MS: Millis = 60_000;

@@ -23,15 +23,7 @@ use authrai_http::{
 use authrai_node::actors::{Completed, Explained};
 use authrai_policy::{Checker, RuleError, ValidationCost};
 use authrai_sys::{clock, log_limit::log_limited, mint};
-use axum::{
-    Extension,
-    http::header,
-    response::{IntoResponse, Response},
-};
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use super::checked::CheckedWrite;
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     policy::{
         CreatePolicy, PatchPolicy, Policy, PolicyFilter,
@@ -43,6 +35,14 @@ use crate::api::wire::{
         validation_cost,
     },
 };
+use axum::{
+    Extension,
+    http::header,
+    response::{IntoResponse, Response},
+};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::checked::CheckedWrite;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -15,6 +15,10 @@ use authrai_http::{
     schema,
 };
 use authrai_sys::mint;
+use authrai_wire::{
+    Deleted,
+    resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
+};
 use axum::{
     extract::State as AppState,
     http::{HeaderName, header},
@@ -24,13 +28,7 @@ use axum::{
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::checked::CheckedWrite;
-use crate::api::{
-    oauth::{allow_browsers, is_of_another},
-    wire::{
-        Deleted,
-        resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
-    },
-};
+use crate::api::oauth::{allow_browsers, is_of_another};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     let for_browsers =

@@ -7,16 +7,14 @@ use authrai_http::{
     extract::{Json, Query},
     problem::{ApiResult, Problem},
 };
+use authrai_wire::search::{SearchBody, SearchQuery, SearchResults};
 use axum::{
     Extension,
     response::{IntoResponse, Response},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    search::{ParsedQuery, answer},
-    wire::search::{SearchBody, SearchQuery, SearchResults},
-};
+use crate::api::search::{ParsedQuery, answer};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(search, search_secret))

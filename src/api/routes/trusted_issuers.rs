@@ -17,16 +17,14 @@ use authrai_http::{
 use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{SharedIssuer, is_trust_domain};
 use authrai_sys::mint;
+use authrai_wire::{
+    Deleted,
+    trust::{CheckToken, CheckedToken, CreateTrustedIssuer, PatchTrustedIssuer, TrustedIssuer},
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    oauth::try_token,
-    wire::{
-        Deleted,
-        trust::{CheckToken, CheckedToken, CreateTrustedIssuer, PatchTrustedIssuer, TrustedIssuer},
-    },
-};
+use crate::api::oauth::try_token;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -19,13 +19,12 @@ use authrai_http::{
     schema,
 };
 use authrai_node::delivery::fault;
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     webhook::{CreateWebhook, Delivery, PatchWebhook, RotateSecret, TestResult, Webhook},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

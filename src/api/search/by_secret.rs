@@ -16,12 +16,10 @@ use authrai_protocol::{
     webhook::{SIGNING_SECRET_PREFIX, SigningSecret},
 };
 use authrai_sys::secrets::{self, KeyKind};
+use authrai_wire::search::{SearchKind, SearchResult};
 
 use super::results::CallerView;
-use crate::api::{
-    search::query::BARE_TOKEN,
-    wire::search::{SearchKind, SearchResult},
-};
+use crate::api::search::query::BARE_TOKEN;
 
 /// The status of a secret that has been rotated.
 const REPLACED: &str = "replaced";

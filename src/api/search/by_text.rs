@@ -18,12 +18,10 @@ use authrai_core::{
     token::TokenSearch,
 };
 use authrai_http::objects::Object;
+use authrai_wire::search::{SearchKind, SearchResults};
 
 use super::results::CallerView;
-use crate::{
-    api::wire::search::{SearchKind, SearchResults},
-    limits::ID_PART_MIN_CHARS,
-};
+use crate::limits::ID_PART_MIN_CHARS;
 
 /// Match quality, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,13 +11,11 @@ use authrai_node::{
     audit::{AuditLog, Filter, Order},
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS},
 };
+use authrai_wire::search::{SearchKind, SearchResult, SearchResults};
 use serde_json::Value;
 
 use super::results::CallerView;
-use crate::{
-    api::wire::search::{SearchKind, SearchResult, SearchResults},
-    limits::SEARCH_LOG_MAX_RECORDS,
-};
+use crate::limits::SEARCH_LOG_MAX_RECORDS;
 
 /// Deletable kinds, by ID prefix.
 const DELETABLE: [(&str, SearchKind); 11] = [

@@ -22,13 +22,13 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     request::client::Client,
 };
-use axum::response::Response;
-
-use self::{by_secret::SecretMatch, history::History, results::CallerView};
-use super::wire::{
+use authrai_wire::{
     audit::filter::request_id,
     search::{SearchKind, SearchResults},
 };
+use axum::response::Response;
+
+use self::{by_secret::SecretMatch, history::History, results::CallerView};
 
 pub use crate::api::search::query::ParsedQuery;
 

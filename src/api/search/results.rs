@@ -12,8 +12,7 @@ use authrai_core::{
     without_secrets,
 };
 use authrai_http::objects::{Object, Reader};
-
-use crate::api::wire::search::{SearchKind, SearchResult};
+use authrai_wire::search::{SearchKind, SearchResult};
 
 /// The state as one caller sees it at one instant.
 #[derive(Clone, Copy)]

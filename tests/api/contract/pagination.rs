@@ -61,7 +61,8 @@ async fn fill(node: &TestNode, receiver: &Receiver) -> (String, String) {
         create(api, "webhooks", hook.clone()).await;
         create(api, "api-keys", json!({"name": "k", "environment": "live"})).await;
         create(api, "domains", json!({"domain": format!("d{n}.example.com")})).await;
-        let resource = json!({"identifier": url, "name": format!("r{n}"), "scopes": [{"name": "a"}]});
+        let resource =
+            json!({"identifier": url, "name": format!("r{n}"), "scopes": [{"name": "a"}]});
         create(api, "resources", resource).await;
         let issuer = json!({"issuer": url, "name": "i", "kind": "workload"});
         let issuer = create(api, "trusted-issuers", issuer).await;

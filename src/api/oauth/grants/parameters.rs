@@ -15,11 +15,9 @@ use authrai_http::{
 };
 use authrai_protocol::oauth::{Bounds, Form};
 use authrai_sys::mint;
+use authrai_wire::token::details;
 
-use crate::api::{
-    oauth::{access::read_access, client_auth::AgentClient, request::Request},
-    wire::token::details,
-};
+use crate::api::oauth::{access::read_access, client_auth::AgentClient, request::Request};
 
 /// Returns the part of the token source that is independent of the grant's parameters.
 pub(super) fn source(request: &Request<'_>, client: &AgentClient, grant: GrantType) -> TokenSource {

@@ -30,6 +30,7 @@ use authrai_http::{
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::Form;
+use authrai_wire::description;
 use axum::{
     Router,
     extract::{Path, Request, State as Node},
@@ -39,7 +40,6 @@ use axum::{
 };
 
 use super::layout::{read_form, see_other, sign_in_first};
-use crate::api::wire::description;
 
 /// The purposes that the two forms' CSRF tokens are bound to.
 const APPROVE: &str = "approve";

@@ -8,10 +8,10 @@ use authrai_core::{
     policy::Approvers,
 };
 use authrai_sys::{units::counted, untrusted::line};
+use authrai_wire::approval::name_of;
 use maud::{Markup, html};
 
-use super::view::name;
-use crate::api::{pages::layout::untrusted, wire::approval::name_of};
+use crate::api::pages::layout::{name, untrusted};
 
 /// Renders one paragraph per requirement.
 pub fn list(state: &State, progress: &[Progress<'_>], status: ApprovalStatus) -> Markup {

@@ -19,13 +19,11 @@ use authrai_node::{
     call_summary::{SummaryPart, SummaryPartKind, address, summary},
 };
 use authrai_sys::untrusted::{line, shortened};
+use authrai_wire::approval::{ApprovalClient, grant_of, name_of, subject_name};
 use maud::{Markup, html};
 
 use super::{arguments, details, earlier, requirements};
-use crate::api::{
-    pages::layout::{Page, untrusted, untrusted_whole},
-    wire::approval::{ApprovalClient, grant_of, name_of, subject_name},
-};
+use crate::api::pages::layout::{Page, name, untrusted, untrusted_whole};
 
 /// What the person can do with an approval.
 pub struct AvailableActions {
@@ -124,11 +122,6 @@ fn client(ApprovalClient { name, verified, host }: &ApprovalClient) -> Markup {
         @if let Some(host) = host { " from " (host) }
         @if !*verified { " " span.badge.warn { "unverified" } }
     }
-}
-
-/// Renders a party's name, or its ID if the name is no longer available.
-pub(super) fn name(name: Option<String>, id: &impl ToString) -> Markup {
-    html! { span.name { (untrusted(&name.unwrap_or_else(|| id.to_string()))) } }
 }
 
 /// Names are not unique, so this adds the owner and the end of the ID.

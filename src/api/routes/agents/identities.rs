@@ -15,13 +15,12 @@ use authrai_http::{
 };
 use authrai_protocol::oauth::IssuerTenancy;
 use authrai_sys::mint;
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     trust::identity::{AddIdentity, AgentIdentity},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(add, list)).routes(routes!(remove))

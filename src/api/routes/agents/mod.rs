@@ -12,11 +12,7 @@ use authrai_http::{
     problem::ApiResult,
     schema,
 };
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use super::checked::CheckedWrite;
-use crate::api::wire::{
+use authrai_wire::{
     agent::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
         failures::AgentAuthFailures,
@@ -24,6 +20,10 @@ use crate::api::wire::{
     },
     policy::warning::{PolicyWarning, UpdatedAgent},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::checked::CheckedWrite;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

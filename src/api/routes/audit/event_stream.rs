@@ -15,6 +15,7 @@ use authrai_http::{
 };
 use authrai_node::audit::AuditError;
 use authrai_sys::fair::Permit;
+use authrai_wire::audit::{AuditMessage, ChainQuery, StreamQuery};
 use axum::{
     extract::FromRequestParts,
     http::{HeaderName, request::Parts},
@@ -28,10 +29,7 @@ use tokio::time::Instant;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
-    api::{
-        routes::audit::{Auditor, too_many},
-        wire::audit::{AuditMessage, ChainQuery, StreamQuery},
-    },
+    api::routes::audit::{Auditor, too_many},
     limits,
 };
 

@@ -29,6 +29,10 @@ use authrai_sys::{
     fair::{Full, Permit},
     log_limit::log_limited,
 };
+use authrai_wire::audit::{
+    AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
+    FilterQuery, FormatQuery, OrderQuery,
+};
 use axum::{
     BoxError,
     body::{Body, Bytes},
@@ -41,13 +45,7 @@ use futures_util::{Stream, stream};
 use serde_json::Value;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{
-    api::wire::audit::{
-        AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
-        FilterQuery, FormatQuery, OrderQuery,
-    },
-    limits,
-};
+use crate::limits;
 
 /// The checkpoint at which an export ends, as a base64-encoded signed note.
 static CHECKPOINT: HeaderName = HeaderName::from_static("authrai-checkpoint");

@@ -13,16 +13,14 @@ use authrai_http::{
 };
 use authrai_node::audit::SignError;
 use authrai_token::tlog::Receipt;
+use authrai_wire::audit::{
+    ChainQuery,
+    proof::{ConsistencyProof, ConsistencyQuery, LogKeys, ReceiptQuery},
+};
 use axum::{extract::State, http::header, response::IntoResponse};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    routes::audit::{Auditor, checkpoints},
-    wire::audit::{
-        ChainQuery,
-        proof::{ConsistencyProof, ConsistencyQuery, LogKeys, ReceiptQuery},
-    },
-};
+use crate::api::routes::audit::{Auditor, checkpoints};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

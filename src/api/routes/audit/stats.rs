@@ -11,14 +11,15 @@ use authrai_http::{
     objects::names::Names,
     problem::{ApiResult, Code, Problem},
 };
+use authrai_wire::{
+    audit::stats::{Stats, StatsParameters},
+    limits::STATS_MAX_MS,
+};
 use axum::response::Response;
 use tokio::time::timeout;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{
-    api::wire::audit::stats::{Stats, StatsParameters},
-    limits::{AUDIT_RETRY_AFTER_S, STATS_MAX_MS},
-};
+use crate::limits::AUDIT_RETRY_AFTER_S;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(stats))

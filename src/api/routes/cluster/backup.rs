@@ -15,6 +15,9 @@ use authrai_http::{
     schema,
 };
 use authrai_node::limits;
+use authrai_wire::cluster::suspension::{
+    Lift, LiftSuspension, Suspended, SuspendedId, SuspensionsLifted,
+};
 use axum::{
     body::{Body, Bytes},
     http::{HeaderMap, header},
@@ -23,10 +26,6 @@ use axum::{
 use futures_util::{Stream, stream};
 use tokio::sync::OwnedSemaphorePermit;
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::cluster::suspension::{
-    Lift, LiftSuspension, Suspended, SuspendedId, SuspensionsLifted,
-};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(back_up)).routes(routes!(list)).routes(routes!(lift))

@@ -5,9 +5,8 @@ use authrai_http::{
     auth::Operator,
     extract::{Reply, WriteResult},
 };
+use authrai_wire::cluster::key_file::KeyFileRotation;
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::cluster::key_file::KeyFileRotation;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(rotate))

@@ -27,19 +27,17 @@ use authrai_http::{
 };
 use authrai_node::actors::Completed;
 use authrai_sys::clock;
+use authrai_wire::{
+    Deleted,
+    cluster::{
+        AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
+        OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit,
+    },
+};
 use axum::{extract::Path, http::HeaderMap, response::Response};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{
-    api::wire::{
-        Deleted,
-        cluster::{
-            AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
-            OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit,
-        },
-    },
-    limits,
-};
+use crate::limits;
 
 const CHANGE_WITHIN: Duration = Duration::from_millis(limits::MEMBER_CHANGE_DEADLINE_MS);
 

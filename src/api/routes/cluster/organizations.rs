@@ -14,19 +14,17 @@ use authrai_http::{
     schema,
 };
 use authrai_sys::mint;
+use authrai_wire::{
+    Deleted,
+    organization::{
+        CreateOrganization, Organization, PatchOrganization,
+        api_key::{ApiKey, CreateApiKey},
+    },
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    routes::cluster::retention::check_organization,
-    wire::{
-        Deleted,
-        organization::{
-            CreateOrganization, Organization, PatchOrganization,
-            api_key::{ApiKey, CreateApiKey},
-        },
-    },
-};
+use crate::api::routes::cluster::retention::check_organization;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -10,12 +10,10 @@ use authrai_http::{
     request::client::Client,
 };
 use authrai_node::config::OfferedPlans;
+use authrai_wire::cluster::settings::{ClusterSettings, PatchClusterSettings};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    routes::cluster::retention,
-    wire::cluster::settings::{ClusterSettings, PatchClusterSettings},
-};
+use crate::api::routes::cluster::retention;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get, update))

@@ -10,15 +10,15 @@ use authrai_core::{
 };
 use authrai_http::problem::ApiResult;
 use authrai_node::actors::NewAgent;
+use authrai_wire::{
+    agent::CreateAgent,
+    configuration::{ConfiguredAgent, plan::ConfiguredKind},
+};
 
 use super::{
     entries::Phase,
     export,
     planner::{Planner, Subject, check_unchanged, invalid},
-};
-use crate::api::wire::{
-    agent::CreateAgent,
-    configuration::{ConfiguredAgent, plan::ConfiguredKind},
 };
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredAgent)>) {

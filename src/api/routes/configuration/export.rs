@@ -18,11 +18,11 @@ use authrai_http::{
     problem::{ApiResult, Problem},
 };
 use authrai_token::Algorithm;
+use authrai_wire::configuration::Section;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::matching::{Index, managed_agents};
-use crate::api::wire::{self, configuration::Section};
 
 /// An object's fields, and the values that an entry can omit.
 #[derive(Default)]
@@ -77,20 +77,20 @@ pub(super) fn agent(state: &State, it: &Agent) -> Entry {
         "last_token_at",
         if it.secret_hash.is_some() { "public_key" } else { "" },
     ];
-    Entry::new(wire::agent::Agent::of(it, state), &omitted, defaults)
+    Entry::new(authrai_wire::agent::Agent::of(it, state), &omitted, defaults)
 }
 
 pub(super) fn resource(state: &State, agents: &Index<AgentId>, it: &ProtectedResource) -> Entry {
     let defaults = json!({"token_format": "jwt", "token_ttl": limits::GRANT_TOKEN_TTL_DEFAULT_S, "person_claims": []});
     let scopes = it.scopes.iter().map(|it| Entry::new(it, &[], Value::Null).short());
-    Entry::new(wire::resource::Resource::from(it), &["agent_id"], defaults)
+    Entry::new(authrai_wire::resource::Resource::from(it), &["agent_id"], defaults)
         .with("agent", it.agent.map(|id| agents.reference(state, id)))
         .with("scopes", Vec::from_iter(scopes))
 }
 
 pub(super) fn policy(state: &State, it: &Policy) -> Entry {
     let defaults = json!({"priority": limits::PRIORITY_DEFAULT, "is_active": true});
-    Entry::new(wire::policy::Policy::new(it, state), &["revision", "warnings"], defaults)
+    Entry::new(authrai_wire::policy::Policy::new(it, state), &["revision", "warnings"], defaults)
 }
 
 /// Shows only the URL's origin, because its path may be secret in any format.
@@ -117,11 +117,11 @@ pub(super) fn issuer(it: &TrustedIssuer, audience: &str) -> Entry {
         "audiences": [audience], "algorithms": Algorithm::ALL.map(Algorithm::as_str),
         "max_age_seconds": limits::FOREIGN_TOKEN_AGE_DEFAULT_S, "single_use": false, "enabled": true, "dedicated": false,
     });
-    Entry::new(wire::trust::TrustedIssuer::from(it), &["skipped_keys"], defaults)
+    Entry::new(authrai_wire::trust::TrustedIssuer::from(it), &["skipped_keys"], defaults)
 }
 
 pub(super) fn identity(state: &State, agents: &Index<AgentId>, it: &Identity) -> Entry {
-    let identity = wire::trust::identity::AgentIdentity::from(it);
+    let identity = authrai_wire::trust::identity::AgentIdentity::from(it);
     Entry::new(identity, &["agent_id", "trusted_issuer_id"], Value::Null)
         .with("agent", agents.reference(state, it.agent))
 }

@@ -8,12 +8,12 @@ use authrai_core::{
 };
 use authrai_policy::{Finding, Known, Level, Subject};
 use authrai_sys::untrusted::quoted;
-
-use super::planner::Planner;
-use crate::api::wire::{
+use authrai_wire::{
     configuration::plan::PlanWarningLevel,
     policy::finding::{Reader, field_error},
 };
+
+use super::planner::Planner;
 
 /// Rejects the errors that the plan introduces, and adds all other findings about the objects that
 /// the configuration lists or affects. Call this after planning every section.

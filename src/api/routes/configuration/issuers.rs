@@ -15,6 +15,10 @@ use authrai_http::problem::{ApiResult, Problem};
 use authrai_net::outbound::PrivateHosts;
 use authrai_protocol::oauth::IssuerTenancy;
 use authrai_sys::mint;
+use authrai_wire::{
+    configuration::{ConfiguredIdentity, ConfiguredIssuer, plan::ConfiguredKind},
+    trust::CreateTrustedIssuer,
+};
 
 use super::{
     entries::Phase,
@@ -22,13 +26,7 @@ use super::{
     matching::Index,
     planner::{Planner, Subject, check_unchanged, invalid},
 };
-use crate::api::{
-    routes::trusted_issuers::check_issuer,
-    wire::{
-        configuration::{ConfiguredIdentity, ConfiguredIssuer, plan::ConfiguredKind},
-        trust::CreateTrustedIssuer,
-    },
-};
+use crate::api::routes::trusted_issuers::check_issuer;
 
 const SECTION: &str = "trusted_issuers";
 

@@ -28,6 +28,13 @@ use authrai_http::{
     request::client::Client,
 };
 use authrai_node::actors::Completed;
+use authrai_wire::{
+    configuration::{
+        ApplyConfiguration, Configuration, ExportFilter, PlanConfiguration, Section,
+        plan::{ConfigurationPlan, PlannedAction},
+    },
+    policy::references::ResourceNames,
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -35,11 +42,6 @@ use self::{
     planner::{Planned, Planner},
     resources::Matched,
 };
-use crate::api::wire::configuration::{
-    ApplyConfiguration, Configuration, ExportFilter, PlanConfiguration, Section,
-    plan::{ConfigurationPlan, PlannedAction},
-};
-use crate::api::wire::policy::references::ResourceNames;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get)).routes(routes!(plan)).routes(routes!(apply))

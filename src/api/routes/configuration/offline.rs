@@ -18,6 +18,11 @@ use authrai_http::{
 use authrai_node::actors::Sandbox;
 use authrai_policy::{Known, Subject};
 use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_wire::{
+    agent,
+    configuration::{Configuration, plan::PlanWarning},
+    policy::references::{NamedResource, ResourceNames},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -27,11 +32,6 @@ use super::{
     policies,
     resources::Matched,
     sections,
-};
-use crate::api::wire::{
-    agent,
-    configuration::{Configuration, plan::PlanWarning},
-    policy::references::{NamedResource, ResourceNames},
 };
 
 /// The environment that a configuration describes.

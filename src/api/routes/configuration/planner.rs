@@ -20,6 +20,10 @@ use authrai_http::{
     problem::{ApiResult, FieldError, Problem},
     schema,
 };
+use authrai_wire::configuration::plan::{
+    ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel, PlannedAction,
+    PlannedChange,
+};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -29,13 +33,7 @@ use super::{
     matching::{Index, Match},
     revocations,
 };
-use crate::{
-    api::wire::configuration::plan::{
-        ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel,
-        PlannedAction, PlannedChange,
-    },
-    limits::{PLAN_MAX_BYTES, PLAN_WARNINGS_MAX},
-};
+use crate::limits::{PLAN_MAX_BYTES, PLAN_WARNINGS_MAX};
 
 /// A plan in progress.
 pub(super) struct Planner {

@@ -17,6 +17,10 @@ use authrai_http::{
 use authrai_node::actors::CheckError;
 use authrai_policy::ValidationCost;
 use authrai_sys::mint;
+use authrai_wire::{
+    configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
+    policy::{CreatePolicy, Rule, drafts, references::ResourceNames},
+};
 use serde_json::json;
 
 use super::{
@@ -24,10 +28,6 @@ use super::{
     export,
     matching::Index,
     planner::{Planner, Subject, errors_at, invalid},
-};
-use crate::api::wire::{
-    configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
-    policy::{CreatePolicy, Rule, drafts, references::ResourceNames},
 };
 
 /// An entry with valid rules: its `id`, and the command that would create it.

@@ -11,6 +11,11 @@ use authrai_core::{
 use authrai_http::problem::{ApiResult, Problem};
 use authrai_protocol::oauth::resource_key;
 use authrai_sys::{mint, untrusted::quoted};
+use authrai_wire::{
+    configuration::{ConfiguredResource, plan::ConfiguredKind},
+    policy::references::{NamedResource, ResourceNames},
+    resource::CreateResource,
+};
 
 use super::{
     entries::Phase,
@@ -18,14 +23,7 @@ use super::{
     matching::Index,
     planner::{Planner, Subject},
 };
-use crate::api::{
-    routes::resources::check_identifier,
-    wire::{
-        configuration::{ConfiguredResource, plan::ConfiguredKind},
-        policy::references::{NamedResource, ResourceNames},
-        resource::CreateResource,
-    },
-};
+use crate::api::routes::resources::check_identifier;
 
 /// The section's entries, each with the resource that it describes. Policies need their IDs before
 /// anything is planned.

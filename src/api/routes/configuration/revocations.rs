@@ -9,8 +9,7 @@ use authrai_core::{
     limits,
 };
 use authrai_token::target::normalized;
-
-use crate::api::wire::configuration::plan::{ConfiguredKind, PlannedChange, Revocations};
+use authrai_wire::configuration::plan::{ConfiguredKind, PlannedChange, Revocations};
 
 /// Fills in `revokes` for the `changes` that lead from `before` to `after` at `at`.
 pub(super) fn count(

@@ -1,5 +1,7 @@
 //! Plans all sections of a configuration.
 
+use authrai_wire::configuration::Configuration;
+
 use super::{
     agents, issuers,
     planner::Planner,
@@ -7,7 +9,6 @@ use super::{
     resources::{self, Matched},
     webhooks,
 };
-use crate::api::wire::configuration::Configuration;
 
 /// Plans `configuration`, whose `resources` and `policies` have been taken out and prepared. Later
 /// sections refer to earlier ones.

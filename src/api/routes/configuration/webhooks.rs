@@ -13,6 +13,13 @@ use authrai_http::{
 };
 use authrai_net::outbound::{self, PrivateHosts};
 use authrai_protocol::webhook::format_of;
+use authrai_wire::{
+    configuration::{
+        ConfiguredWebhook,
+        plan::{ConfiguredKind, FieldChange},
+    },
+    webhook::{CreateWebhook, events_or_default},
+};
 
 use super::{
     entries::Phase,
@@ -20,16 +27,7 @@ use super::{
     matching::Index,
     planner::{Planner, Subject, check_unchanged, invalid},
 };
-use crate::api::{
-    routes::webhooks::check_url,
-    wire::{
-        configuration::{
-            ConfiguredWebhook,
-            plan::{ConfiguredKind, FieldChange},
-        },
-        webhook::{CreateWebhook, events_or_default},
-    },
-};
+use crate::api::routes::webhooks::check_url;
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
     let before = planner.before.clone();

@@ -22,18 +22,16 @@ use authrai_http::{
 use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{check_provider_specificity, default_subject_claim};
 use authrai_sys::mint;
+use authrai_wire::{
+    Deleted,
+    identity_provider::{
+        CheckedProvider, CreateIdentityProvider, IdentityProvider, PatchIdentityProvider,
+    },
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::api::{
-    providers::{self, client::seal_secret},
-    wire::{
-        Deleted,
-        identity_provider::{
-            CheckedProvider, CreateIdentityProvider, IdentityProvider, PatchIdentityProvider,
-        },
-    },
-};
+use crate::api::providers::{self, client::seal_secret};
 
 /// Claims that people can change, or that a provider can later reassign to someone else.
 const ADDRESS_CLAIMS: [&str; 4] = ["email", "preferred_username", "upn", "unique_name"];

@@ -8,9 +8,8 @@ use authrai_http::{
     schema,
 };
 use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_wire::{Deleted, identity_provider::scim_secret::ScimSecret};
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{Deleted, identity_provider::scim_secret::ScimSecret};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(create, delete))

@@ -12,13 +12,12 @@ use authrai_http::{
     problem::ApiResult,
     schema,
 };
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     organization::api_key::{ApiKey, CreateApiKey, PatchApiKey, RotateKey},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

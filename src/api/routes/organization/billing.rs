@@ -9,10 +9,9 @@ use authrai_http::{
     problem::ApiResult,
 };
 use authrai_sys::clock;
+use authrai_wire::organization::billing::{Billing, ChangePlan, Plan};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::organization::billing::{Billing, ChangePlan, Plan};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -11,13 +11,12 @@ use authrai_http::{
     schema,
 };
 use authrai_node::actors::LookupError;
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     organization::domain::{CreateDomain, Domain},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -6,9 +6,8 @@ use authrai_http::{
     auth::{Caller, perm},
     extract::{Json, Reply, WriteResult},
 };
+use authrai_wire::organization::settings::{PatchSettings, Settings};
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::organization::settings::{PatchSettings, Settings};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(get, update))

@@ -16,14 +16,13 @@ use authrai_http::{
     problem::ApiResult,
     schema,
 };
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     grant::{Grant, page},
     person::{Person, session::Session},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

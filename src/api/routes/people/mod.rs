@@ -22,24 +22,22 @@ use authrai_http::{
     schema,
 };
 use authrai_node::{actors::Completed, requests::WithSecret};
+use authrai_wire::{
+    Deleted,
+    footprint::{
+        Footprint,
+        reports::{OffboardPerson, Offboarding, RevokedAccess, UpdatedPerson},
+        suspensions::{Contained, Suspensions},
+    },
+    person::{
+        CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
+    },
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::containment::Scope;
-use crate::{
-    api::wire::{
-        Deleted,
-        footprint::{
-            Footprint,
-            reports::{OffboardPerson, Offboarding, RevokedAccess, UpdatedPerson},
-            suspensions::{Contained, Suspensions},
-        },
-        person::{
-            CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
-        },
-    },
-    limits::PEOPLE_SEARCHED_MAX,
-};
+use crate::limits::PEOPLE_SEARCHED_MAX;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

@@ -29,6 +29,7 @@ use authrai_http::{
 };
 use authrai_node::actors::CommandError;
 use authrai_sys::{clock, secrets::Key};
+use authrai_wire::{Deleted, person::session::Identity};
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, header, request::Parts},
@@ -36,8 +37,6 @@ use axum::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use utoipa_axum::{router::OpenApiRouter, routes};
 use zeroize::Zeroizing;
-
-use crate::api::wire::{Deleted, person::session::Identity};
 
 const PATH: &str = "/v1/session";
 /// Binds the ciphertext to its purpose.

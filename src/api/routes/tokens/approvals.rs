@@ -18,10 +18,9 @@ use authrai_http::{
     schema,
 };
 use authrai_node::audit::Order;
+use authrai_wire::approval::{Approval, ApprovalFilter, DenyApproval, names_of};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::approval::{Approval, ApprovalFilter, DenyApproval, names_of};
 
 // A search that is cut short returns the ID of the last approval that it examined, which the caller
 // may not be allowed to see.

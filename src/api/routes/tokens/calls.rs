@@ -27,17 +27,16 @@ use authrai_http::{
 use authrai_node::actors::{CallOutcome, CommandError};
 use authrai_sys::mint;
 use authrai_token::scope;
+use authrai_wire::{
+    call::{CallBody, CallDecision, DecideCall, HeldCall, needed_scope},
+    token::verdict::ValidToken,
+};
 use axum::{
     extract::{self, FromRequestParts},
     http::{HeaderValue, request::Parts},
     response::{IntoResponse, Response},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
-    call::{CallBody, CallDecision, DecideCall, HeldCall, needed_scope},
-    token::verdict::ValidToken,
-};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(decide)).routes(routes!(get))

@@ -24,6 +24,7 @@ use authrai_http::{
 };
 use authrai_protocol::oauth::resource_key;
 use authrai_token::PersonClaims;
+use authrai_wire::token::check_scope;
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, header, request::Parts},
@@ -34,8 +35,6 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use url::Url;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::token::check_scope;
 
 /// The route's path.
 pub(crate) const PATH: &str = "/v1/forward-auth";

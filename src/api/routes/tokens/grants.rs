@@ -17,13 +17,12 @@ use authrai_http::{
     problem::ApiResult,
     schema,
 };
-use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::{
+use authrai_wire::{
     Deleted,
     grant::{Grant, GrantFilter, page},
 };
+use axum::response::Response;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(list)).routes(routes!(get, delete))

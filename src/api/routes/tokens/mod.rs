@@ -38,6 +38,13 @@ use authrai_protocol::oauth::{
     within,
 };
 use authrai_sys::mint;
+use authrai_wire::{
+    approval::PendingApproval,
+    token::{
+        IssueToken, IssuedToken, Token, TokenFilter, details,
+        revocation::{RevokeToken, RevokedToken, TokenName},
+    },
+};
 use axum::{
     extract::FromRequestParts,
     http::{HeaderValue, header, request::Parts},
@@ -45,16 +52,7 @@ use axum::{
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{
-    api::wire::{
-        approval::PendingApproval,
-        token::{
-            IssueToken, IssuedToken, Token, TokenFilter, details,
-            revocation::{RevokeToken, RevokedToken, TokenName},
-        },
-    },
-    limits::APPROVAL_INTERVAL_S,
-};
+use crate::limits::APPROVAL_INTERVAL_S;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(issue, list)).routes(routes!(get)).routes(routes!(revoke))

@@ -17,18 +17,17 @@ use authrai_http::{
     problem::{ApiResult, internal_error},
     request::context::context_of,
 };
+use authrai_wire::token::{
+    consumption::ConsumeToken,
+    verdict::{BatchVerdicts, VerdictBody},
+    verification::{VerifyBatch, VerifyToken},
+};
 use axum::{
     extract::State,
     http::Extensions,
     response::{IntoResponse, Response},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::wire::token::{
-    consumption::ConsumeToken,
-    verdict::{BatchVerdicts, VerdictBody},
-    verification::{VerifyBatch, VerifyToken},
-};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()

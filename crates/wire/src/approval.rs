@@ -1,0 +1,490 @@
+//! DTOs for approvals.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use authrai_core::{
+    Millis, Party, SearchTerms, State,
+    agent::Agent,
+    approval::{ApprovalStatus, Progress, waiting_for},
+    grant::Grant,
+    id::{AgentId, Tenant},
+    limits,
+};
+use authrai_http::{
+    extract::{FromQuery, Parameters, request_body},
+    objects::names::Names,
+};
+use authrai_node::{audit::Order, call_details::CallDetails, call_summary};
+use authrai_token::target::normalized;
+use serde::Serialize;
+use url::Url;
+use utoipa::{IntoParams, ToSchema};
+
+use super::{
+    AN_AGENT_ID,
+    audit::filter::one_tool,
+    call_details::{Amount, AssumedArgument},
+    description,
+    evaluation_error::EvaluationError,
+    policy::approvers::Approvers,
+    schema, target_of, time,
+    token::details::shown,
+};
+
+/// A token request that is waiting for approval. Retry it until you get the token.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PendingApproval {
+    /// Always `pending_approval`.
+    #[schema(examples("pending_approval"))]
+    pub status: &'static str,
+    /// The approval's ID.
+    pub approval_id: schema::ApprovalId,
+    /// The URL of the page where a reviewer approves or denies the request.
+    pub approval_url: String,
+    /// The deadline for approving the request and collecting the token.
+    pub expires_at: schema::Timestamp,
+    /// Present if a rule requires the approval only because it could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub evaluation_error: Option<EvaluationError>,
+}
+
+impl From<&authrai_core::approval::Approval> for PendingApproval {
+    fn from(approval: &authrai_core::approval::Approval) -> Self {
+        Self {
+            status: "pending_approval",
+            evaluation_error: approval.error.as_deref().map(Into::into),
+            approval_id: schema::ApprovalId(approval.id.to_string()),
+            approval_url: approval.url.clone(),
+            expires_at: time(approval.expires_at),
+        }
+    }
+}
+
+/// The token request or call that needs approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRequest {
+    /// The ID of the agent that asks.
+    pub agent_id: schema::AgentId,
+    /// The requested scopes.
+    pub scope: Vec<String>,
+    /// The requested token lifetime, in seconds. Null for a call made with an access token, which
+    /// gets no new token.
+    #[schema(required)]
+    pub ttl: Option<schema::TtlSeconds>,
+    /// The resource that the token is for. `any` means every resource.
+    pub target_service: String,
+    /// The token's stated purpose.
+    #[schema(required)]
+    pub intent: Option<String>,
+    /// The call to approve, with all its arguments. Omitted if the request has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub authorization_details: Option<schema::AuthorizationDetails>,
+    /// Whether the approval can be used only once: for a call, or for a single-use token.
+    pub single_use: bool,
+    /// The ID of the agent or person on whose behalf the token would act. Omitted if that is the
+    /// agent itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub subject: Option<String>,
+    /// The current name of that agent or person, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub subject_name: Option<String>,
+    /// The ID of the token that would be exchanged. Present only for an exchange, while that token
+    /// is unexpired, and if it did not come directly from a grant.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub parent_token_id: Option<schema::TokenId>,
+    /// The ID of an agent that could exchange the token. Present only if the request specifies one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub may_act: Option<schema::AgentId>,
+}
+
+impl ApprovalRequest {
+    fn new(state: &State, approval: &authrai_core::approval::Approval) -> Self {
+        let agent = approval.agent.to_string();
+        let source = approval.source.as_ref();
+        let parent = source.and_then(|source| source.parent);
+        Self {
+            scope: approval.scope.clone(),
+            ttl: approval.ttl_s.map(schema::TtlSeconds),
+            target_service: approval.target_service.clone(),
+            intent: approval.intent.clone(),
+            subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),
+            subject_name: subject_name(state, approval),
+            authorization_details: approval.call.as_deref().and_then(shown),
+            single_use: approval.single_use || approval.call.is_some(),
+            parent_token_id: parent.map(|parent| schema::TokenId(parent.to_string())),
+            may_act: source.and_then(|it| it.may_act).map(|id| schema::AgentId(id.to_string())),
+            agent_id: schema::AgentId(agent),
+        }
+    }
+}
+
+/// Returns the name of the person or other agent on whose behalf the token would act.
+pub fn subject_name(state: &State, approval: &authrai_core::approval::Approval) -> Option<String> {
+    let source = approval.source.as_ref()?;
+    match source.on_behalf_of {
+        Some(on_behalf_of) => name_of(state, Party::Person(on_behalf_of.person)),
+        None => {
+            let other = source.subject.parse().ok().filter(|id| *id != approval.agent)?;
+            Some(state.agents.get(&other)?.name.clone())
+        }
+    }
+}
+
+/// Returns the current name of a key or person.
+pub fn name_of(state: &State, party: Party) -> Option<String> {
+    match party {
+        Party::ApiKey(id) => Some(state.api_keys.get(&id)?.name.clone()),
+        Party::Person(id) => state.people.get(&id)?.name.clone(),
+    }
+}
+
+/// Returns the names that the approval page shows to anyone who can read it.
+pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> Names {
+    let source = approval.source.as_ref();
+    let agents = source.and_then(|it| it.may_act).into_iter().chain([approval.agent]);
+    let parties = approval.reviews.iter().map(|review| review.by).chain(approval.answered_by);
+    let ids = agents.map(|id| id.to_string()).chain(parties.map(|party| party.to_string()));
+    // The agent chooses the target, so passing an ID as the target must reveal nothing.
+    let target = Some(approval.target_service.clone()).filter(|target| target.contains(':'));
+    let others = [source.map(|source| source.subject.clone()), target].into_iter().flatten();
+    let rules = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
+    let policies = rules.map(|rule| rule.policy.to_string());
+    Names::revealed(state, approval.tenant, ids.chain(others).chain(policies))
+}
+
+/// One reviewer's approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Review {
+    /// The ID of the API key or person that approved.
+    pub by: schema::PartyId,
+    /// The reviewer's current name, or null if there is none.
+    #[schema(required)]
+    pub name: Option<String>,
+    /// When the reviewer approved.
+    pub at: schema::Timestamp,
+}
+
+/// A rule that requires an approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRule {
+    /// The ID of the rule's policy.
+    pub policy_id: schema::PolicyId,
+    /// The zero-based index that the rule had in that policy when the request was made.
+    #[schema(maximum = 99)]
+    pub rule: u16,
+}
+
+/// One requirement of an approval. Rules with equal `approvers` share one.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRequirement {
+    /// Who must approve.
+    pub approvers: Approvers,
+    /// The rules that ask for it.
+    pub rules: Vec<ApprovalRule>,
+    /// The IDs of the API keys and people whose approval counts for it, oldest first.
+    pub approved_by: Vec<schema::PartyId>,
+    /// How many more approvals it needs. 0 means that it is met.
+    #[schema(maximum = 3)]
+    pub missing: u64,
+}
+
+impl From<&Progress<'_>> for ApprovalRequirement {
+    fn from(progress: &Progress<'_>) -> Self {
+        let rules = progress.requirement.rules.iter().map(|rule| ApprovalRule {
+            policy_id: schema::PolicyId(rule.policy.to_string()),
+            rule: rule.rule,
+        });
+        let approved_by = progress.approved_by.iter();
+
+        Self {
+            approvers: Approvers::from(&progress.requirement.approvers),
+            rules: rules.collect(),
+            approved_by: approved_by.map(|party| schema::PartyId(party.to_string())).collect(),
+            missing: progress.missing() as u64,
+        }
+    }
+}
+
+/// The current details of the agent that asks.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalAgent {
+    /// The agent's name.
+    pub name: String,
+    /// The team or service that owns the agent.
+    pub owner: String,
+    /// The model provider, such as `openai` or `anthropic`.
+    #[schema(required)]
+    pub model_provider: Option<String>,
+    /// The model name, such as `gpt-4` or `claude-3`.
+    #[schema(required)]
+    pub model_name: Option<String>,
+}
+
+impl From<&Agent> for ApprovalAgent {
+    fn from(agent: &Agent) -> Self {
+        Self {
+            name: agent.name.clone(),
+            owner: agent.owner.clone(),
+            model_provider: agent.model_provider.clone(),
+            model_name: agent.model_name.clone(),
+        }
+    }
+}
+
+/// The client that a person connected, such as an MCP host.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalClient {
+    /// The name that the person saw when they consented.
+    #[schema(examples("Claude"))]
+    pub name: String,
+    /// False if the client registered itself, in which case it could choose any name.
+    pub verified: bool,
+    /// The host that serves the client's metadata document and so vouches for its name, or null.
+    #[schema(required, examples("claude.ai"))]
+    pub host: Option<String>,
+}
+
+impl From<&Grant> for ApprovalClient {
+    fn from(Grant { client, .. }: &Grant) -> Self {
+        Self {
+            name: client.name.clone(),
+            verified: !client.is_registered(),
+            host: Url::parse(&client.id).ok().and_then(|url| url.host_str().map(str::to_owned)),
+        }
+    }
+}
+
+/// Returns the grant behind the request, if it has one that still exists.
+pub fn grant_of<'a>(
+    state: &'a State,
+    approval: &authrai_core::approval::Approval,
+) -> Option<&'a Grant> {
+    state.grants.get(&approval.source.as_ref()?.on_behalf_of?.grant?).map(Arc::as_ref)
+}
+
+/// A part of a call's headline.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SummaryPart {
+    /// What the part is.
+    pub kind: schema::SummaryPartKind,
+    /// The text to show, on one line and with invisible characters escaped. A value longer than 60
+    /// characters is truncated, and ends in `…`.
+    #[schema(examples("4900"))]
+    pub text: String,
+}
+
+impl From<call_summary::SummaryPart> for SummaryPart {
+    fn from(part: call_summary::SummaryPart) -> Self {
+        Self { kind: schema::SummaryPartKind(part.kind.as_str()), text: part.text }
+    }
+}
+
+/// A token request or call that a policy held for review, and its outcome.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Approval {
+    /// The approval's unique identifier.
+    pub id: schema::ApprovalId,
+    /// The approval's status. `consumed` means that the token was issued or the call was admitted.
+    pub status: schema::ApprovalStatus,
+    /// The name of the tool, or null if the request has no call.
+    #[schema(required, examples("refund"))]
+    pub tool: Option<String>,
+    /// The call's headline, or null if the request has no call. Join the parts without a separator.
+    /// They fill in the tool's current `summary`, name the resource, and count the other arguments.
+    #[schema(required)]
+    pub summary: Option<Vec<SummaryPart>>,
+    /// The call's numeric arguments that have a unit. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub amounts: Vec<Amount>,
+    /// The declared defaults of the arguments that the call omits. Rules assume them, but the call
+    /// is not changed. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assumed_arguments: Vec<AssumedArgument>,
+    /// The token request or call.
+    pub request: ApprovalRequest,
+    /// The client that the person connected. Null if the request has no grant, or it was revoked.
+    #[schema(required)]
+    pub client: Option<ApprovalClient>,
+    /// The agent's current details, or null if it no longer exists.
+    #[schema(required)]
+    pub agent: Option<ApprovalAgent>,
+    /// Whether the agent has changed since the token was requested, in these or any other fields
+    /// that policies can use, or an approved request has lost a review that it needs. A stale
+    /// approval is void: make the request again.
+    pub stale: bool,
+    /// The ID of the first policy that requires the approval. `requirements` lists all.
+    pub policy_id: schema::PolicyId,
+    /// The zero-based index of the rule in that policy.
+    #[schema(maximum = 99)]
+    pub rule: u16,
+    /// The URL of the page where a reviewer approves or denies the request.
+    pub approval_url: String,
+    /// Who must approve, according to the matching rules. All requirements must be met.
+    pub requirements: Vec<ApprovalRequirement>,
+    /// Present if a rule requires the approval only because it could not be evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub evaluation_error: Option<EvaluationError>,
+    /// The open requirements in words, or null if all are met.
+    #[schema(required, examples("1 reviewer in dba"))]
+    pub waiting_for: Option<String>,
+    /// The reviews that count, oldest first.
+    pub reviews: Vec<Review>,
+    /// The IDs of the API keys and people behind the request. None of them can be a reviewer.
+    pub asked_by: Vec<schema::PartyId>,
+    /// The ID of the API key or person that denied the request or gave the final approval.
+    #[schema(required)]
+    pub answered_by: Option<schema::PartyId>,
+    /// When the request was approved or denied.
+    #[schema(required)]
+    pub answered_at: Option<schema::Timestamp>,
+    /// The reason given for the denial.
+    #[schema(required)]
+    pub reason: Option<String>,
+    /// The ID of the issued token.
+    #[schema(required)]
+    pub token_id: Option<schema::TokenId>,
+    /// When the request was made.
+    pub created_at: schema::Timestamp,
+    /// The deadline for approving the request and using the approval.
+    pub expires_at: schema::Timestamp,
+}
+
+impl Approval {
+    /// Returns the approval with its status at `at` and the current data of its agent.
+    pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
+        let agent = state.agents.get(&approval.agent);
+        let details = CallDetails::of(state, approval);
+        let id = |party: Party| schema::PartyId(party.to_string());
+        let asked_by: BTreeSet<_> = approval.requesters.parties(approval.allows_local()).collect();
+
+        let status = approval.status_at(at);
+        let progress = state.approval_progress(approval, at);
+        let waiting_for = waiting_for(&progress);
+        let has_lost_review = status == ApprovalStatus::Approved && waiting_for.is_some();
+        let reviews = approval.reviews.iter().filter(|review| {
+            progress.iter().any(|progress| progress.approved_by.contains(&review.by))
+        });
+        let reviews = reviews.map(|review| Review {
+            by: id(review.by),
+            name: name_of(state, review.by),
+            at: time(review.at),
+        });
+        Self {
+            id: schema::ApprovalId(approval.id.to_string()),
+            status: schema::ApprovalStatus(status.as_str()),
+            tool: approval.call.as_ref().map(|call| call.tool.clone()),
+            summary: call_summary::summary(state, approval)
+                .map(|all| all.into_iter().map(Into::into).collect()),
+            amounts: details.amounts.into_iter().map(Into::into).collect(),
+            assumed_arguments: details.assumed.into_iter().map(Into::into).collect(),
+            request: ApprovalRequest::new(state, approval),
+            client: grant_of(state, approval).map(Into::into),
+            agent: agent.map(|agent| agent.as_ref().into()),
+            stale: has_lost_review || !state.is_approval_agent_same(approval),
+            policy_id: schema::PolicyId(approval.rule.policy.to_string()),
+            rule: approval.rule.rule,
+            approval_url: approval.url.clone(),
+            requirements: progress.iter().map(Into::into).collect(),
+            evaluation_error: approval.error.as_deref().map(Into::into),
+            waiting_for,
+            reviews: reviews.collect(),
+            asked_by: asked_by.into_iter().map(id).collect(),
+            answered_by: approval.answered_by.map(id),
+            answered_at: approval.answered_at.map(time),
+            reason: approval.reason.clone(),
+            token_id: approval.token.map(|token| schema::TokenId(token.to_string())),
+            created_at: time(approval.created_at),
+            expires_at: time(approval.expires_at),
+        }
+    }
+}
+
+request_body! {
+    /// Parameters for denying a request.
+    pub struct DenyApproval {
+        /// Why the request is denied. Shown to the agent, in the approval and in the audit log.
+        optional reason: String as schema::Description = description,
+    }
+}
+
+/// Filters for listing approvals.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ApprovalFilter {
+    /// Only return approvals with this status.
+    #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
+    pub status: Option<ApprovalStatus>,
+    /// Only return this agent's requests.
+    #[param(value_type = Option<schema::AgentId>, nullable = false)]
+    pub agent_id: Option<AgentId>,
+    /// Only return requests for this resource: its ID, its URL, or any other `target_service`.
+    #[param(value_type = Option<schema::TargetService>, nullable = false)]
+    pub resource: Option<String>,
+    /// Only return calls to this tool.
+    #[param(value_type = Option<schema::ToolName>, nullable = false)]
+    pub tool: Option<String>,
+    /// Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
+    /// the scopes, or the resource's name or URL.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub q: Option<String>,
+    /// `asc` for oldest first. Defaults to `desc`, newest first.
+    #[param(value_type = Option<schema::OrderName>, nullable = false)]
+    pub order: Order,
+}
+
+impl ApprovalFilter {
+    /// Returns a predicate for all filters except `status`, or `None` if there are none. With
+    /// `limited_to`, it also requires that an approval names that person.
+    pub fn matcher(
+        &self,
+        state: &State,
+        tenant: Tenant,
+        limited_to: Option<Party>,
+    ) -> Option<impl Fn(&authrai_core::approval::Approval) -> bool> {
+        let target = self.resource.as_deref().map(|it| target_of(state, tenant, it));
+        let terms = self.q.as_deref().map(SearchTerms::new);
+        let is_set = self.agent_id.is_some()
+            || target.is_some()
+            || self.tool.is_some()
+            || terms.is_some()
+            || limited_to.is_some();
+        is_set.then_some(move |it: &authrai_core::approval::Approval| {
+            let tool = it.call.as_ref().map(|call| &call.tool);
+            let has_terms = |terms: &SearchTerms| {
+                let agent =
+                    state.agents.get(&it.agent).into_iter().flat_map(|it| [&it.name, &it.owner]);
+                let resource = state.resources.at(tenant, &it.target_service).map(|it| &it.name);
+                terms.are_in(
+                    agent.chain(tool).chain(&it.scope).chain(resource).chain([&it.target_service]),
+                )
+            };
+            limited_to.is_none_or(|person| state.is_named_in(it, person))
+                && self.agent_id.is_none_or(|id| id == it.agent)
+                && target.iter().all(|target| *target == normalized(&it.target_service))
+                && self.tool.iter().all(|wanted| tool == Some(wanted))
+                && terms.iter().all(has_terms)
+        })
+    }
+}
+
+impl FromQuery for ApprovalFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self {
+            status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
+            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
+            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            tool: parameters.read_with("tool", one_tool),
+            q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
+            order: parameters
+                .one_of("order", Order::ALL, Order::as_str)
+                .unwrap_or(Order::Descending),
+        }
+    }
+}

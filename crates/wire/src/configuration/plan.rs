@@ -1,0 +1,115 @@
+//! The DTO for the difference between a configuration and an environment.
+
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use crate::{policy::change::PolicyChange, schema};
+
+/// The changes that make an environment match a configuration.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ConfigurationPlan {
+    /// The changes. Empty if the environment matches.
+    pub changes: Vec<PlannedChange>,
+    /// Up to 100 things that are valid, but probably not intended.
+    pub warnings: Vec<PlanWarning>,
+    /// The number of objects that `prune` would delete. 0 if it is set.
+    pub unlisted: usize,
+    /// The permissions that applying the changes requires and the caller lacks.
+    pub missing_permissions: Vec<schema::Permission>,
+    /// The changes to policies, as `POST /v1/policies/replay` takes them.
+    #[schema(value_type = Vec<PolicyChange>)]
+    pub policy_changes: Vec<Value>,
+    /// Identifies the changes. Send it with the apply request.
+    pub digest: schema::PlanDigest,
+}
+
+/// A change to one object.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PlannedChange {
+    /// What happens to the object.
+    pub action: PlannedAction,
+    /// The kind of object.
+    pub kind: ConfiguredKind,
+    /// Its name.
+    pub name: String,
+    /// Its ID. Null for the settings, and for an object that does not exist yet.
+    #[schema(required)]
+    pub id: Option<String>,
+    /// Its entry in the configuration, or null if it has none.
+    #[schema(required, examples("agents[3]"))]
+    pub path: Option<String>,
+    /// The fields that change or, for a new object, that differ from their defaults.
+    pub fields: Vec<FieldChange>,
+    /// What the change revokes, if it creates, moves or deletes a resource.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub revokes: Option<Revocations>,
+}
+
+/// The tokens, grants and approvals for a resource's old and new identifier.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Revocations {
+    /// The number of live tokens. Tokens that were exchanged for them are revoked too.
+    pub tokens: u64,
+    /// The number of grants.
+    pub grants: u64,
+    /// The number of approvals that are pending or unused.
+    pub approvals: u64,
+    /// False if the environment has more than 100,000 tokens or grants, and only so many were
+    /// examined.
+    pub is_complete: bool,
+}
+
+/// What happens to an object. Deleting an agent revokes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PlannedAction {
+    Create,
+    Update,
+    Delete,
+}
+
+/// A kind of object in a configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ConfiguredKind {
+    Settings,
+    Agent,
+    Resource,
+    Policy,
+    Webhook,
+    TrustedIssuer,
+    Identity,
+}
+
+/// A field's old and new value.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct FieldChange {
+    /// The field's name in a configuration.
+    pub field: String,
+    /// The current value, or null.
+    pub old: Value,
+    /// The new value, or null.
+    pub new: Value,
+}
+
+/// A part of a configuration that is probably not intended.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PlanWarning {
+    /// How serious it is.
+    pub level: PlanWarningLevel,
+    /// The place in the configuration.
+    #[schema(examples("policies[0].rules[1].agents[0]"))]
+    pub path: String,
+    /// What is wrong, as a complete sentence.
+    pub message: String,
+}
+
+/// A `warning` is probably a mistake, and fails `--strict`. A `note` only states a consequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PlanWarningLevel {
+    Warning,
+    Note,
+}

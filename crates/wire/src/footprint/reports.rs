@@ -1,0 +1,131 @@
+//! The previews and results of updating or offboarding a person, and of containing a leaked key.
+
+use authrai_core::{Millis, Sponsor, id::Environment};
+use authrai_http::{
+    extract::{FromQuery, Parameters, request_body},
+    objects::Object,
+};
+use serde::Serialize;
+use utoipa::{IntoParams, ToSchema};
+
+use super::{
+    Footprint,
+    seen_secrets::{AffectedObject, SeenSecrets, capped},
+    suspensions::Contained,
+};
+use crate::{audit::time_in_query, person::Person, schema, timestamp};
+
+request_body! {
+    /// Parameters for offboarding a person.
+    pub struct OffboardPerson {
+        /// Whether to also suspend everything in `secrets_seen` that can be suspended, and revoke the
+        /// tokens that the person requested. Requires all permissions. Defaults to false.
+        optional contain: bool,
+    }
+}
+
+/// A person after an update.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct UpdatedPerson {
+    #[serde(flatten)]
+    pub person: Person,
+    /// Secrets that the person has seen and that stay valid without them.
+    pub secrets_seen: SeenSecrets,
+}
+
+/// What offboarding a person revokes, and what it leaves for you to rotate.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Offboarding {
+    #[serde(flatten)]
+    pub person: Person,
+    /// What is revoked, in both environments.
+    pub revokes: RevokedAccess,
+    /// What to rotate or review afterward.
+    pub secrets_seen: SeenSecrets,
+    /// What was suspended or, in a preview, what `contain` would suspend.
+    pub contains: Contained,
+}
+
+request_body! {
+    /// Parameters for containing a leaked key.
+    pub struct ContainApiKey {
+        /// The earliest time at which the key may have leaked. Spares objects that have not changed
+        /// since, and older tokens. By default, nothing is spared.
+        optional since: Millis as schema::GivenTimestamp = timestamp,
+    }
+}
+
+/// Parameters for previewing a containment.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct LeakedSince {
+    /// The earliest time at which the key may have leaked. Spares objects that have not changed since,
+    /// and older tokens. By default, nothing is spared.
+    #[param(value_type = Option<schema::Timestamp>, nullable = false)]
+    pub since: Option<Millis>,
+}
+
+impl FromQuery for LeakedSince {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self { since: parameters.read_with("since", time_in_query) }
+    }
+}
+
+/// What containing a leaked key revokes and suspends, and what it leaves for you to rotate.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Containment {
+    /// The key's ID.
+    pub id: schema::ApiKeyId,
+    /// The key's name.
+    pub name: String,
+    /// What ends with the key.
+    pub revokes: RevokedAccess,
+    /// What to rotate or review afterward.
+    pub secrets_seen: SeenSecrets,
+    /// What is suspended.
+    pub contains: Contained,
+}
+
+/// The access that ends with a person or a key, along with every token issued on such a person's behalf.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RevokedAccess {
+    /// The number of the person's active sessions. 0 for a key.
+    pub sessions: usize,
+    /// The number of the person's active grants. 0 for a key.
+    pub grants: usize,
+    /// The keys that depend on it. Adopt a person's key first to keep it.
+    pub api_keys: Vec<AffectedObject>,
+    /// People who lose a session, grant or unused link because it issued their sign-in link.
+    pub signs_out: Vec<AffectedObject>,
+    /// Whether any list was truncated to 100 items.
+    pub has_more: bool,
+}
+
+impl RevokedAccess {
+    /// Describes the access that depends on the party.
+    pub fn of(footprint: Footprint<'_>) -> Self {
+        let Footprint { state, party, at, .. } = footprint;
+        let sessions =
+            |id| state.sessions.list(&id).filter(move |it| state.person_of(it, at).is_some());
+        let grants = |id| state.grants.of_person(id).filter(move |it| state.is_live(it, at));
+        let depends = |sponsors: &[Sponsor]| {
+            sponsors.iter().any(|it| footprint.backs(it.party)) && state.sponsors_hold(sponsors)
+        };
+        let others = footprint.local_people().filter(|other| {
+            other.sign_in_link.iter().any(|link| at < link.expires_at && depends(&link.sponsors))
+                || sessions(other.id).any(|it| depends(&it.sponsors))
+                || grants(other.id).any(|it| depends(&it.sponsors))
+        });
+        let others = others.map(|it| AffectedObject::new(Object::Person(it), Environment::Live));
+        let keys = footprint.usable_keys().filter(|key| footprint.sponsors(key));
+        let keys = keys.map(|key| AffectedObject::new(Object::ApiKey(key), key.tenant.environment));
+        let (person, mut has_more) = (Sponsor { party, epoch: 0 }.person(), false);
+        Self {
+            sessions: person.into_iter().flat_map(sessions).count(),
+            grants: person.into_iter().flat_map(grants).count(),
+            api_keys: capped(keys, &mut has_more),
+            signs_out: capped(others, &mut has_more),
+            has_more,
+        }
+    }
+}

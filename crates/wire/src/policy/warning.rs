@@ -1,0 +1,55 @@
+//! DTOs for warnings about rules.
+
+use authrai_policy::{Finding, Subject};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{agent::Agent, schema};
+
+/// A part of a rule that matches nothing known, or no longer matches an agent.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PolicyWarning {
+    /// The ID of the policy that contains the rule.
+    pub policy_id: schema::PolicyId,
+    /// That policy's name, or null if the caller cannot read it.
+    #[schema(required)]
+    pub policy_name: Option<String>,
+    /// The zero-based index of the rule in the policy.
+    #[schema(maximum = 99)]
+    pub rule: u16,
+    /// The path within the policy, such as `rules[2].agents[0]`.
+    pub field: String,
+    /// What is wrong, as a complete sentence.
+    pub message: String,
+}
+
+impl PolicyWarning {
+    /// Describes a finding about the policy with this name. Returns `None` if it concerns no rule.
+    pub fn new(finding: Finding, policy_name: Option<&str>) -> Option<Self> {
+        let at = finding.rule?;
+        let field = match finding.subject {
+            Subject::Policy(_) => finding.field,
+            Subject::Resource(_) | Subject::Agent(_) => format!("rules[{}]", at.rule),
+        };
+        Some(Self {
+            policy_id: schema::PolicyId(at.policy.to_string()),
+            policy_name: policy_name.map(str::to_owned),
+            rule: at.rule,
+            field,
+            message: finding.message,
+        })
+    }
+}
+
+/// An agent after an update.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct UpdatedAgent {
+    /// The standard agent fields.
+    #[serde(flatten)]
+    pub agent: Agent,
+    /// Up to 20 rules that applied before the update and may no longer apply. Omitted if there are
+    /// none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub warnings: Vec<PolicyWarning>,
+}

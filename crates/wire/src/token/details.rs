@@ -1,0 +1,115 @@
+//! `authorization_details` (RFC 9396), which describe the one call that a token allows.
+
+use authrai_core::{
+    State,
+    call::Call,
+    token::{Rejected, RequestRef, TokenRequest},
+};
+use authrai_http::{
+    extract::{Checked, fields::FieldErrors},
+    problem::{ApiResult, Code, Problem, denial::hidden_tool, unknown_resource},
+};
+use authrai_protocol::limits::DETAILS_JSON;
+use authrai_token::{
+    call::{CallError, ToolCall},
+    json::{self, Limits},
+};
+use serde_json::{Value, json, value::RawValue};
+
+use crate::schema;
+
+/// The field and parameter name.
+pub const FIELD: &str = "authorization_details";
+
+/// Validates the field. Every route has the same limits, so any token can be consumed.
+pub fn read(value: Value) -> Checked<ToolCall> {
+    if !json::fits(&value, DETAILS_JSON) {
+        let Limits { values, depth } = DETAILS_JSON;
+        let rule = format!("must have at most {values} JSON values and {depth} levels");
+        return Err(FieldErrors(vec![(String::new(), rule)]));
+    }
+    ToolCall::from_details(value).map_err(|it| FieldErrors(vec![(it.field, it.message)]))
+}
+
+/// Parses the form parameter.
+///
+/// # Errors
+///
+/// Describes the first error.
+pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
+    let value = json::parse(text.as_bytes(), DETAILS_JSON).map_err(|why| {
+        Problem::invalid_field(FIELD, format!("is not acceptable as JSON: {why}"))
+    })?;
+    ToolCall::from_details(value).map_err(|CallError { field, message }| {
+        Problem::invalid_field(format!("{FIELD}{field}"), message)
+    })
+}
+
+/// Converts a call for a response. Returns `None` if its arguments were not kept.
+pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
+    let (tool, arguments) = (json!(call.tool), call.arguments.as_deref()?);
+    let rest = match &call.call_id {
+        None => format!(r#","arguments":{arguments}}}"#),
+        Some(id) => format!(r#","call_id":{},"arguments":{arguments}}}"#, json!(id)),
+    };
+    RawValue::from_string(format!(r#"[{{"type":{tool}{rest}]"#))
+        .ok()
+        .map(schema::AuthorizationDetails)
+}
+
+/// Checks the request's call against its target and scopes.
+///
+/// # Errors
+///
+/// [`Code::UNKNOWN_RESOURCE`] if the target is not registered, or
+/// [`Code::INVALID_AUTHORIZATION_DETAILS`] if the resource's list of tools rules the call out.
+pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
+    RequestRef::Token(request).check_call_is_specific()?;
+    let tenant =
+        request.call.as_ref().and_then(|_| state.agents.get(&request.agent)).map(|it| it.tenant);
+    let (Some(call), Some(tenant)) = (&request.call, tenant) else { return Ok(()) };
+    unknown_resource::check(state, tenant, &request.target_service)?;
+
+    let Some(part) = RequestRef::Token(request).rejected_by_resource(state, tenant) else {
+        return Ok(());
+    };
+    if let Some(message) = hidden_tool(state, tenant, RequestRef::Token(request)) {
+        return Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(message));
+    }
+
+    let (name, target) = (&call.tool, &request.target_service);
+    let tool = state.resources.at(tenant, target).and_then(|resource| resource.tool(name));
+    Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(
+        match tool.filter(|_| part == Rejected::Scope) {
+            Some(tool) => format!("The tool {name} needs the scope {}. Request it.", tool.scope),
+            None => format!("{name} is not one of the tools that the resource {target} lists."),
+        },
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn details_are_shown_as_they_were_sent() {
+        for sent in [
+            json!([{"type": "a", "arguments": {"cents": 5, "to": {"iban": "\"x"}}}]),
+            json!([{"type": "a", "arguments": {}}]),
+            json!([{"type": "a", "call_id": "\"1", "arguments": {"rate": 1.5}}]),
+        ] {
+            let call = Call::new(read(sent.clone()).expect("valid"), [0; 16]);
+            assert_eq!(json!(shown(&call)), sent);
+        }
+    }
+
+    #[test]
+    fn the_field_and_the_parameter_accept_the_same_details() {
+        let own = 2 + 2 * json::OBJECT_VALUES + 1;
+        for (items, fits) in [(DETAILS_JSON.values - own, true), (DETAILS_JSON.values, false)] {
+            let details = json!([{"type": "a", "arguments": {"items": vec![0; items]}}]);
+            assert_eq!(of_parameter(&details.to_string()).is_ok(), fits, "{items}");
+            assert_eq!(read(details).is_ok(), fits, "{items}");
+        }
+    }
+}
