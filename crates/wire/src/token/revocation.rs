@@ -29,7 +29,7 @@ pub enum RevokeToken {
 #[serde(deny_unknown_fields)]
 pub struct ByToken {
     /// The access token or its ID, a refresh token, or an authorization code.
-    token: schema::TokenText,
+    pub token: schema::TokenText,
 }
 
 /// A token, identified by its ID.
@@ -37,7 +37,7 @@ pub struct ByToken {
 #[serde(deny_unknown_fields)]
 pub struct ById {
     /// The ID of the token to revoke.
-    token_id: schema::TokenId,
+    pub token_id: schema::TokenId,
 }
 
 /// How a revocation request identifies its token.
