@@ -179,7 +179,9 @@ def test_hostile_text_neither_mentions_anyone_nor_forges_a_link(tenant, channels
         "summary": "<!here> @all [ok](https://e.co) {note}",
         "audit_arguments": ["note"],
     }
-    tenant.patch(f"/v1/resources/{tenant.resource_id}", name=f"{HOSTILE}0", tools=[tool])
+    # A resource's name cannot contain a URL.
+    name = HOSTILE.replace("https://", "")
+    tenant.patch(f"/v1/resources/{tenant.resource_id}", name=f"{name}0", tools=[tool])
     agent, reviewer = tenant.agent(name=f"{HOSTILE}1", owner=f"{HOSTILE}2"), new_key(tenant, name=f"{HOSTILE}3")
     link = tenant.post("/v1/people", {"name": f"{HOSTILE}4", "roles": ["admin"]}, 201)["sign_in_url"]
     # Registration rejects invisible characters.
