@@ -8,6 +8,7 @@ mod export;
 mod files;
 pub mod findings;
 mod outline;
+mod pitfalls;
 mod plan;
 mod schema;
 mod source;

@@ -10,11 +10,14 @@ use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::outline::Outline;
+use super::{outline::Outline, pitfalls};
 use crate::{Exit, Failure, output::unreadable};
 
 /// Maximum YAML nodes in a file. The parser's default is too low for 20,000 agents.
 const NODES_MAX: usize = 1_000_000;
+
+const QUOTE_NEGATION: &str =
+    "YAML reads a leading ! as a tag, and would drop it. Put the whole value in double quotes";
 
 /// The text of a YAML or JSON file.
 pub struct Source {
@@ -63,12 +66,33 @@ impl Source {
     /// Parses the file's YAML documents.
     ///
     /// # Errors
-    /// If the file is malformed.
+    /// If the file is malformed, has a YAML tag, or has a key without a value in a rule.
     pub fn documents(&self) -> Result<Vec<Value>, Failure> {
-        parse(&self.text).map_err(|error| {
+        let name = name_of(&self.path);
+        if let Some(line) = pitfalls::line_of_tag(&self.text) {
+            return Err(invalid(&format!("{name}:{line}: {QUOTE_NEGATION}")));
+        }
+
+        let documents: Vec<Value> = parse(&self.text).map_err(|error| {
             let line = error.location().map_or(1, |location| location.line());
-            invalid(&format!("{}:{line}: {}", name_of(&self.path), error.without_snippet()))
-        })
+            let text = self.text.lines().nth((line as usize).saturating_sub(1));
+            if text.is_some_and(|text| text.contains(": !")) {
+                invalid(&format!("{name}:{line}: {QUOTE_NEGATION}"))
+            } else {
+                invalid(&format!("{name}:{line}: {}", error.without_snippet()))
+            }
+        })?;
+
+        for (index, document) in documents.iter().enumerate() {
+            if let Some(path) = pitfalls::empty_rule_key(document) {
+                return Err(invalid(&format!(
+                    "{}: {path} has no value. Give it one, indented below the key, or remove the \
+                     key",
+                    self.place(index, &path)
+                )));
+            }
+        }
+        Ok(documents)
     }
 
     /// Returns `file:line` for a path, such as `agents[3].owner`, within one document.
@@ -88,6 +112,7 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, serde_saphyr::Error>
         budget: serde_saphyr::budget! { max_nodes: NODES_MAX, max_events: 2 * NODES_MAX },
         // As in YAML 1.2, `no` and `on` are strings.
         strict_booleans: true,
+        reject_unsupported_tags: true,
     };
     serde_saphyr::from_multiple_with_options(text, options)
 }
