@@ -148,3 +148,14 @@ fn the_total_cost_of_all_conditions_is_limited() {
     assert_eq!(fields(std::slice::from_ref(&rule)), Vec::<String>::new());
     assert_eq!(fields(&vec![rule; 100]), ["rules"]);
 }
+
+#[test]
+fn a_word_boundary_that_cel_reads_as_a_backspace_is_rejected() {
+    let matching = |pattern: &str| RuleDraft {
+        condition: Some(format!("agent.name.matches({pattern})")),
+        ..draft("deny")
+    };
+
+    assert_eq!(fields(&[matching(r"'\bbot\b'")]), ["rules[0].condition"]);
+    assert_eq!(fields(&[matching(r"r'\bbot\b'")]), [""; 0]);
+}

@@ -26,6 +26,8 @@ use super::{
     wildcards,
 };
 
+const BACKSPACE_IN_PATTERN: &str = "`\\b` in an ordinary string is a backspace, not a word boundary. \
+                                    Use a raw string, as in r'\\bdrop\\b'";
 const NULL_MISUSED: &str = "null is not supported here: only a call's argument can be compared with \
                             it, using `== null` or `!= null`. A missing field is \"\"";
 
@@ -293,6 +295,10 @@ impl Checker {
             else {
                 return error(part.id, "the regular expression must be a string literal");
             };
+            if text.inner().contains('\u{8}') {
+                return error(part.id, BACKSPACE_IN_PATTERN);
+            }
+
             let at_call = |message| PartError { at: part.id, message };
             let pattern = re2::translate(text.inner()).map_err(at_call)?;
             let class_cost = call::class_cost(&pattern);
