@@ -156,10 +156,10 @@ impl<'a> Judge<'_, 'a> {
         let Checker { outlines, budget, .. } = checker;
         let _ = references::check(task.rule, outlines, &mut self.earlier, budget, &mut earlier);
 
-        let withholds_tool = self.resources.iter().any(ResourceChange::withholds_tool);
+        // A hidden tool excuses only changes that hide tools, and those threaten no rule.
         let mut findings = Vec::new();
         for issue in issues {
-            let is_error = issue.level == Level::Error || issue.is_excused && !withholds_tool;
+            let is_error = issue.level == Level::Error || issue.is_excused;
             if is_error && !issue.is_among(&earlier) {
                 findings.push(self.blame(task, issue));
             } else {

@@ -57,7 +57,7 @@ impl<'a> Issue<'a> {
     pub fn is_among(&self, earlier: &[Issue<'_>]) -> bool {
         let mut causes = earlier
             .iter()
-            .filter(|other| other.level == Level::Error || other.is_excused && self.is_excused)
+            .filter(|other| other.level == Level::Error)
             .filter(|other| other.field == self.field && other.position == self.position)
             .map(|other| &other.cause);
         let Cause::Tools(tools) = &self.cause else {

@@ -85,11 +85,6 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.name)
     }
 
-    /// Whether the change adds or alters a hidden tool.
-    pub fn withholds_tool(&self) -> bool {
-        self.tools.iter().any(ToolChange::is_withheld)
-    }
-
     /// Whether the change cannot introduce an error in any rule.
     pub fn is_harmless(&self) -> bool {
         !self.has_new_name()

@@ -245,3 +245,13 @@ fn a_tool_whose_new_scope_takes_it_out_of_a_rule_gets_a_warning() {
         }
     }
 }
+
+#[test]
+fn another_hidden_tool_does_not_excuse_a_visible_one() {
+    let tenant = Tenant::new().with_rules(&[on("git_*", "call.arguments.force")]);
+    let mut tools = git_tools();
+    tools[0].hidden = true;
+    drop_arguments(&mut tools[1]);
+
+    assert_first(&tenant.check([set_tools(GIT, tools)]), Level::Error, "\"force\"");
+}

@@ -234,7 +234,7 @@ fn one_mistake_is_one_finding_at_its_line_and_column() {
 #[test]
 fn names_from_a_schema_cannot_control_the_terminal() {
     let schema = json!({
-        "properties": {"a\u{1b}[2J": {}, "mode": {"enum": ["\u{202e}x", ["\u{9b}"]]}},
+        "properties": {"a\u{1b}[2J": {}, "mode": {"enum": ["\u{202e}x", "\u{9b}"]}},
         "required": ["mode"],
     });
     let tenant =
