@@ -220,7 +220,8 @@ async fn tools_and_call_rules_are_shown_in_words() {
     );
     let tool = "- refund, scope refunds.create: Refund {cents} cents of order {order} (audits ";
     assert_has(&admin.get(&["resource", "get", "Payments"]).await, tool);
-    // An empty list denies every tool, and no list denies none.
+    // An empty list denies every tool, and no list denies none. Rules would prevent both changes.
+    admin.get(&["policy", "delete", "refunds", "--yes"]).await;
     assert_has(
         &admin.get(&["resource", "update", "Payments", "--tools", "[]"]).await,
         "Tools none",

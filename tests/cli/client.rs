@@ -301,6 +301,7 @@ async fn a_call_gets_a_typed_decision_and_a_rejected_token_gets_a_challenge() {
 #[tokio::test]
 async fn a_call_whose_response_was_lost_is_admitted_once() {
     let node = TestNode::start().await;
+    register_service(&node.api).await;
     let token = read_token(&agent(&node.api, &node.api.url).await.0).await;
     let (silent, next) = (Relay::to(&node.api, 0).await, Relay::to(&node.api, 100).await);
     let nodes = Transport::new(&format!("{},{}", silent.url, next.url), Options::default());

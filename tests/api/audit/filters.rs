@@ -68,7 +68,8 @@ async fn a_resource_is_found_by_id_identifier_and_name_even_after_its_deletion()
     assert_eq!(found(&other, &format!("resource={id}")).await, "", "another tenant's id");
 
     api.delete(&format!("/v1/resources/{id}")).await.expect(200);
-    assert_eq!(found(api, &format!("resource={id}")).await, format!("{all} resource.deleted"));
+    let with_deletion = format!("{all} resource.deleted approval.canceled");
+    assert_eq!(found(api, &format!("resource={id}")).await, with_deletion);
 
     // A repeated denial is written later, as a count.
     request(api, &agent, json!(["files.delete"]), RESOURCE, 403).await;

@@ -133,8 +133,7 @@ async fn a_simulated_token_request_passes_both_stages_like_the_real_one() {
 async fn a_simulation_shows_costs_and_delegators_and_charges_nothing() {
     let node = TestNode::start().await;
     let (shop, boss) = (Shop::new(&node.api).await, node.api.agent("boss").await);
-    let condition =
-        format!("request.delegation.parent_agent == '{boss}' && 'pay' in request.scope");
+    let condition = format!("request.delegation.parent_agent == '{boss}'");
     let held = json!({"effect": "require_approval", "tools": ["*"], "agents": ["boss"], "condition": condition});
     shop.policy(json!([budget("call.arguments.cents"), held])).await;
     let whole = json!({"cents": 50_000});
@@ -169,7 +168,6 @@ async fn an_invalid_simulation_of_a_call_names_its_field() {
         ),
         (json!({"target_service": null}), "target_service"),
         (json!({"scope": ["pay.*"]}), "scope"),
-        (json!({"scope": [], "target_service": "unregistered"}), "scope"),
         (json!({"scope": [], "call": null}), "scope"),
         (json!({"delegated_by": [shop.agent], "call": null}), "delegated_by"),
         (json!({"call": {"tool": "a b", "arguments": {}}}), "call.tool"),
@@ -178,6 +176,8 @@ async fn an_invalid_simulation_of_a_call_names_its_field() {
         let problem = shop.simulate("refund", &none, &fields).await.expect(422);
         assert_eq!(problem["errors"][0]["field"], field, "{fields}");
     }
+    let unregistered = json!({"scope": [], "target_service": "unregistered"});
+    shop.simulate("refund", &none, &unregistered).await.expect_problem(422, "unknown_resource");
     let foreign = node.tenant("Other", "live").await.1.agent("spy").await;
     let delegated = shop.simulate("refund", &none, &json!({"delegated_by": [foreign]})).await;
     delegated.expect_problem(404, "not_found");

@@ -143,10 +143,10 @@ fn token_stays_within_its_grant_and_rejection_preserves_the_code() {
     assert_eq!(world.rejection(&by_holder(token().with(|it| it.agent = agent(4)))), ended);
     let anonymous = token().with(|it| it.source.client_auth = ClientAuth::None);
     assert_eq!(world.rejection(&by_holder(anonymous)), Some(Rejection::CallerUnknown(())));
-    let good = by_holder(token());
-    assert_eq!(world.rejection(&good), None);
+    let good = token();
+    assert_eq!(world.rejection(&by_holder(good.clone())), None);
     world.events(ALICE, DeleteResource(res(1)).into());
-    assert_eq!(world.rejection(&good), ended);
+    assert_eq!(world.rejection(&by_holder(world.current(good))), ended);
 }
 
 #[test]
