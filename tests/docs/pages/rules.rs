@@ -85,6 +85,10 @@ fn the_reference_has_every_field_of_a_rule_with_its_effects_and_limits() {
 #[tokio::test]
 async fn a_node_accepts_the_example_of_every_field() {
     let node = TestNode::start().await;
+    let scopes = json!([{"name": "files.read"}]);
+    let store = json!({"name": "Store", "identifier": "https://store.example", "scopes": scopes});
+    node.api.post("/v1/resources", &store).await.expect(201);
+
     let rules = rows().into_iter().map(|(name, Row { effects, example, .. })| {
         let mut rule = match effects[0] {
             "throttle" => json!({"effect": "throttle", "limit": 1, "window_seconds": 1}),
@@ -92,10 +96,10 @@ async fn a_node_accepts_the_example_of_every_field() {
         };
         // These fields exist only in call rules, where a throttle needs more.
         match name.as_str() {
-            "except_tools" => rule["tools"] = json!(["*"]),
+            "except_tools" | "except_scopes" => rule["tools"] = json!(["*"]),
             "cost" => {
                 let budget =
-                    json!({"tools": ["*"], "name": "a", "per": "agent", "target_services": ["*"]});
+                    json!({"tools": ["*"], "name": "a", "per": "agent", "resources": ["Store"]});
                 rule = with(&rule, &budget);
             }
             _ => {}
