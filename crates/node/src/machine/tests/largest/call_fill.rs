@@ -44,5 +44,5 @@ pub(super) fn tools(fill: Fill, scope: &str) -> Vec<Tool> {
         units: names(fill).map(|name| (name, "EUR/100".parse().expect("a unit"))).collect(),
         ..Tool::new(format!("{n:0>TOOL_MAX_BYTES$}"), scope)
     };
-    (0..9).map(tool).collect()
+    (0..8).map(tool).collect()
 }
