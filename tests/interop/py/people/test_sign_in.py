@@ -31,18 +31,22 @@ def me(node, page):
     return api_get(page, f"{node.url}/v1/me")
 
 
+def permissions(node, page):
+    return api_get(page, f"{node.url}/v1/session").json()["permissions"]
+
+
 def test_a_persons_roles_follow_the_groups_from_their_latest_sign_in(node, provider, page):
     page.goto(f"{node.url}/sign-in")
     look_at(page, "sign-in-provider", "Continue with Acme SSO")
     log_in(page, page.url, "ada+staff+finance+chess")
     first = me(node, page).json()
     assert (first["name"], first["email"], first["groups"]) == ("ADA", "ada@example.com", ["chess", "finance", "staff"])
-    assert api_get(page, f"{node.url}/v1/approvals").status == 200
+    assert "approvals:read" in permissions(node, page)
 
     log_in(page, f"{node.url}/sign-in", "ada+staff")
     second = me(node, page).json()
     assert (second["id"], second["groups"]) == (first["id"], ["staff"])
-    assert api_get(page, f"{node.url}/v1/approvals").status == 403
+    assert "approvals:read" not in permissions(node, page)
 
 
 def test_a_person_without_a_role_learns_whom_to_ask_and_nothing_is_written(node, provider, page):

@@ -17,6 +17,8 @@ from cluster import Cluster
 from conftest import HELPERS, SCRIPTS, TIMEOUT_S
 
 SERVICE = "https://reports.example"
+PAGE_SCOPES = [f"reports.page{number}" for number in range(5)]
+SCOPES = ["files.read", "orders.cancel", "refunds.create", "reports.read", "reports.write", *PAGE_SCOPES]
 REFUND = [{"type": "refund", "arguments": {"order": 8, "cents": 500}}]
 SDKS = ["python", "python-async", "typescript", "rust"]
 #: The Rust client has no `AuthRAI`.
@@ -36,7 +38,7 @@ def cluster(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("cluster"))
     try:
         cluster.start()
-        cluster.nodes[0].resource(SERVICE, "Reports", ["reports.read", "reports.write", "refunds.create"])
+        cluster.nodes[0].resource(SERVICE, "Reports", SCOPES)
         rule = {"effect": "require_approval", "scopes": ["refunds.*"]}
         cluster.nodes[0].post("/v1/policies", {"name": "Refunds", "rules": [rule]}, 201)
         yield cluster
@@ -170,7 +172,6 @@ def test_no_call_fails_when_the_leader_is_lost_mid_run(cluster, world, fault):
         with contextlib.suppress(ProcessLookupError):
             os.kill(cluster.pids[urls[0]], signal.SIGCONT)
         cluster.start()
-        cluster.nodes[0].resource(SERVICE, "Reports", ["reports.read", "reports.write", "refunds.create"])
     assert [response for response in responses if "ok" not in response] == []
     assert [response["ok"] for response in responses[1::2]] == [["valid"] * 3] * 20
 
@@ -195,8 +196,7 @@ def test_a_single_use_token_works_once_even_if_a_response_is_lost(cluster, world
 
 def test_a_revoked_token_fails_the_very_next_request(cluster, world):
     driver = world.driver([cluster.nodes[2].url])
-    for number in range(5):
-        scope = f"reports.page{number}"
+    for scope in PAGE_SCOPES:
         token = driver.token(scope)
         assert driver.ok("verify", tokens=[token], scope=scope) == ["valid"]
         if number % 2:
