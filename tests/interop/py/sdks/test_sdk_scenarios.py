@@ -17,7 +17,7 @@ from cluster import Cluster
 from conftest import HELPERS, SCRIPTS, TIMEOUT_S
 
 SERVICE = "https://reports.example"
-PAGE_SCOPES = [f"reports.page{number}" for number in range(5)]
+PAGE_SCOPES = [f"reports.page{number}" for number in range(20)]
 SCOPES = ["files.read", "orders.cancel", "refunds.create", "reports.read", "reports.write", *PAGE_SCOPES]
 REFUND = [{"type": "refund", "arguments": {"order": 8, "cents": 500}}]
 SDKS = ["python", "python-async", "typescript", "rust"]
@@ -196,7 +196,7 @@ def test_a_single_use_token_works_once_even_if_a_response_is_lost(cluster, world
 
 def test_a_revoked_token_fails_the_very_next_request(cluster, world):
     driver = world.driver([cluster.nodes[2].url])
-    for scope in PAGE_SCOPES:
+    for number, scope in enumerate(PAGE_SCOPES[:5]):
         token = driver.token(scope)
         assert driver.ok("verify", tokens=[token], scope=scope) == ["valid"]
         if number % 2:
