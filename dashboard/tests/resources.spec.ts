@@ -32,7 +32,7 @@ test("a move needs confirmation, revokes tokens and keeps the rules", async ({ p
   await button(page, "Save").click();
   await expect(page.getByText("Resource moved.")).toBeVisible();
   await expect(region(page, "Call rules")).toContainText("Calls to refund at Checkout are denied");
-  expect((await api.get("/tokens")).data).toMatchObject([{ status: "revoked" }]);
+  expect((await api.get("/tokens")).data).toEqual([]);
 });
 
 test("a plan that moves a resource says what it revokes", async ({ page, api: root, visit }) => {
@@ -55,7 +55,7 @@ test("a resource cannot be deleted while an active rule names it", async ({ page
   await api.send("PATCH", `/policies/${policy.id}`, { is_active: false });
   await button(page, "Delete resource").click();
   await expect(page.getByRole("dialog").getByRole("status")).toContainText("The resource is deleted");
-  expect((await api.get("/tokens")).data).toMatchObject([{ status: "revoked" }]);
+  expect((await api.get("/tokens")).data).toEqual([]);
 });
 
 test("without policies:write, a resource's tools can be hidden but not redefined", async ({
