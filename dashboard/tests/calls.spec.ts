@@ -180,6 +180,7 @@ test("a call template needs a resource", async ({ page, api: root, visit }) => {
 });
 
 test("a resource's templates use the tools and arguments that it declares", async ({ page, api: root, visit }) => {
+  test.slow();
   const { key, api } = await shop(root);
   const bank = await api.post("/resources", BANK);
   const sentences = {
@@ -192,8 +193,13 @@ test("a resource's templates use the tools and arguments that it declares", asyn
 
   for (const [name, sentence] of Object.entries(sentences)) {
     await visit(`/resources/${bank.id}`, { key });
-    await page.getByRole("button", { name: "Add a rule" }).click();
-    await page.getByRole("menuitem", { name }).click();
+    const add = page.getByRole("button", { name: "Add a rule" });
+    await add.click();
+    // A menu hides while its button is off screen, where cards that load later can push it.
+    await expect(async () => {
+      await add.scrollIntoViewIfNeeded();
+      await page.getByRole("menuitem", { name }).click({ timeout: 5_000 });
+    }).toPass();
     await page.getByRole("button", { name: "Create policy" }).click();
     await expect(region(page, "Rules")).toContainText(sentence);
   }
