@@ -62,8 +62,15 @@ class Cable(socketserver.ThreadingTCPServer):
 
 
 @pytest.fixture
-def cable(authrai: DevNode) -> Iterator[Cable]:
-    with Cable(authrai) as cable:
+def node() -> Iterator[DevNode]:
+    """A node for one test. The shared one keeps logging for earlier tests, such as their coalesced denials."""
+    with DevNode() as node:
+        yield node
+
+
+@pytest.fixture
+def cable(node: DevNode) -> Iterator[Cable]:
+    with Cable(node) as cable:
         threading.Thread(target=cable.serve_forever, args=(0.01,), daemon=True).start()
         yield cable
         cable.shutdown()
@@ -76,24 +83,24 @@ def create_agents(node: DevNode, count: int) -> list[str]:
 
 @pytest.mark.parametrize("falls_silent", [False, True])
 def test_the_stream_has_no_gap_and_no_duplicate(
-    authrai: DevNode, cable: Cable, monkeypatch: pytest.MonkeyPatch, falls_silent: bool
+    node: DevNode, cable: Cable, monkeypatch: pytest.MonkeyPatch, falls_silent: bool
 ) -> None:
     monkeypatch.setattr(_transport, "STREAM_IDLE_TIMEOUT", 0.5)
     # The first connection fails during the first event, so the position is known only from the opening comment.
     cable.limits, cable.falls_silent = [900, 2500, 2500], falls_silent
-    with AuthRAI(cable.url, authrai.api_key).audit.stream() as stream:
-        ids = create_agents(authrai, 8)
+    with AuthRAI(cable.url, node.api_key).audit.stream() as stream:
+        ids = create_agents(node, 8)
         events = list(islice(stream, 8))
     assert [event.agent_id for event in events] == ids and not cable.limits
     assert all(isinstance(event, models.AgentCreatedEvent) for event in events)
     until(lambda: cable.open == 0)
 
 
-def test_the_async_stream_resumes_from_a_position_with_names(authrai: DevNode, cable: Cable) -> None:
+def test_the_async_stream_resumes_from_a_position_with_names(node: DevNode, cable: Cable) -> None:
     async def read() -> None:
-        start = await AsyncAuthRAI(authrai.url, authrai.api_key).audit.verify()
-        ids = create_agents(authrai, 4)
-        async with await AsyncAuthRAI(cable.url, authrai.api_key).audit.stream(after_seq=start.length) as stream:
+        start = await AsyncAuthRAI(node.url, node.api_key).audit.verify()
+        ids = create_agents(node, 4)
+        async with await AsyncAuthRAI(cable.url, node.api_key).audit.stream(after_seq=start.length) as stream:
             for n, id in enumerate(ids):
                 assert ((await anext(stream)).agent_id, stream.names[id]) == (id, f"é\u2028{n}")
 
@@ -102,10 +109,10 @@ def test_the_async_stream_resumes_from_a_position_with_names(authrai: DevNode, c
     until(lambda: cable.open == 0)
 
 
-def test_the_stream_raises_when_its_key_is_revoked(authrai: DevNode) -> None:
-    client = AuthRAI(authrai.url, authrai.api_key)
+def test_the_stream_raises_when_its_key_is_revoked(node: DevNode) -> None:
+    client = AuthRAI(node.url, node.api_key)
     key = client.api_keys.create(name="follower", environment="live", permissions=["audit:read"])
-    stream = AuthRAI(authrai.url, key.key).audit.stream()
+    stream = AuthRAI(node.url, key.key).audit.stream()
     client.api_keys.delete(key.id)
     with pytest.raises(AuthenticationError):
         next(stream)
@@ -120,14 +127,14 @@ def test_the_stream_raises_on_a_corrupt_event(authrai: DevNode, relay: Relay) ->
         next(AuthRAI(relay.url, authrai.api_key).audit.stream())
 
 
-def test_a_download_is_complete_or_raises(authrai: DevNode, cable: Cable) -> None:
-    create_agents(authrai, 4)
-    export = AuthRAI(authrai.url, authrai.api_key).audit.export()
+def test_a_download_is_complete_or_raises(node: DevNode, cable: Cable) -> None:
+    create_agents(node, 4)
+    export = AuthRAI(node.url, node.api_key).audit.export()
     last = json.loads(b"".join(export))[-1]
     assert base64.b64decode(export.headers["AuthRAI-Checkpoint"]).decode().split("\n")[1] == str(last["seq"])
 
     async def back_up() -> int:
-        return sum([len(it) async for it in await AsyncAuthRAI(cable.url, authrai.operator_key).cluster.back_up()])
+        return sum([len(it) async for it in await AsyncAuthRAI(cable.url, node.operator_key).cluster.back_up()])
 
     cable.limits = [1000]
     with pytest.raises(Unavailable, match="cut off"):
@@ -135,14 +142,14 @@ def test_a_download_is_complete_or_raises(authrai: DevNode, cable: Cable) -> Non
     assert asyncio.run(back_up()) > 1000
 
 
-def test_checkpoints_receipts_and_audit_keys_are_returned_verbatim(authrai: DevNode) -> None:
-    create_agents(authrai, 2)
-    audit = AuthRAI(authrai.url, authrai.api_key).audit
+def test_checkpoints_receipts_and_audit_keys_are_returned_verbatim(node: DevNode) -> None:
+    create_agents(node, 2)
+    audit = AuthRAI(node.url, node.api_key).audit
     checkpoint, receipt = audit.get_checkpoint(), audit.get_proof(seq=1)
     export = audit.export(format="jsonl")
     size = b"".join(export).count(b"\n")
     assert checkpoint == base64.b64decode(export.headers["AuthRAI-Checkpoint"]).decode()
-    assert checkpoint == asyncio.run(AsyncAuthRAI(authrai.url, authrai.api_key).audit.get_checkpoint())
+    assert checkpoint == asyncio.run(AsyncAuthRAI(node.url, node.api_key).audit.get_checkpoint())
     assert f"\n— {audit.get_keys().split('+')[0]} " in checkpoint
     proof, signed = receipt.split("\n\n", 1)
     assert signed == checkpoint

@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { IncomingHttpHeaders } from "node:http";
 import { buffer } from "node:stream/consumers";
-import { after, test } from "node:test";
+import { after, type TestContext, test } from "node:test";
 import { inspect } from "node:util";
 import {
   ApprovalRequired,
@@ -29,8 +29,15 @@ const { api } = node;
 
 const through = (fetch: Fetch, url = [node.url]) => new AuthRAI({ url, apiKey: node.apiKey, fetch });
 
+/** Starts a node for one test. The shared one keeps logging for earlier tests, such as their coalesced denials. */
+async function ownNode(t: TestContext): Promise<DevNode> {
+  const own = await DevNode.start();
+  t.after(() => own.stop());
+  return own;
+}
+
 /** Their names contain characters that a careless parser would treat as line breaks. */
-async function createAgents(count: number, metadata = {}): Promise<string[]> {
+async function createAgents(api: AuthRAI, count: number, metadata = {}): Promise<string[]> {
   const ids = [];
   while (ids.length < count) ids.push((await api.agents.create({ name: "é\u2028", owner: "tests", metadata })).id);
   return ids;
@@ -97,7 +104,7 @@ test("an id is escaped, and rejected if it would change the route", async () => 
 
 test("a list fetches pages on demand", async () => {
   const metadata = { region: `${randomUUID()} &ü` };
-  const ids = (await createAgents(6, metadata)).reverse();
+  const ids = (await createAgents(api, 6, metadata)).reverse();
   const { fetch, sent } = tap();
   const listing = through(fetch).agents.list({ metadata, limit: 2, offset: 1 });
   for await (const agent of listing) if (agent.id === ids[2]) break;
@@ -141,7 +148,7 @@ test("a write with an unknown outcome is retried only if that is safe", async (t
 test("a pending token is an error, unless the caller waits", async (t) => {
   t.mock.method(console, "warn", () => {});
   await node.requireApproval("pay.*");
-  const [agent_id = ""] = await createAgents(1);
+  const [agent_id = ""] = await createAgents(api, 1);
   const { fetch, sent } = tap(async (send) => {
     const { body, status } = await send();
     return new Response(body, { status, headers: { "retry-after": "0" } });
@@ -167,7 +174,7 @@ test("a pending token is an error, unless the caller waits", async (t) => {
 });
 
 test("forwardAuth sends the token instead of the key", async () => {
-  const [agent_id = ""] = await createAgents(1);
+  const [agent_id = ""] = await createAgents(api, 1);
   const { token } = await api.tokens.issue({ agent_id, scope: ["a.read"], target_service: "shop" });
   assert.equal((await api.tokens.forwardAuth(token, { target: "shop" })).get("x-authrai-agent"), agent_id);
   await assert.rejects(api.tokens.forwardAuth(token, { target: "other" }), AuthenticationError);
@@ -175,6 +182,7 @@ test("forwardAuth sends the token instead of the key", async () => {
 
 for (const end of ["break", "silence"] as const) {
   test(`the stream has no gap and no duplicate after a ${end}`, async (t) => {
+    const { api, url, apiKey } = await ownNode(t);
     const real = setTimeout;
     t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number, ...rest: []) =>
       real(run, ms === 45_000 ? 300 : ms, ...rest),
@@ -182,8 +190,8 @@ for (const end of ["break", "silence"] as const) {
     // The first connection ends during the first event, so the position is known only from the opening comment.
     const limits = [100, 2000, 2000];
     const { fetch, sent } = tap(async (send, n) => cut(await send(), limits[n - 1], end));
-    const stream = await through(fetch).audit.stream();
-    const [ids, seen] = [await createAgents(8), [] as unknown[]];
+    const stream = await new AuthRAI({ url, apiKey, fetch }).audit.stream();
+    const [ids, seen] = [await createAgents(api, 8), [] as unknown[]];
     for await (const event of stream) {
       assert.equal(event.event === "agent.created" && event.data.name, "é\u2028");
       assert.equal(stream.names[event.agent_id ?? ""], "é\u2028");
@@ -194,14 +202,15 @@ for (const end of ["break", "silence"] as const) {
   });
 }
 
-test("the stream throws on abort, when its key is revoked, and on a corrupt event", async () => {
+test("the stream throws on abort, when its key is revoked, and on a corrupt event", async (t) => {
+  const { api, url } = await ownNode(t);
   const stop = new AbortController();
   const next = (await api.audit.stream({}, { signal: stop.signal })).next();
   stop.abort();
   await assert.rejects(next, { name: "AbortError" });
 
   const { id, key } = await api.apiKeys.create({ name: "follower", environment: "live", permissions: ["audit:read"] });
-  const stream = await new AuthRAI({ url: node.url, apiKey: key }).audit.stream();
+  const stream = await new AuthRAI({ url, apiKey: key }).audit.stream();
   await api.apiKeys.delete(id);
   await assert.rejects(stream.next(), AuthenticationError);
 
@@ -217,10 +226,11 @@ test("a download is complete, or throws", async (t) => {
   await assert.rejects((await new AuthRAI({ url, apiKey: "key" }).audit.export()).text(), Unavailable);
 });
 
-test("checkpoints, receipts and audit keys are returned verbatim", async () => {
+test("checkpoints, receipts and audit keys are returned verbatim", async (t) => {
+  const { api, url, apiKey } = await ownNode(t);
   const served = async (path: string) =>
-    (await fetch(node.url + path, { headers: { authorization: `Bearer ${node.apiKey}` } })).text();
-  await createAgents(2);
+    (await fetch(url + path, { headers: { authorization: `Bearer ${apiKey}` } })).text();
+  await createAgents(api, 2);
   const checkpoint = await api.audit.getCheckpoint();
   const size = Number(checkpoint.split("\n")[1]);
   assert.equal(checkpoint, await served("/v1/audit/checkpoint"));
@@ -240,7 +250,7 @@ test("only a message signed by the node is returned, and its type narrows its da
     out.end();
   });
   const { secret = "" } = await api.webhooks.create({ url, events: ["agent.created"] });
-  await createAgents(1);
+  await createAgents(api, 1);
   await until(() => seen.length);
   const { body, headers } = seen[0] ?? assert.fail();
   const message = verifyWebhook(body, headers, secret);
