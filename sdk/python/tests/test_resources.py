@@ -117,11 +117,14 @@ def test_a_guard_takes_its_tenant_from_its_issuer(authrai: DevNode, relay: Relay
     assert tenants == dict.fromkeys(["/v1/tokens/consume", "/v1/calls"], (authrai.organization, "test"))
 
 
-def test_a_guard_does_not_take_its_organization_from_its_token(authrai: DevNode, relay: Relay, store: str) -> None:
+@each_function
+def test_a_guard_does_not_take_its_organization_from_its_token(
+    authrai: DevNode, relay: Relay, store: str, function: Any
+) -> None:
     authrai.resource(store, SCOPE)
     agent = relay.agent(SCOPE, organization="org_01j1qz4zk8e6m2v7x9c3b5n0ah")
     with pytest.raises(AuthRAIError, match="organization"):
-        agent.guard(SCOPE, resource=store)(local)(5)
+        agent.guard(SCOPE, resource=store)(function)(5)
 
 
 class Speed(enum.Enum):

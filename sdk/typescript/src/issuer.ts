@@ -6,7 +6,7 @@ import { AuthenticationError, ConfigurationError, Denied, NotFound, unexpectedRe
 import { type Identity, type IdentityOptions, identityOf } from "./identity.ts";
 import { type Fetch, variable } from "./platform.ts";
 import { covers } from "./scope.ts";
-import { type Tenant, tenantOf } from "./tenant.ts";
+import { type Tenant, tenantOf, tenantPath } from "./tenant.ts";
 import { Token } from "./token.ts";
 import { type CallOptions, TIMEOUT_MS, Transport, type TransportOptions } from "./transport.ts";
 import { listOf, safeUrl } from "./urls.ts";
@@ -70,7 +70,10 @@ export class Issuer {
 
   /** Requests a token once. A node omits scopes that the agent may not have; this method treats that as a denial. */
   async token(request: TokenRequest, approvalId: string | undefined, options: CallOptions): Promise<Token> {
-    const { body, sentAt } = await this.#post("token", { ...parametersOf(request), approval_id: approvalId }, options);
+    // Issuing a bound token decides its call, so only the configured organization may do it.
+    const base = request.details ? tenantPath(this.#path, this.#organization) : this.#path;
+    const parameters = { ...parametersOf(request), approval_id: approvalId };
+    const { body, sentAt } = await this.#post(base, "token", parameters, options);
     const {
       access_token: text,
       token_id: id,
@@ -96,7 +99,7 @@ export class Issuer {
 
   /** Revokes a token and all derived tokens (RFC 7009). */
   async revoke(token: string, options: CallOptions): Promise<void> {
-    await this.#post("revoke", { token }, options);
+    await this.#post(this.#path, "revoke", { token }, options);
   }
 
   /** Consumes a single-use token, and its approval with it. Throws `Denied` if it is no longer valid. */
@@ -117,7 +120,7 @@ export class Issuer {
       throw new Denied(`This call's token is no longer valid (${reason}).`, { code: "invalid_token" });
   }
 
-  async #post(endpoint: string, parameters: Parameters, { signal, traceparent }: CallOptions) {
+  async #post(base: string, endpoint: string, parameters: Parameters, { signal, traceparent }: CallOptions) {
     let sentAt = 0;
     const form = async (signal: AbortSignal) => {
       const proof = {
@@ -129,20 +132,21 @@ export class Issuer {
       const given = Object.entries({ ...parameters, ...proof }).filter(([, value]) => value !== undefined);
       return new URLSearchParams(given.map(([name, value]) => [name, `${value}`]));
     };
-    const path = `${this.#path}/oauth/${endpoint}`;
+    const path = `${base}/oauth/${endpoint}`;
     const { body } = await this.#transport
       .request({ method: "POST", path, form, signal, traceparent })
       .catch((error) => {
-        throw this.#withIssuer(error);
+        throw this.#withIssuer(error, base);
       });
     return { body, sentAt };
   }
 
   /** A wrong issuer is the usual cause of both errors, and only the SDK knows how it was configured. */
-  #withIssuer(error: unknown): unknown {
+  #withIssuer(error: unknown, base: string): unknown {
     if (!(error instanceof AuthenticationError || error instanceof NotFound)) return error;
     const { code, status, requestId, body } = error;
-    const hint = `This agent uses the issuer ${this.#url}; if \`authrai login\` shows another, set AUTHRAI_ISSUER.`;
+    let hint = `This agent uses the issuer ${this.#url}; if \`authrai login\` shows another, set AUTHRAI_ISSUER.`;
+    if (base !== this.#path) hint += ` If its organization is not ${this.#organization}, correct AUTHRAI_ORGANIZATION.`;
     const facts = { code, status, requestId, body };
     if (error instanceof NotFound) return new ConfigurationError(`The node has no such issuer. ${hint}`, facts);
     return new AuthenticationError(`${error.message} ${hint}`, facts);

@@ -9,6 +9,7 @@ export interface Tenant {
 }
 
 export const ORGANIZATION = /^org_[0-7][0-9a-hjkmnp-tv-z]{25}$/;
+const ISSUER_PATH = /\/o\/(\w+)\/(live|test)$/;
 
 /**
  * Reads the tenant from the issuer. A cluster's root issuer names none, and serves `organization` in `live`.
@@ -16,10 +17,19 @@ export const ORGANIZATION = /^org_[0-7][0-9a-hjkmnp-tv-z]{25}$/;
  * @throws {ConfigurationError} If neither the issuer nor `organization` names an organization.
  */
 export function tenantOf(issuerPath: string, organization: string | undefined): Tenant {
-  const [, organizationId = organization, environment = "live"] = /\/o\/(\w+)\/(live|test)$/.exec(issuerPath) ?? [];
+  const [, organizationId = organization, environment = "live"] = ISSUER_PATH.exec(issuerPath) ?? [];
   if (organizationId && ORGANIZATION.test(organizationId)) return { organization_id: organizationId, environment };
   throw new ConfigurationError(
     "A guard needs its agent's organization, and the issuer does not name one. Set AUTHRAI_ORGANIZATION to your " +
       "organization id (org_…), or pass `organization` to Agent. `authrai dev` and `authrai login` print it.",
   );
+}
+
+/**
+ * Returns a path to the issuer's endpoints that names the tenant, if it is known. The root issuer is also served under
+ * its organization's path, where a node rejects all other organizations' agents.
+ */
+export function tenantPath(issuerPath: string, organization: string | undefined): string {
+  if (!organization || !ORGANIZATION.test(organization) || ISSUER_PATH.test(issuerPath)) return issuerPath;
+  return `${issuerPath}/o/${organization}/live`;
 }

@@ -71,7 +71,9 @@ test("a guard takes its organization from its configuration, and never from its 
   assert.throws(() => without.guard(SCOPE, { resource }), /Set AUTHRAI_ORGANIZATION/);
 
   const wrong = await node.agent(SCOPE, { organization: "org_01j1qz4zk8e6m2v7x9c3b5n0ah" });
-  await assert.rejects(wrong.guard(SCOPE, { resource }, local)({}), /organization/);
+  for (const action of [local, withToken]) {
+    await assert.rejects(wrong.guard(SCOPE, { resource }, action)({}), /organization/);
+  }
 });
 
 test("a guard takes its tenant from its issuer", async () => {

@@ -15,7 +15,7 @@ from ._decisions import decide
 from ._identity import Identity
 from ._scope import covers
 from ._settings import node_urls, web_url
-from ._tenant import Tenant, tenant_of
+from ._tenant import Tenant, tenant_of, tenant_path
 from ._transport import Call, Transport, json_of
 from .calls import Attempt, Decision
 from .details import Details
@@ -90,7 +90,9 @@ class Issuer:
 
     async def token(self, request: TokenRequest, approval_id: str | None) -> Token:
         """Requests a token once. Raises `Denied` if a requested scope was not granted."""
-        payload, sent_at = await self._post("token", {**request.parameters(), "approval_id": approval_id})
+        # Issuing a bound token decides its call, so only the configured organization may do it.
+        path = self._path if request.details is None else tenant_path(self._path, self._organization)
+        payload, sent_at = await self._post(path, "token", {**request.parameters(), "approval_id": approval_id})
         token = _token_of(payload, request, sent_at)
         if missing := [it for it in request.scope if not covers(token.scope, it)]:
             raise Denied(
@@ -102,7 +104,7 @@ class Issuer:
 
     async def revoke(self, token: str) -> None:
         """Returns once no node accepts the token or any token derived from it."""
-        await self._post("revoke", {"token": token})
+        await self._post(self._path, "revoke", {"token": token})
 
     async def decide(self, token: Token, attempt: Attempt) -> Decision:
         """Decides a call that the agent is about to run itself."""
@@ -124,7 +126,7 @@ class Issuer:
         if verdict.get("valid") is not True:
             raise Denied(f"This call's token is no longer valid ({verdict.get('reason')}).", code="invalid_token")
 
-    async def _post(self, endpoint: str, parameters: Mapping[str, Any]) -> tuple[dict[str, Any], float]:
+    async def _post(self, path: str, endpoint: str, parameters: Mapping[str, Any]) -> tuple[dict[str, Any], float]:
         """Returns the response body, and the time at which the successful attempt was sent."""
         sent_at = 0.0
 
@@ -139,10 +141,12 @@ class Issuer:
             return {name: str(value) for name, value in {**parameters, **proof}.items() if value is not None}
 
         try:
-            response = await self._transport.request(Call("POST", f"{self._path}/oauth/{endpoint}", form=form))
+            response = await self._transport.request(Call("POST", f"{path}/oauth/{endpoint}", form=form))
         except (AuthenticationError, NotFound) as error:
             # A wrong issuer is the usual cause of both errors, and only the SDK knows how it was configured.
             hint = f"This agent uses the issuer {self.url}; if `authrai login` shows another, set AUTHRAI_ISSUER."
+            if path != self._path:
+                hint += f" If its organization is not {self._organization}, correct AUTHRAI_ORGANIZATION."
             facts: dict[str, Any] = {"code": error.code, "status": error.status, "request_id": error.request_id}
             if isinstance(error, NotFound):
                 raise ConfigurationError(f"The node has no such issuer. {hint}", **facts) from None
