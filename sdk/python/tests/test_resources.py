@@ -127,6 +127,12 @@ def test_a_guard_does_not_take_its_organization_from_its_token(
         agent.guard(SCOPE, resource=store)(function)(5)
 
 
+def test_a_guard_rejects_another_organizations_issuer(authrai: DevNode, relay: Relay, store: str) -> None:
+    agent = relay.agent(SCOPE, issuer=f"{authrai.url}/o/org_01j1qz4zk8e6m2v7x9c3b5n0ah/live")
+    with pytest.raises(ConfigurationError, match="another organization"):
+        agent.guard(SCOPE, resource=store)
+
+
 class Speed(enum.Enum):
     FAST = "fast"
 

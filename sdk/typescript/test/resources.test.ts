@@ -76,6 +76,11 @@ test("a guard takes its organization from its configuration, and never from its 
   }
 });
 
+test("a guard rejects another organization's issuer", async () => {
+  const foreign = await node.agent(SCOPE, { issuer: `${node.url}/o/org_01j1qz4zk8e6m2v7x9c3b5n0ah/live` });
+  assert.throws(() => foreign.guard(SCOPE, { resource: newStore() }), /another organization/);
+});
+
 test("a guard takes its tenant from its issuer", async () => {
   const resource = newStore();
   const { key } = await node.api.apiKeys.create({ name: "staging", environment: "test" });

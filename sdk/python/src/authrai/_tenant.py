@@ -23,9 +23,14 @@ def tenant_of(issuer_path: str, organization: str | None) -> Tenant:
     """Reads the tenant from the issuer. A cluster's root issuer names none, and serves `organization` in `live`.
 
     Raises:
-        ConfigurationError: Neither the issuer nor `organization` names an organization.
+        ConfigurationError: Neither the issuer nor `organization` names an organization, or they disagree.
     """
     if named := _ISSUER_PATH.fullmatch(issuer_path):
+        if organization and organization != named[1]:
+            raise ConfigurationError(
+                f"The issuer belongs to {named[1]}, but the agent is configured for another organization. Correct "
+                "AUTHRAI_ISSUER or AUTHRAI_ORGANIZATION, or pass `organization` to Agent."
+            )
         return Tenant(named[1], named[2])
     if organization and ORGANIZATION.fullmatch(organization):
         return Tenant(organization, "live")
