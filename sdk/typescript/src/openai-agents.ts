@@ -99,7 +99,9 @@ function declared(base: FunctionTool, guarded: object, schema: object): Function
 
 function fromTool(ready: FunctionTool, guard: Guard): FunctionTool {
   if (ready?.type !== "function") throw new ConfigurationError("Only a function tool can be guarded.");
-  const guarded = guard((args) => args, ready.name);
+  // Passing the name to the guard instead would override its `tool` option.
+  const passThrough = Object.defineProperty((args: object) => args, "name", { value: ready.name });
+  const guarded = guard(passThrough);
   const base = declared(ready, guarded, ready.parameters);
   return withCalls(base, phasesOf(guarded), async (run, [context, input, details = {}]) => {
     const args = (await run()) as never;

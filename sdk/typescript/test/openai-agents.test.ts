@@ -171,6 +171,14 @@ test("a ready-made tool is decided on the arguments that it receives", async () 
   assert.equal((await run(botWith(refund, { cents: 101 }), "Refund")).interruptions.map(idOf).length, 1);
 });
 
+test("a ready-made tool is decided under its guard's tool name", async () => {
+  const { ready, ran } = readyMade("vendor_refund");
+  const guard = (await node.agent("refunds.*")).guard("refunds.small", { resource: PAY, tool: "refund" });
+  const { finalOutput } = await run(botWith(guardedTool(ready, guard), { cents: 50_001 }), "Refund");
+  assert.deepEqual(ran, []);
+  assert.match(`${finalOutput}`, /policy_throttled/);
+});
+
 test("a tool with its own invoke is decided on the model's JSON", async () => {
   const [agent, inputs] = [await node.agent("refunds.*"), [] as string[]];
   const own = {
