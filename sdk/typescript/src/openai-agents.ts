@@ -69,7 +69,8 @@ export function guardedTool<
 ): FunctionTool<Context, Parameters>;
 /**
  * Guards a ready-made function tool, such as one from a library or `getAllMcpTools`. Rules see the arguments after the
- * tool's schema has applied defaults and transforms. With a JSON schema or a custom `invoke`, they see the raw JSON.
+ * tool's schema has applied defaults and transforms. With a JSON schema or a custom `invoke`, they see the raw JSON
+ * and the schema's top-level defaults, which the tool then receives too.
  *
  * @example
  * const tools = [guardedTool(deleteFile, agent.guard("files.write", { resource: "https://files.example" }))];
@@ -111,7 +112,7 @@ function fromTool(ready: FunctionTool, guard: Guard): FunctionTool {
     // Parsing again could produce other arguments, such as a default that depends on the time.
     const prepared = prepareFunctionToolInput(ready, json);
     if (prepared) setFunctionToolPreparedInput(details, { ...prepared, result: { success: true, value: args } });
-    return ready.invoke(context, json, details);
+    return ready.invoke(context, prepared ? json : JSON.stringify(args), details);
   });
 }
 
@@ -139,9 +140,23 @@ function withCalls(
 
 /** Returns the arguments that a tool would receive. Only the SDK's own `invoke` has a parser. */
 function argumentsOf(base: FunctionTool, input: string): unknown {
-  const result = prepareFunctionToolInput(base, input)?.result ?? { success: true, value: jsonOf(input) };
-  if (result.success) return result.value;
-  throw new InvalidRequest(`The arguments do not match the schema. ${result.error}`, { code: "invalid_arguments" });
+  const prepared = prepareFunctionToolInput(base, input);
+  const result = prepared?.result ?? { success: true, value: jsonOf(input) };
+  if (!result.success) {
+    throw new InvalidRequest(`The arguments do not match the schema. ${result.error}`, { code: "invalid_arguments" });
+  }
+
+  // A Standard Schema has applied its defaults, and may have renamed them since.
+  return prepared?.validationMode === "standard" ? result.value : withDefaults(base.parameters, result.value);
+}
+
+/** Adds a JSON schema's top-level defaults to `args`, except `null`, which a tool may treat differently if sent. */
+function withDefaults(schema: FunctionTool["parameters"], args: unknown): unknown {
+  if (typeof args !== "object" || args === null) return args;
+  const missing = Object.entries(schema?.properties ?? {})
+    .map(([name, property]) => [name, Object(property).default ?? null])
+    .filter(([name, value]) => value !== null && !Object.hasOwn(args, name));
+  return Object.assign(args, structuredClone(Object.fromEntries(missing)));
 }
 
 /** With an output schema, a string is not a valid result. The SDK then expects failures to go to `errorFunction`. */

@@ -179,6 +179,22 @@ test("a ready-made tool is decided under its guard's tool name", async () => {
   assert.match(`${finalOutput}`, /policy_throttled/);
 });
 
+test("rules see the defaults in a JSON schema, and the tool receives them", async () => {
+  const condition = "has(call.arguments.force) && call.arguments.force";
+  await node.api.policies.create({ name: "No force", rules: [{ effect: "deny", tools: ["push"], condition }] });
+  const properties = { force: { type: "boolean", default: true }, to: { default: "origin" }, tag: { default: null } };
+  const parameters = { type: "object", properties, required: [], additionalProperties: true };
+  const { ready, ran } = readyMade("push", { parameters, strict: false });
+  const own = { ...ready, invoke: async (_: unknown, input: string) => `Ran ${ran.push(JSON.parse(input))}.` };
+  const guard = (await node.agent("refunds.*")).guard("refunds.small", { resource });
+
+  for (const push of [ready, own]) {
+    const { finalOutput } = await run(botWith(guardedTool(push, guard), {}, { force: false }), "Push");
+    assert.match(`${finalOutput}`, /call_denied.*\nRan/);
+  }
+  assert.deepEqual(ran, Array(2).fill({ force: false, to: "origin" }));
+});
+
 test("a tool with its own invoke is decided on the model's JSON", async () => {
   const [agent, inputs] = [await node.agent("refunds.*"), [] as string[]];
   const own = {
