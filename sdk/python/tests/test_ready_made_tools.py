@@ -232,6 +232,14 @@ def test_a_single_input_is_shown_under_its_name(authrai: DevNode) -> None:
     assert "denies" in in_langchain(tool, {"__arg1": "go away"})
 
 
+@pytest.mark.usefixtures("guard")
+def test_one_tool_name_cannot_cover_a_whole_toolset(authrai: DevNode) -> None:
+    named = authrai.agent("ready.refund").guard("ready.refund", resource=SHOP, tool="aliased")
+    toolset = GuardedToolset(pydantic_ai.FunctionToolset[Any]([aliased, refund]), named)
+    with pytest.raises(ConfigurationError, match="Remove `tool`"):
+        in_pydantic(toolset, {"cents": 6})
+
+
 def test_invalid_arguments_do_not_reach_a_ready_made_openai_tool(guard: Guard) -> None:
     tool = openai_agents.guarded_tool(agents.function_tool(refund), guard)
     assert "arguments are not valid" in in_openai(tool, {"cents": "five"})

@@ -73,9 +73,14 @@ class GuardedToolset(WrapperToolset[Any]):
 
     async def get_tools(self, ctx: RunContext[Any]) -> dict[str, ToolsetTool[Any]]:
         """Returns the wrapped tools, marked as guarded."""
+        tools = await super().get_tools(ctx)
+        if self.guard._tool and len(tools) > 1:
+            raise ConfigurationError(
+                f"Rules would see every tool in this toolset as {self.guard._tool}. Remove `tool` from its guard."
+            )
         return {
             name: replace(it, tool_def=replace(it.tool_def, metadata={**(it.tool_def.metadata or {}), MARK: True}))
-            for name, it in (await super().get_tools(ctx)).items()
+            for name, it in tools.items()
         }
 
     async def call_tool(
