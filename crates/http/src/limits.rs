@@ -92,11 +92,6 @@ pub const SHORT_KEYS_MAX: usize = 2;
 
 /// How long a request waits for its CPU pool slot before it gets a 429.
 pub const LONG_WORK_WAIT_MAX_MS: u64 = 5_000;
-/// After CPU-heavy work, a client's slot stays occupied for this multiple of the CPU time used.
-/// This caps each rate limit key at one eighth of a CPU.
-pub const LONG_WORK_PAUSE_FACTOR: u32 = 7;
-/// Work that uses less CPU time than this causes no pause.
-pub const LONG_WORK_MIN_US: u64 = 250;
 /// The pause charged for each [`SHORT_BODY_MAX_BYTES`] chunk of a body, except the first.
 pub const BODY_STEP_PAUSE_MS: u64 = 1;
 

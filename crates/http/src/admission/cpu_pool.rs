@@ -2,18 +2,12 @@
 //! matching many identities.
 //!
 //! Anyone can trigger this work, so it stays off the threads that serve leases and verifications.
-//! Each [`RateLimitKey`] has one slot. A job holds the slot for a multiple of the CPU time it used,
-//! even if the client disconnects. CPU time is measured rather than estimated, so no input can be
-//! undercharged.
+//! Each [`RateLimitKey`] has one [`MeteredSlot`], and so at most an eighth of a CPU.
 
 use std::{io, time::Duration};
 
-use authrai_sys::fair::{FairQueue, Full, Limiter, Slot, Threads, half_the_cpus};
-use rustix::time::{ClockId, clock_gettime};
-use tokio::{
-    sync::oneshot,
-    time::{sleep, timeout},
-};
+use authrai_sys::fair::{FairQueue, Full, Limiter, MeteredSlot, Slot, Threads, half_the_cpus};
+use tokio::time::{sleep, timeout};
 
 use crate::{
     limits,
@@ -53,21 +47,8 @@ impl CpuPool {
         limit_key: RateLimitKey,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let turn = self.turn(limit_key).await?;
-        let (threads, (send, receive)) = (self.threads.clone(), oneshot::channel());
-        let timed = move || {
-            let before = processor_time();
-            // Fails if the client has disconnected.
-            let _ = send.send(work());
-            processor_time().saturating_sub(before)
-        };
-        tokio::spawn(async move {
-            let took = threads.run(limit_key, 1, timed).await.unwrap_or_default();
-            if took >= Duration::from_micros(limits::LONG_WORK_MIN_US) {
-                keep(turn, took * limits::LONG_WORK_PAUSE_FACTOR).await;
-            }
-        });
-        receive.await.map_err(|_| internal_error())
+        let turn = MeteredSlot::new(self.turn(limit_key).await?);
+        self.run_unmetered(limit_key, move || turn.run(work)).await
     }
 
     /// Runs `work` without taking a slot, for a request that is already rate-limited.
@@ -106,11 +87,6 @@ async fn keep(turn: Slot<RateLimitKey>, pause: Duration) {
     drop(turn);
 }
 
-/// Returns this thread's CPU time.
-fn processor_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
-}
-
 fn too_much(full: Full) -> Problem {
     Problem::limit_reached(
         full,
@@ -128,6 +104,7 @@ mod tests {
     use std::time::Instant;
 
     use authrai_core::id::OrgId;
+    use authrai_sys::fair::{PAUSE_FACTOR, thread_cpu_time};
 
     use super::*;
     use crate::request::client::Client;
@@ -139,8 +116,8 @@ mod tests {
         let [attacker, other] =
             [1, 2].map(|org| Client::Organization(OrgId::from_ulid(org)).into());
         let work = || {
-            let began = processor_time();
-            while processor_time() < began + WORK {}
+            let began = thread_cpu_time();
+            while thread_cpu_time() < began + WORK {}
             (Instant::now(), std::thread::current().id())
         };
         let (ended, thread) = cpu_pool.run(attacker, work).await.expect("a turn");
@@ -148,7 +125,7 @@ mod tests {
         let (of_attacker, of_other) =
             tokio::join!(cpu_pool.run(attacker, Instant::now), cpu_pool.run(other, Instant::now));
         let (of_attacker, of_other) = (of_attacker.expect("a turn"), of_other.expect("a turn"));
-        assert!(of_attacker >= ended + WORK * limits::LONG_WORK_PAUSE_FACTOR);
+        assert!(of_attacker >= ended + WORK * PAUSE_FACTOR);
         assert!(of_other < of_attacker);
     }
 }

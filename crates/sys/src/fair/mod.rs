@@ -6,7 +6,7 @@
 //!
 //! - [`Limiter`] limits concurrent operations or bytes, and rejects the excess.
 //! - [`FairQueue`] makes the excess wait for a slot, and weighs operations by cost. [`Threads`] is
-//!   a thread pool behind one.
+//!   a thread pool behind one, and [`MeteredSlot`] limits a slot to a share of a CPU.
 //! - [`RoundRobin`] orders items for a single consumer, without locks or wakeups.
 //! - [`RateLimiter`] limits requests per second or minute.
 //! - [`FailureCounter`] counts failures per second. Unlike a rate limit, a count can be read
@@ -19,6 +19,7 @@ mod capacity;
 pub mod check;
 mod failure_counter;
 mod limiter;
+mod metered;
 mod queue;
 mod rate_limiter;
 mod round_robin;
@@ -28,6 +29,7 @@ mod usage;
 pub use capacity::{Capacity, capacities, half_the_cpus};
 pub use failure_counter::FailureCounter;
 pub use limiter::{Limiter, Permit};
+pub use metered::{MeteredSlot, PAUSE_FACTOR, thread_cpu_time};
 pub use queue::{FairQueue, Slot};
 pub use rate_limiter::RateLimiter;
 pub use round_robin::RoundRobin;

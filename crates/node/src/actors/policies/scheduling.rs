@@ -6,12 +6,14 @@
 //! an attempt never takes longer than its allowance, which is also its cost in the fair queue.
 //!
 //! The first attempt runs inline, and the last on threads of its own. A caller with huge arguments
-//! therefore delays neither requests nor the ordinary calls of its own organization.
+//! therefore delays neither requests nor the ordinary calls of its own organization. Each caller also
+//! waits in proportion to the CPU time that its calls took, whatever their size.
 
 use std::sync::Arc;
 
 use authrai_core::limits::CALL_RUN_STEPS_MAX;
 use authrai_policy::{Explanation, PolicySet};
+use authrai_sys::fair::MeteredSlot;
 
 use super::{
     CacheEntry, ExplanationResult, Policies, ResolvedRequest, compiled, cost_of, lanes::Lane,
@@ -43,8 +45,12 @@ impl Policies {
     ) -> ExplanationResult {
         let resolved = Arc::new(resolved);
         let has_call = resolved.request.to_ref().call().is_some();
-        let _turn =
-            if has_call { Some(self.lanes.callers.take(resolved.caller(), 1).await) } else { None };
+        let turn = if has_call {
+            let slot = self.lanes.callers.take(resolved.caller(), 1).await;
+            Some(Arc::new(MeteredSlot::new(slot)))
+        } else {
+            None
+        };
 
         for (lane, call_steps) in ATTEMPTS {
             let call_cost = if has_call { cost_of(call_steps.min(CALL_RUN_STEPS_MAX)) } else { 0 };
@@ -53,9 +59,14 @@ impl Policies {
 
             let latest = Arc::clone(&entry.latest);
             let resolved = Arc::clone(&resolved);
+            let turn = turn.clone();
             let work = move || {
                 let policies = compiled(&latest, &resolved.view, resolved.tenant);
-                attempt(&policies.set, &resolved, lists_rules, call_steps)
+                let evaluate = || attempt(&policies.set, &resolved, lists_rules, call_steps);
+                match turn {
+                    Some(turn) => turn.run(evaluate),
+                    None => evaluate(),
+                }
             };
             if let Some(explanation) = self.lanes.run(lane, org, cost, work).await? {
                 return Ok(explanation);
