@@ -315,7 +315,8 @@ pub struct Approval {
     #[schema(required)]
     pub agent: Option<ApprovalAgent>,
     /// Whether the agent has changed since the token was requested, in these or any other fields
-    /// that policies can use, or an approved request has lost a review that it needs. A stale
+    /// that policies can use, or the called tool has another `input_schema` or other `units`, or an
+    /// approved request has lost a review that it needs. A stale
     /// approval is void: make the request again.
     pub stale: bool,
     /// The ID of the first policy that requires the approval. `requirements` lists all.
@@ -387,7 +388,7 @@ impl Approval {
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),
-            stale: has_lost_review || !state.is_approval_agent_same(approval),
+            stale: has_lost_review || !state.is_approval_context_same(approval),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
             approval_url: approval.url.clone(),

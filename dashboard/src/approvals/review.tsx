@@ -60,7 +60,7 @@ export function useReviewEligibility({ request, requirements, waiting_for, asked
   const reasons = open.map(({ approvers }) => whyNot(approvers));
   const canHelp = reasons.includes(false);
   const blockers: [boolean, string][] = [
-    [stale, "The agent changed after making this request, so the request is stale. The agent must send a new one."],
+    [stale, "The agent or its tool changed after this request, so it is stale. The agent must send a new one."],
     [
       !canHelp && reviews.some(({ by }) => by === me),
       `Your review is recorded. It is still waiting for ${waiting_for}.`,

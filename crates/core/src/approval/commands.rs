@@ -36,7 +36,7 @@ impl Decide for Approve {
         let Some(reviews) = with_review_by(state, at, old, caller, by)? else {
             return Ok(Decision::unchanged(Arc::clone(old)));
         };
-        if !state.is_approval_agent_same(old) || !state.source_holds(old, at) {
+        if !state.is_approval_context_same(old) || !state.source_holds(old, at) {
             return Err(Rejection::ApprovalStale(()));
         }
 

@@ -108,8 +108,8 @@ pub struct Approval {
     pub token: Option<TokenId>,
     /// The reason for the denial.
     pub reason: Option<String>,
-    /// A digest of the agent as shown to the approver, including its credentials.
-    pub agent_digest: Hash,
+    /// A digest of the agent and the called tool as shown to the approver, and the agent's credentials.
+    pub context_digest: Hash,
     /// Who the agent is acting for. `None` if it acts for itself, without delegation.
     pub source: Option<ApprovalSource>,
     /// Earlier tokens that were replaced when the approval was collected again.
@@ -173,9 +173,9 @@ impl Approval {
         )
     }
 
-    /// Hashes the request, rules and agent. Identical requests have the same digest.
+    /// Hashes the request, rules and context. Identical requests have the same digest.
     fn digest(&self) -> Hash {
-        let all = (self.request(), self.rules_digest, self.agent_digest);
+        let all = (self.request(), self.rules_digest, self.context_digest);
         Sha256::digest(codec::encode(&all)).into()
     }
 

@@ -8,6 +8,7 @@ use super::{Approval, ApprovalEvent, ApprovalStatus, room::make_room};
 use crate::{
     Decided, Decision, Event, Fact, Hash, Millis, Rejection, ResourceKind, State,
     agent::Agent,
+    call::Call,
     codec,
     id::{ApprovalId, TokenId},
     limits,
@@ -134,9 +135,9 @@ pub(crate) fn collect(
 
     let reviews = state.valid_reviews(approval, at);
     let are_rules_same = approval.rules_digest == requested.rules_digest;
-    let is_agent_same = approval.agent_digest == requested.agent_digest;
+    let is_context_same = approval.context_digest == requested.context_digest;
     if !are_rules_same
-        || !is_agent_same
+        || !is_context_same
         || !state.target_holds(approval)
         || !approval.is_met_by(&reviews)
     {
@@ -154,8 +155,9 @@ pub(crate) fn collect(
 
 impl State {
     /// Hashes everything an approver sees of an agent, plus all its credentials, so that the holder
-    /// of a new credential cannot collect a token approved for someone else.
-    pub(crate) fn approval_digest(&self, agent: &Agent) -> Hash {
+    /// of a new credential cannot collect a token approved for someone else. It also covers the
+    /// called tool's signature and units, which say what the arguments mean.
+    pub(crate) fn approval_digest(&self, agent: &Agent, target: &str, call: Option<&Call>) -> Hash {
         let own = (agent.public_key, agent.require_signature, &agent.client.keys);
         let digest: Hash =
             Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), own))).into();
@@ -163,12 +165,17 @@ impl State {
         let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
         let identities = self.identities.list(&agent.id);
         let identities: Vec<_> = identities.map(|it| (it.id, epoch(it.issuer))).collect();
-        Sha256::digest(codec::encode(&(digest, identities))).into()
+
+        let tool = call.and_then(|call| self.resources.at(agent.tenant, target)?.tool(&call.tool));
+        let declaration = tool.map(|tool| (&tool.signature, &tool.units));
+        Sha256::digest(codec::encode(&(digest, identities, declaration))).into()
     }
 
-    /// Whether the agent is unchanged since the approval was requested.
-    pub fn is_approval_agent_same(&self, approval: &Approval) -> bool {
-        let agent = self.agents.get(&approval.agent);
-        agent.is_some_and(|agent| self.approval_digest(agent) == approval.agent_digest)
+    /// Whether the agent and the called tool are unchanged since the approval was requested.
+    pub fn is_approval_context_same(&self, approval: &Approval) -> bool {
+        let Some(agent) = self.agents.get(&approval.agent) else { return false };
+        let digest =
+            self.approval_digest(agent, &approval.target_service, approval.call.as_deref());
+        digest == approval.context_digest
     }
 }

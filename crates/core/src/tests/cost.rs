@@ -95,8 +95,8 @@ fn small() -> World {
 
 /// Adds a pending approval for agent 1 as it is now.
 fn add_current_approval(world: &mut World) {
-    let agent_digest = world.state.approval_digest(&world.state.agents[&agent(1)]);
-    let approval = Approval { agent_digest, ..Approval::clone(&pending(1, agent(1))) };
+    let context_digest = world.state.approval_digest(&world.state.agents[&agent(1)], "any", None);
+    let approval = Approval { context_digest, ..Approval::clone(&pending(1, agent(1))) };
     world.state.approvals.insert(Arc::new(approval));
 }
 
@@ -125,7 +125,7 @@ fn denied_for_old_agent(n: u128) -> Arc<Approval> {
         ttl_s: Some(300),
         target_service: "any".into(),
         intent: None,
-        agent_digest: hash_of(n),
+        context_digest: hash_of(n),
         rule: RuleRef { policy: pol(1), rule: limits::THROTTLES_PER_EVALUATION_MAX as u16 },
         ..Approval::clone(&denied(n, agent(1)))
     })

@@ -114,7 +114,7 @@ pub(crate) fn an_approval() -> Approval {
         answered_at: Some(6),
         token: Some(tok(1)),
         reason: None,
-        agent_digest: hash(7),
+        context_digest: hash(7),
         replaced: Vec::new(),
         source: None,
     }

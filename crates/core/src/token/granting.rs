@@ -160,7 +160,11 @@ impl Granting<'_> {
             token: None,
             replaced: Vec::new(),
             policy_epoch: self.evaluation.policy_epoch,
-            agent_digest: state.approval_digest(self.agent),
+            context_digest: state.approval_digest(
+                self.agent,
+                self.request.target_service(),
+                self.request.call().map(AsRef::as_ref),
+            ),
             source: checked.approval_source(),
         })
     }

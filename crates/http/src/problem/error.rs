@@ -152,9 +152,9 @@ impl From<Rejection> for Problem {
                  again with a new nonce.",
             ),
             Rejection::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
-                "This approval is no longer valid: the agent or the rules that require approval have \
-                 changed, a reviewer has lost permission to approve, or the access behind the \
-                 request has ended.",
+                "This approval is no longer valid: the agent, the tool or the rules that require \
+                 approval have changed, a reviewer has lost permission to approve, or the access \
+                 behind the request has ended.",
             ),
             Rejection::ApprovalWrongStatus(status) => approval_not(status),
             Rejection::ApprovalDenied(reason) => {

@@ -179,8 +179,8 @@ async fn rejected(
             "The approval for this call has expired.".to_owned()
         }
         Rejection::ApprovalWrongStatus(_) | Rejection::ApprovalStale(()) => {
-            "The approval for this call is void, because the rules, the agent or someone's access \
-             has changed."
+            "The approval for this call is void, because the rules, the agent, the tool or \
+             someone's access has changed."
                 .to_owned()
         }
         Rejection::ApprovalMismatch(()) | Rejection::NotFound(ApprovalId::KIND) => {

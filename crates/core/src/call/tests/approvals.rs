@@ -278,3 +278,26 @@ fn large_held_calls_fill_only_their_callers_share_of_the_state() {
     assert_eq!(rejection, Some(Rejection::ApprovalBacklog("for this person".into())));
     assert_eq!([SAM, OWN].map(|it| kind(large(&mut node, it, 0))), [PENDING; 2]);
 }
+
+/// Lists the tool that the node's calls use, with a default for an argument that they omit.
+fn refund_in(node: &Node, currency: &str) -> Tool {
+    let schema =
+        json!({"properties": {"cents": {}, "iban": {}, "currency": {"default": currency}}});
+    let scope = node.world.call(1, OWN).request.scope.remove(0);
+    Tool { signature: Signature::from_schema(&schema).ok(), ..Tool::new("refund", scope) }
+}
+
+#[test]
+fn an_approval_does_not_survive_a_change_to_the_defaults_that_its_reviewer_saw() {
+    let mut node = reviewed();
+    node.set_tools(vec![refund_in(&node, "JPY")]);
+    let approved = node.approved(OWN, 5);
+    let pending = held(node.call_with(OWN, 6, |_| {}));
+
+    node.set_tools(vec![refund_in(&node, "EUR")]);
+
+    let stale = Rejection::ApprovalStale(());
+    assert_eq!(node.redeem(OWN, approved), Err(stale.clone()));
+    assert_ne!(held(node.call_with(OWN, 5, |_| {})), approved);
+    assert_eq!(node.world.rejection(&by_person(2, Approve(pending))), Some(stale));
+}
