@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::{TestResponse, assert_fields, text},
-    tool_caller::{PAY, approval_above, budget, decided},
+    tool_caller::{PAY, approval_above, budget, decided, in_tenant},
 };
 
 fn refund() -> Value {
@@ -78,6 +78,28 @@ async fn a_hidden_tool_cannot_be_called_even_with_an_earlier_approval() {
     tool["hidden"] = true.into();
     shop.api.patch(&path, &json!({"tools": [tool]})).await.expect(200);
     assert_ruled_out(&shop, &json!({"cents": 5}), "refund is hidden", "tool_not_allowed").await;
+    shop.stop().await;
+}
+
+#[tokio::test]
+async fn a_token_for_a_call_cannot_be_consumed_while_its_tool_is_hidden() {
+    let shop = Shop::with(&[budget(100)]).await;
+    let path = shop.register(&json!([refund()])).await;
+    let issued = shop.token_for("refund", &json!({"cents": 5})).await.expect(201);
+    let body = json!({
+        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt",
+        "authorization_details": issued["authorization_details"],
+    });
+    let body = in_tenant(&shop.api, body).await;
+
+    for (hidden, verdict) in
+        [(true, json!({"reason": "wrong_details"})), (false, json!({"valid": true}))]
+    {
+        let mut tool = refund();
+        tool["hidden"] = hidden.into();
+        shop.api.patch(&path, &json!({"tools": [tool]})).await.expect(200);
+        assert_fields(&shop.api.post("/v1/tokens/consume", &body).await.expect(200), verdict);
+    }
     shop.stop().await;
 }
 

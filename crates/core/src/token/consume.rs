@@ -33,6 +33,7 @@ impl Decide for ConsumeToken {
             !state.has_ended(token, at / 1000)
                 && state.effective_status(token) == EffectiveStatus::Valid
                 && token.is_single_use()
+                && !state.is_tool_withdrawn(token)
         });
         let holder = token.and_then(|token| state.agents.get(&token.live.agent));
         let holder = holder.filter(|agent| check_organization(state, agent.tenant.org).is_ok());

@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_token::visible::Visible;
 use sha2::{Digest, Sha256};
 
-use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRequest};
+use super::{
+    ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRecord, TokenRequest,
+};
 use crate::{
     Hash, Rejection, State,
     agent::Agent,
@@ -127,6 +129,17 @@ impl RequestRef<'_> {
 }
 
 impl State {
+    /// Whether the token is bound to a call whose tool has since been hidden or removed.
+    pub(crate) fn is_tool_withdrawn(&self, token: &TokenRecord) -> bool {
+        let (Some(call), Some(access)) = (token.bound_call(), &token.access) else { return false };
+
+        let tenant = self.agents.tenant_of(token.live.agent);
+        let resource = tenant.and_then(|tenant| self.resources.at(tenant, &access.target_service));
+        resource.is_some_and(|resource| {
+            resource.tools.is_some() && resource.callable_tool(&call.tool).is_none()
+        })
+    }
+
     /// Returns the distinct agents in `chain`, other than its last holder.
     pub fn delegators(
         &self,

@@ -226,6 +226,7 @@ fn check_action(
         (false, None) => Ok(false),
         (true, Some(attempt)) => match state.tokens.consumed.get(&issued.live.id) {
             Some(winner) if *winner != attempt => Err(Reason::Consumed),
+            None if state.is_tool_withdrawn(issued) => Err(Reason::WrongDetails),
             winner => Ok(winner.is_none()),
         },
     }

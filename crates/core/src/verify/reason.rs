@@ -54,7 +54,8 @@ reasons! {
     SingleUse = "single_use",
     /// The token cannot be consumed because it is not single-use.
     NotSingleUse = "not_single_use",
-    /// The token's authorization details do not match the request's.
+    /// The token's authorization details do not match the request's, or name a tool that has since
+    /// been hidden or removed.
     WrongDetails = "wrong_details",
     /// Another attempt already consumed the token.
     Consumed = "consumed",
