@@ -114,7 +114,10 @@ impl AgentEvent {
             Self::Updated(agent, _, changed) => {
                 // A pending evaluation may have allowed a token only because the agent had an
                 // `allowed_scope`.
-                if changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none() {
+                let is_unrestricted =
+                    changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none();
+                // A pending rename was checked against the rules that matched the old name.
+                if is_unrestricted || changed.contains(&"name") {
                     state.policies.advance_epoch(agent.tenant);
                 }
                 state.agents.insert(Arc::clone(agent));

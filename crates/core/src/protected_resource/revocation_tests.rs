@@ -1,6 +1,7 @@
 //! Tests for what creating, moving or deleting a resource revokes.
 
 use crate::{
+    agent::UpdateAgent,
     collections::Span,
     grant::Presented,
     policy::*,
@@ -101,9 +102,10 @@ fn a_call_needs_a_registered_resource() {
 }
 
 #[test]
-fn a_checked_command_is_stale_after_any_write_to_a_policy_or_a_resource() {
+fn a_checked_command_is_stale_after_any_write_to_a_policy_a_resource_or_an_agents_name() {
     let rename = UpdateResource { name: Some("Renamed".into()), ..update_resource(1) };
-    let writes: [Action; 4] = [
+    let writes: [Action; 5] = [
+        UpdateAgent { name: Some("renamed".into()), ..update_agent(1) }.into(),
         new_resource(2).into(),
         rename.into(),
         DeleteResource(res(1)).into(),
