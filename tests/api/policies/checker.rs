@@ -43,14 +43,17 @@ fn assert_rejected(response: &TestResponse, field: &str, fix: &str) {
 }
 
 #[tokio::test]
-async fn a_misspelled_tool_or_argument_is_rejected_by_every_way_to_write_a_policy() {
+async fn a_misspelled_name_or_an_empty_key_is_rejected_by_every_way_to_write_a_policy() {
     let node = TestNode::start().await;
     let api = &node.api;
     create(api, "/v1/resources", &git()).await;
     let existing = create(api, "/v1/policies", &stay_off_main("git_commit", "branch_name")).await;
 
+    let no_groups = json!({"effect": "require_approval", "approvers": {"groups": null}});
     let any_resource = policy(&json!({"effect": "deny", "tools": ["git_comit"]}));
     for (broken, field, fix) in [
+        (policy(&json!({"effect": "allow", "scopes": null})), "rules[0].scopes", "has no value"),
+        (policy(&no_groups), "rules[0].approvers.groups", "has no value"),
         (any_resource, "rules[0].tools[0]", r#"Did you mean "git_commit"?"#),
         (stay_off_main("git_comit", "branch_name"), "rules[0].tools[0]", r#"mean "git_commit"?"#),
         (stay_off_main("git_commit", "branch"), "rules[0].condition", r#"mean "branch_name"?"#),

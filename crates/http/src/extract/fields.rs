@@ -34,7 +34,8 @@ impl<A: FromFields, B: FromFields> FromFields for (A, B) {
 /// | --- | --- | --- | --- |
 /// | `required` | `T` | no | no |
 /// | `optional` | `Option<T>` | yes | yes, same as omitting it |
-/// | `changeable` | `Option<T>` | yes | no |
+/// | `omittable` | `Option<T>` | yes | no |
+/// | `changeable` | `Option<T>` | yes, keeps the value | no |
 /// | `clearable` | `Option<Option<T>>` | yes | yes, clears the value |
 #[macro_export]
 macro_rules! request_body {
@@ -59,6 +60,9 @@ macro_rules! request_body {
     };
     (@type optional $type:ty, $schema:ty, $($rest:tt)+) => {
         request_body!(@add [Option<$type>, (value_type = Option<$schema>)] $($rest)+);
+    };
+    (@type omittable $($rest:tt)+) => {
+        request_body!(@type changeable $($rest)+);
     };
     (@type changeable $type:ty, $schema:ty, $($rest:tt)+) => {
         request_body!(@add [Option<$type>, (value_type = $schema, required = false)] $($rest)+);
@@ -241,6 +245,22 @@ impl Fields {
         match self.take(name) {
             None | Some(Value::Null) => None,
             Some(value) => self.check(name, value, rule),
+        }
+    }
+
+    /// Reads a field whose absence must be deliberate. A null is more likely an unset variable, or a
+    /// YAML key whose items are commented out.
+    pub fn omittable<T>(
+        &mut self,
+        name: &str,
+        rule: impl FnOnce(Value) -> Checked<T>,
+    ) -> Option<T> {
+        match self.take(name)? {
+            Value::Null => {
+                self.add_error(name, "has no value; give it one, or remove the key");
+                None
+            }
+            value => self.check(name, value, rule),
         }
     }
 

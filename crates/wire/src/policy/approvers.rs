@@ -19,18 +19,18 @@ request_body! {
         /// Requires approval by the person the agent is acting for. If there is no such person, the
         /// rule denies the request.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional subject: bool as schema::True = only_true,
+        omittable subject: bool as schema::True = only_true,
         /// Each reviewer must be a person in one of these groups, and needs no role if their identity
         /// provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional groups: Vec<String> as schema::GroupNames = groups,
+        omittable groups: Vec<String> as schema::GroupNames = groups,
         /// The number of reviewers required. Defaults to 1.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional count: u64 as schema::ReviewerCount = rules::integer(1..=limits::REVIEWERS_MAX.into(), ""),
+        omittable count: u64 as schema::ReviewerCount = rules::integer(1..=limits::REVIEWERS_MAX.into(), ""),
         /// Whether a local person counts as independent of whoever issued their sign-in link, who
         /// could have used it. Defaults to false.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional allow_local: bool,
+        omittable allow_local: bool,
     }
 }
 

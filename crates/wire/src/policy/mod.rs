@@ -40,96 +40,96 @@ request_body! {
         /// The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
         /// they cannot `allow`, and priority does not apply to them.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional tools: Vec<String> as schema::ToolPatterns = patterns,
+        omittable tools: Vec<String> as schema::ToolPatterns = patterns,
         /// Only for call rules: the tools to which the rule does not apply, in their exact case.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional except_tools: Vec<String> as schema::ToolPatterns = patterns,
+        omittable except_tools: Vec<String> as schema::ToolPatterns = patterns,
         /// Only for call rules: skips the tools that their resource lists under these scopes. With
         /// `tools: ["*"]`, the rule then also covers every new or reclassified tool.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional except_scopes: Vec<String> as schema::ScopePatterns = patterns,
+        omittable except_scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The registered resources to match, by name or ID, without wildcards. The rule follows
         /// them when they are renamed or moved, and responses show their current names. A token
         /// request for `any` overlaps every resource, but no list covers it.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional resources: Vec<String> as schema::Patterns = patterns,
+        omittable resources: Vec<String> as schema::Patterns = patterns,
         /// Only for token rules: the scopes to match. An `allow` rule must cover every requested
         /// scope. Other rules match if they overlap any requested scope.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional scopes: Vec<String> as schema::ScopePatterns = patterns,
+        omittable scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The agent IDs or names to match.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional agents: Vec<String> as schema::Patterns = patterns,
+        omittable agents: Vec<String> as schema::Patterns = patterns,
         /// The agent owners to match.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional owners: Vec<String> as schema::Patterns = patterns,
+        omittable owners: Vec<String> as schema::Patterns = patterns,
         /// Only for token rules: patterns for the requested `target_service`. For a registered
         /// resource, use `resources`. A request for `any` overlaps every target, but only `any` or
         /// `*` covers it. URLs are normalized before comparison.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional target_services: Vec<String> as schema::Patterns = patterns,
+        omittable target_services: Vec<String> as schema::Patterns = patterns,
         /// The model providers to match.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional model_providers: Vec<String> as schema::Patterns = patterns,
+        omittable model_providers: Vec<String> as schema::Patterns = patterns,
         /// The model names to match.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional model_names: Vec<String> as schema::Patterns = patterns,
+        omittable model_names: Vec<String> as schema::Patterns = patterns,
         /// The agent frameworks to match.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional frameworks: Vec<String> as schema::Patterns = patterns,
+        omittable frameworks: Vec<String> as schema::Patterns = patterns,
         /// The groups to match for the person the agent is acting for. A request without a person
         /// never matches. If the person's groups are unknown, the rule matches unless it is an
         /// `allow`.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional groups: Vec<String> as schema::Patterns = patterns,
+        omittable groups: Vec<String> as schema::Patterns = patterns,
         /// Only for `allow`: the maximum token lifetime, in seconds.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional max_ttl: u64 as schema::TtlSeconds = seconds(limits::TTL_MAX_S),
+        omittable max_ttl: u64 as schema::TtlSeconds = seconds(limits::TTL_MAX_S),
         /// If true, matches only requests signed by the agent. If false, matches only unsigned
         /// requests.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional signed: bool,
+        omittable signed: bool,
         /// A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
         /// call rule, it also sees `call.tool` and `call.arguments`.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional condition: String as schema::Condition = rules::string,
+        omittable condition: String as schema::Condition = rules::string,
         /// Shown to a caller whom the rule denies or throttles.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional message: String as schema::RuleMessage = rules::string,
+        omittable message: String as schema::RuleMessage = rules::string,
         /// Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
         /// in a call rule.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional name: String as schema::Name = rules::string,
+        omittable name: String as schema::Name = rules::string,
         /// Only for `throttle` in a call rule: what a call costs, as a CEL expression. A call is
         /// denied unless it yields a non-negative integer. Defaults to 1.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional cost: String as schema::Cost = rules::string,
+        omittable cost: String as schema::Cost = rules::string,
         /// Only for `throttle`: the maximum number of tokens, or total cost of calls, per window.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional limit: u64 as schema::ThrottleLimit =
+        omittable limit: u64 as schema::ThrottleLimit =
             rules::integer(1..=limits::THROTTLE_LIMIT_MAX, ""),
         /// Only for `throttle`: the window length, in seconds. A window starts with its first
         /// token.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional window_seconds: u64 as schema::WindowSeconds =
+        omittable window_seconds: u64 as schema::WindowSeconds =
             seconds(limits::THROTTLE_WINDOW_MAX_S),
         /// Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
         /// across all agents. With `person`, requests without a person are counted per agent.
         /// Defaults to `agent`, but is required in a call rule.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional per: String as schema::Per = rules::string,
+        omittable per: String as schema::Per = rules::string,
         /// Only for `require_approval`: how long until an approval expires, in seconds. Defaults to
         /// 3600.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional approval_ttl: u64 as schema::ApprovalTtlSeconds =
+        omittable approval_ttl: u64 as schema::ApprovalTtlSeconds =
             seconds(limits::APPROVAL_TTL_MAX_S),
         /// Only for `require_approval`: whether the token is single-use, regardless of the request.
         /// Defaults to false.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional single_use: bool,
+        omittable single_use: bool,
         /// Only for `require_approval`: who must approve. Defaults to one reviewer.
         #[serde(skip_serializing_if = "Option::is_none")]
-        optional approvers: Approvers as Approvers = approvers,
+        omittable approvers: Approvers as Approvers = approvers,
     }
 }
 

@@ -1,7 +1,9 @@
-//! Finds YAML that parses, but not as its author meant, and that would silently change a rule.
+//! Explains the ways in which YAML misreads a rule.
 
-use serde_json::Value;
 use serde_saphyr::granit_parser::Parser;
+
+pub const QUOTE_NEGATION: &str =
+    "YAML reads a leading ! as a tag, and would drop it. Put the whole value in double quotes";
 
 /// Returns the line of the first tag. YAML reads an unquoted condition such as `!call.arguments.dry`
 /// as a tag, and drops it.
@@ -15,30 +17,25 @@ pub fn line_of_tag(text: &str) -> Option<usize> {
     Some(span.tag_start().unwrap_or(span.start).line())
 }
 
-/// Returns the path of the first key in a rule that has no value. It would count as omitted, so a
-/// list whose items are commented out would match everything.
-pub fn empty_rule_key(document: &Value) -> Option<String> {
-    for (policy_index, policy) in items(&document["policies"]) {
-        for (rule_index, rule) in items(&policy["rules"]) {
-            if let Some(key) = empty_key(rule) {
-                return Some(format!("policies[{policy_index}].rules[{rule_index}].{key}"));
-            }
-        }
+/// Returns the likely fix for a line that YAML cannot parse.
+pub fn fix_for(line: &str, error: &str) -> Option<&'static str> {
+    let value = line.split_once(": ").map_or("", |(_, value)| value);
+
+    if value.starts_with('!') {
+        Some(QUOTE_NEGATION)
+    } else if error.contains("duplicate") {
+        Some("this key appears twice. Merge the two, or start a new list item with -")
+    } else if ["[*", ", *", "- *", ": *"].iter().any(|start| line.contains(start)) {
+        Some("YAML reads a leading * as an alias. Put the pattern in quotes, as in \"*\"")
+    } else if value.contains(" ? ") && value.contains(": ") {
+        Some(
+            "YAML reads a colon followed by a space as a key. Put the whole value in double quotes",
+        )
+    } else if value.starts_with(['\'', '[']) && line.contains("condition:") {
+        Some("YAML ends this value at its closing quote or bracket. Put all of it in double quotes")
+    } else {
+        None
     }
-    None
-}
-
-fn items(list: &Value) -> impl Iterator<Item = (usize, &Value)> {
-    list.as_array().into_iter().flatten().enumerate()
-}
-
-fn empty_key(object: &Value) -> Option<String> {
-    object.as_object()?.iter().find_map(|(key, value)| {
-        if value.is_null() {
-            return Some(key.clone());
-        }
-        Some(format!("{key}.{}", empty_key(value)?))
-    })
 }
 
 #[cfg(test)]
@@ -62,14 +59,16 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_key_in_a_rule_is_rejected_instead_of_omitted() {
-        for (lines, key) in [
-            ("scopes:\n    # - a", "scopes"),
-            ("approvers:\n    groups: [dba]", "approvers"),
-            ("approvers: {groups: }", "approvers.groups"),
+    fn a_line_that_does_not_parse_is_reported_with_its_fix() {
+        for (line, fix) in [
+            ("tools: [*]", "in quotes"),
+            ("tools: [a, *_file]", "in quotes"),
+            ("effect: allow", "appears twice"),
+            ("cost: has(a.b) ? a.b : 1", "double quotes"),
+            ("condition: 'dba' in person.groups", "double quotes"),
         ] {
-            let error = error_of(lines).expect(lines);
-            assert!(error.contains(&format!("rules[0].{key} has no value")), "{error}");
+            let error = error_of(line).expect(line);
+            assert!(error.starts_with("a:5:") && error.contains(fix), "{line}: {error}");
         }
     }
 }

@@ -10,14 +10,14 @@ use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{outline::Outline, pitfalls};
+use super::{
+    outline::Outline,
+    pitfalls::{self, QUOTE_NEGATION},
+};
 use crate::{Exit, Failure, output::unreadable};
 
 /// Maximum YAML nodes in a file. The parser's default is too low for 20,000 agents.
 const NODES_MAX: usize = 1_000_000;
-
-const QUOTE_NEGATION: &str =
-    "YAML reads a leading ! as a tag, and would drop it. Put the whole value in double quotes";
 
 /// The text of a YAML or JSON file.
 pub struct Source {
@@ -66,33 +66,21 @@ impl Source {
     /// Parses the file's YAML documents.
     ///
     /// # Errors
-    /// If the file is malformed, has a YAML tag, or has a key without a value in a rule.
+    /// If the file is malformed, or has a YAML tag.
     pub fn documents(&self) -> Result<Vec<Value>, Failure> {
         let name = name_of(&self.path);
         if let Some(line) = pitfalls::line_of_tag(&self.text) {
             return Err(invalid(&format!("{name}:{line}: {QUOTE_NEGATION}")));
         }
 
-        let documents: Vec<Value> = parse(&self.text).map_err(|error| {
+        parse(&self.text).map_err(|error| {
             let line = error.location().map_or(1, |location| location.line());
-            let text = self.text.lines().nth((line as usize).saturating_sub(1));
-            if text.is_some_and(|text| text.contains(": !")) {
-                invalid(&format!("{name}:{line}: {QUOTE_NEGATION}"))
-            } else {
-                invalid(&format!("{name}:{line}: {}", error.without_snippet()))
-            }
-        })?;
+            let text = self.text.lines().nth((line as usize).saturating_sub(1)).unwrap_or_default();
 
-        for (index, document) in documents.iter().enumerate() {
-            if let Some(path) = pitfalls::empty_rule_key(document) {
-                return Err(invalid(&format!(
-                    "{}: {path} has no value. Give it one, indented below the key, or remove the \
-                     key",
-                    self.place(index, &path)
-                )));
-            }
-        }
-        Ok(documents)
+            let error = error.without_snippet().to_string();
+            let message = pitfalls::fix_for(text, &error).unwrap_or(&error);
+            invalid(&format!("{name}:{line}: {message}"))
+        })
     }
 
     /// Returns `file:line` for a path, such as `agents[3].owner`, within one document.
