@@ -19,7 +19,7 @@ pub struct Amount {
 /// The declared default of an argument that the call omits.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Assumed {
-    /// `items[].count` stands for every item that omits it.
+    /// `items[].count` means that at least one item omits `count`.
     pub path: String,
     pub value: Value,
 }

@@ -198,7 +198,7 @@ pub const SIGNATURE_MAX_BYTES: usize = 16 * 1024;
 pub const SIGNATURE_DEPTH_MAX: usize = 8;
 /// Maximum length of a name in a signature. An object with a longer name becomes open.
 pub const PROPERTY_NAME_MAX_BYTES: usize = 128;
-/// Maximum size of a default in a signature, as JSON. A larger one is left out.
+/// Maximum size of a default in a signature, as JSON. A larger one counts as unknown.
 pub const ARGUMENT_DEFAULT_MAX_BYTES: usize = 512;
 /// Maximum values of an enum in a signature. A larger enum is reduced to its type.
 pub const ENUM_VALUES_MAX: usize = 256;

@@ -29,7 +29,8 @@ pub use records::{
 };
 pub use revoked_targets::{RevokedTargets, TargetRevocation};
 pub use signature::{
-    ArrayType, AssumedDefault, ObjectType, Property, SchemaError, Signature, Type, UnlistedName,
+    ArrayType, AssumedDefault, DeclaredDefault, ObjectType, Property, SchemaError, Signature, Type,
+    UnlistedName,
 };
 pub use tools::{TemplatePart, Tool, fit_signatures};
 pub use unit::{Unit, UnitError};

@@ -12,7 +12,7 @@ use std::{
 use authrai_core::{
     State,
     id::{ResourceId, Tenant},
-    protected_resource::{ObjectType, Property, ProtectedResource, Tool, Type},
+    protected_resource::{DeclaredDefault, ObjectType, Property, ProtectedResource, Tool, Type},
 };
 
 use super::{
@@ -49,7 +49,8 @@ struct Declaration<'a> {
     name: &'a str,
     kind: Kind,
     is_required: bool,
-    default: Option<&'a str>,
+    default: Option<&'a DeclaredDefault>,
+    has_unlisted_defaults: bool,
     allowed: Option<&'a [String]>,
 }
 
@@ -125,6 +126,7 @@ impl<'a> Inventory<'a> {
                 kind: Kind::of(signature.root()),
                 is_required: true,
                 default: None,
+                has_unlisted_defaults: signature.arguments().has_unlisted_defaults(),
                 allowed: None,
             });
 
@@ -175,6 +177,7 @@ impl<'a> Inventory<'a> {
             kind: Kind::of(property.ty()),
             is_required: property.is_required(),
             default: property.default(),
+            has_unlisted_defaults: property.has_unlisted_defaults(),
             allowed,
         }))
     }

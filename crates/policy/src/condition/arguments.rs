@@ -14,7 +14,7 @@ use super::{
     meter::Meter,
     session::Session,
     spelling,
-    value::{Members, Object, Value, type_of},
+    value::{Members, Object, Value},
 };
 use crate::PolicyInput;
 
@@ -38,11 +38,11 @@ pub fn parse_large(arguments: &Visible, session: &mut Session) -> Option<Visible
 pub fn of_call<'a>(input: &PolicyInput<'a>) -> Result<Value<'a>, Cause> {
     let call = input.call.ok_or(Cause::Missing)?;
     let signature = call.listed.and_then(|tool| tool.signature.as_ref());
-    value_of(call.arguments, signature.map_or(Type::Dyn, Signature::root))
+    value_of(call.arguments, signature.map_or_else(Property::undeclared, Signature::arguments))
 }
 
 /// Returns the value of arguments that may have been recorded only in part.
-fn value_of<'a>(visible: &'a Visible, declared: Type<'a>) -> Result<Value<'a>, Cause> {
+fn value_of<'a>(visible: &'a Visible, declared: Property<'a>) -> Result<Value<'a>, Cause> {
     match visible {
         Visible::NotRecorded => Err(Cause::NotRecorded),
         Visible::Unparsed { .. } => Err(Cause::Internal),
@@ -55,20 +55,20 @@ fn value_of<'a>(visible: &'a Visible, declared: Type<'a>) -> Result<Value<'a>, C
 
 impl<'a> Object<'a> {
     /// Whether the tool declares this value as an object.
-    pub const fn is_declared(&self) -> bool {
-        self.declared.is_some()
+    pub fn is_declared(&self) -> bool {
+        matches!(self.declared.ty(), Type::Object(_))
     }
 
     /// Returns the member `name` or its declared default, or `None` if there is neither.
     pub fn member(&self, name: &str, session: &mut Session) -> Result<Option<Value<'a>>, Cause> {
         let Session { meter, spellings } = session;
         meter.charge_scan(name.len())?;
-        let property = self.declared.and_then(|object| object.get(name));
+        let property = self.declared.member(name);
 
         let given = match &self.members {
             Members::Json(members) => {
                 spellings.check(members, name, meter)?;
-                members.get(name).map(|json| Value::of_json(json, type_of(property)))
+                members.get(name).map(|json| Value::of_json(json, property))
             }
             Members::Default(members) => {
                 spelling::check_each(members.keys(), name, meter)?;
@@ -76,14 +76,11 @@ impl<'a> Object<'a> {
             }
             Members::Recorded(members) => {
                 let visible = members.get(name).ok_or(Cause::NotRecorded)?;
-                Some(value_of(visible, type_of(property))?)
+                Some(value_of(visible, property)?)
             }
         };
 
-        match (given, property) {
-            (None, Some(property)) => default_of(property, meter),
-            (given, _) => Ok(given),
-        }
+        if given.is_some() { Ok(given) } else { default_of(property, meter) }
     }
 
     /// Returns the number of members, including omitted ones that have a default.
@@ -114,12 +111,16 @@ impl<'a> Object<'a> {
 
     /// Returns the names that the call omits and that have a default.
     fn defaulted(&self, meter: &mut Meter) -> Result<Vec<&'a str>, Cause> {
-        let Some(declared) = self.declared else { return Ok(Vec::new()) };
+        if self.declared.has_unlisted_defaults() {
+            return Err(Cause::UnknownDefault);
+        }
+        let Type::Object(declared) = self.declared.ty() else { return Ok(Vec::new()) };
 
         let mut names = Vec::new();
         for (name, property) in declared.properties() {
             meter.charge_scan(name.len())?;
-            if property.default().is_some() && !self.has_given(name) {
+            if let Some(default) = property.default().filter(|_| !self.has_given(name)) {
+                default.json().ok_or(Cause::UnknownDefault)?;
                 names.push(name);
             }
         }
@@ -136,9 +137,10 @@ impl<'a> Object<'a> {
 }
 
 fn default_of<'a>(property: Property<'a>, meter: &mut Meter) -> Result<Option<Value<'a>>, Cause> {
-    let Some(text) = property.default() else { return Ok(None) };
+    let Some(default) = property.default() else { return Ok(None) };
+    let text = default.json().ok_or(Cause::UnknownDefault)?;
     meter.charge(DEFAULT_STEPS + text.len() as u64 / DEFAULT_BYTES_PER_STEP)?;
 
     let json = serde_json::from_str(text).map_err(|_| Cause::Internal)?;
-    Ok(Some(Value::of_default(json, property.ty())))
+    Ok(Some(Value::of_default(json, property)))
 }

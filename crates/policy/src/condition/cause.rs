@@ -10,6 +10,8 @@ use super::value::Value;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     Missing,
+    /// The call omits an argument whose default is not in the signature.
+    UnknownDefault,
     Null,
     ContainsNull,
     Spelling,
@@ -52,7 +54,7 @@ impl Cause {
 
     pub(super) const fn kind(self) -> Kind {
         match self {
-            Self::Missing => Kind::Missing,
+            Self::Missing | Self::UnknownDefault => Kind::Missing,
             Self::Null | Self::ContainsNull => Kind::Null,
             Self::Spelling | Self::ToolCase => Kind::Spelling,
             Self::Expected { .. }
@@ -74,6 +76,10 @@ impl Cause {
 
         match self {
             Self::Missing => format!("{subject} is missing"),
+            Self::UnknownDefault => format!(
+                "{subject} depends on a default that is too large or ambiguous in the tool's schema; \
+                 send the value explicitly"
+            ),
             Self::Null => format!("{subject} is null, {NULL_TESTS}"),
             Self::ContainsNull => format!("{subject} contains a null, {NULL_TESTS}"),
             Self::Spelling => format!(

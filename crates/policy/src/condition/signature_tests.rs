@@ -77,3 +77,42 @@ fn a_declared_object_can_be_tested_for_a_name() {
         ],
     );
 }
+
+#[test]
+fn a_default_that_the_signature_cannot_keep_is_an_error_rather_than_absent() {
+    let forced = json!({"properties": {"force": {"default": true}}});
+    let plain = json!({"properties": {"force": {}}});
+    let mut crowded = forced.clone();
+    let mut wide = forced.clone();
+    for number in 0..40 {
+        crowded["properties"][format!("p{number}")] = json!({"default": "x".repeat(500)});
+    }
+    for number in 0..2_000 {
+        wide["properties"][format!("p{number}")] = json!({});
+    }
+
+    for (options, expected) in [
+        (json!({"properties": {"force": {"default": "x".repeat(600)}}}), None),
+        (crowded, None),
+        (wide, None),
+        (json!({"anyOf": [forced, plain]}), None),
+        (json!({"anyOf": [forced, {"type": "string"}]}), None),
+        (json!({"type": "object", "if": true, "then": forced}), None),
+        (json!({"$ref": "#"}), None),
+        (json!({"anyOf": [plain, {"type": "string"}]}), Some(false)),
+        (json!({"type": "object"}), Some(false)),
+    ] {
+        let schema = json!({"properties": {"options": options, "force": {"default": true}}});
+        // The gateway registers a schema that it has already reduced.
+        let reduced = Signature::from_schema(&schema).expect("a schema").to_schema();
+        let tool = Tool { signature: Signature::from_schema(&reduced).ok(), ..tool() };
+
+        for (given, expected) in [(json!({}), expected), (json!({"force": false}), Some(false))] {
+            let arguments = visible(json!({"options": given}));
+            let result = with_input(Some(&tool), &arguments, |input, session| {
+                compile("has($.options.force) && $.options.force").evaluate(input, session)
+            });
+            assert_eq!(result.ok(), expected, "{given} for {reduced}");
+        }
+    }
+}

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, ops::Deref, rc::Rc};
 
-use authrai_core::protected_resource::{ObjectType, Property, Type};
+use authrai_core::protected_resource::Property;
 use authrai_token::{json::JSON_INTEGER_MAX, visible::Visible};
 use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde_json::{Map, Number, Value as Json};
@@ -35,8 +35,8 @@ pub enum Text<'a> {
 
 #[derive(Clone)]
 pub enum List<'a> {
-    /// A list in a call's arguments, and the declared type of its items.
-    Json(&'a [Json], Type<'a>),
+    /// A list in a call's arguments, and the declaration of its items.
+    Json(&'a [Json], Property<'a>),
     Texts(&'a [String]),
     Built(Rc<[Value<'a>]>),
 }
@@ -45,7 +45,7 @@ pub enum List<'a> {
 #[derive(Clone)]
 pub struct Object<'a> {
     pub members: Members<'a>,
-    pub declared: Option<ObjectType<'a>>,
+    pub declared: Property<'a>,
 }
 
 #[derive(Clone)]
@@ -59,26 +59,26 @@ pub enum Members<'a> {
 
 impl<'a> Value<'a> {
     /// Borrows an argument whose tool declares it as `declared`.
-    pub fn of_json(json: &'a Json, declared: Type<'a>) -> Self {
+    pub fn of_json(json: &'a Json, declared: Property<'a>) -> Self {
         match json {
             Json::Null => Self::Null,
             Json::Bool(truth) => Self::Bool(*truth),
             Json::Number(number) => Self::of_number(number),
             Json::String(text) => Self::from(text.as_str()),
-            Json::Array(items) => Self::List(List::Json(items, item_type(declared))),
+            Json::Array(items) => Self::List(List::Json(items, declared.item())),
             Json::Object(members) => Self::Object(Object::new(Members::Json(members), declared)),
         }
     }
 
     /// Takes ownership of a declared default.
-    pub fn of_default(json: Json, declared: Type<'a>) -> Self {
+    pub fn of_default(json: Json, declared: Property<'a>) -> Self {
         match json {
             Json::Null => Self::Null,
             Json::Bool(truth) => Self::Bool(truth),
             Json::Number(number) => Self::of_number(&number),
             Json::String(text) => Self::from(text),
             Json::Array(items) => {
-                items.into_iter().map(|item| Self::of_default(item, item_type(declared))).collect()
+                items.into_iter().map(|item| Self::of_default(item, declared.item())).collect()
             }
             Json::Object(members) => Self::Object(Object::of_default(members, declared)),
         }
@@ -117,32 +117,19 @@ impl<'a> Value<'a> {
 }
 
 impl<'a> Object<'a> {
-    pub fn new(members: Members<'a>, declared: Type<'a>) -> Self {
-        Self { members, declared: object_type(declared) }
+    pub fn new(members: Members<'a>, declared: Property<'a>) -> Self {
+        Self { members, declared }
     }
 
-    pub fn of_default(members: Map<String, Json>, declared: Type<'a>) -> Self {
+    pub fn of_default(members: Map<String, Json>, declared: Property<'a>) -> Self {
         let mut values = BTreeMap::new();
         for (name, json) in members {
-            let property = object_type(declared).and_then(|object| object.get(&name));
-            values.insert(name, Value::of_default(json, type_of(property)));
+            let property = declared.member(&name);
+            values.insert(name, Value::of_default(json, property));
         }
 
         Self::new(Members::Default(Rc::new(values)), declared)
     }
-}
-
-const fn object_type(declared: Type<'_>) -> Option<ObjectType<'_>> {
-    if let Type::Object(object) = declared { Some(object) } else { None }
-}
-
-/// Returns the declared type of a member, which is `Dyn` without a declaration.
-pub fn type_of(property: Option<Property<'_>>) -> Type<'_> {
-    property.map_or(Type::Dyn, Property::ty)
-}
-
-fn item_type(declared: Type<'_>) -> Type<'_> {
-    if let Type::Array(array) = declared { array.item().ty() } else { Type::Dyn }
 }
 
 impl<'a> From<&'a str> for Value<'a> {

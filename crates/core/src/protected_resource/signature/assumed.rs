@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::{ObjectType, Signature, Type};
+use super::{DeclaredDefault, ObjectType, Signature, Type};
 
 /// The declared default of an argument that a call omits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AssumedDefault<'a> {
-    /// Such as `body.currency`. `items[].count` stands for every item that omits it.
+    /// Such as `body.currency`. `items[].count` means that at least one item omits `count`.
     pub path: String,
     /// JSON text.
     pub value: &'a str,
@@ -59,7 +59,7 @@ fn collect_properties<'a>(
     for (name, property) in object.properties() {
         let path = if parent.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
         let values = sent.remove(name).unwrap_or_default();
-        if let Some(value) = property.default()
+        if let Some(value) = property.default().and_then(DeclaredDefault::json)
             && values.len() < instances.len()
         {
             found.push(AssumedDefault { path: path.clone(), value });

@@ -2,7 +2,10 @@
 
 use serde_json::{Map, Value};
 
-use super::{ObjectType, Property, Type};
+use super::{
+    ObjectType, Property, Type,
+    keywords::{UNKNOWN_DEFAULT, UNLISTED_DEFAULTS},
+};
 
 /// Returns the shortest schema that reduces to `property`.
 pub(super) fn schema(property: Property<'_>) -> Value {
@@ -11,8 +14,14 @@ pub(super) fn schema(property: Property<'_>) -> Value {
     if !matches!(ty, Type::Dyn) {
         keywords.insert("type".into(), ty.to_string().into());
     }
-    if let Some(default) = property.default().and_then(parse) {
-        keywords.insert("default".into(), default);
+    if let Some(default) = property.default() {
+        match default.json().and_then(parse) {
+            Some(value) => keywords.insert("default".into(), value),
+            None => keywords.insert(UNKNOWN_DEFAULT.into(), true.into()),
+        };
+    }
+    if property.has_unlisted_defaults() {
+        keywords.insert(UNLISTED_DEFAULTS.into(), true.into());
     }
     if let Some(allowed) = property.allowed() {
         keywords.insert("enum".into(), allowed.iter().filter_map(|json| parse(json)).collect());

@@ -5,6 +5,7 @@
 
 mod assumed;
 mod export;
+mod keywords;
 mod literal;
 mod names;
 mod node;
@@ -15,11 +16,13 @@ mod spelling;
 #[cfg(test)]
 mod tests;
 mod types;
+mod unread;
 
 use std::sync::Arc;
 
 pub use assumed::AssumedDefault;
 pub use names::UnlistedName;
+pub use node::DeclaredDefault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 pub use types::{ArrayType, ObjectType, Property, Type};
@@ -43,7 +46,8 @@ pub struct SchemaError;
 
 impl Signature {
     /// Reduces a JSON Schema, in time linear in its size. What cannot be reduced, or exceeds a
-    /// limit, becomes [`Type::Dyn`] or an open object, starting with the deepest levels.
+    /// limit, becomes [`Type::Dyn`] or an open object, starting with the deepest levels. A default
+    /// that is lost on the way becomes [`DeclaredDefault::Unknown`].
     ///
     /// # Errors
     ///
@@ -65,8 +69,9 @@ impl Signature {
         self.arguments().ty()
     }
 
-    fn arguments(&self) -> Property<'_> {
-        Property::first(&self.nodes, &self.nodes)
+    /// Returns the declaration of the arguments object.
+    pub fn arguments(&self) -> Property<'_> {
+        Property::root(&self.nodes)
     }
 
     /// Returns the signature without the deepest levels that exceed `max_bytes`.

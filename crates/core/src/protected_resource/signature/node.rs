@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::codec::stored_tags;
+use crate::codec::{stored_enum, stored_tags};
 
 /// What a node counts toward a signature's size, in addition to its strings.
 pub const NODE_BYTES: usize = 12;
-/// What an enum value counts toward a signature's size, in addition to its text.
-const ENUM_VALUE_BYTES: usize = 2;
+/// What a default or an enum value counts toward a signature's size, in addition to its text.
+const VALUE_BYTES: usize = 2;
 
 stored_tags! {
     /// The type of a node.
@@ -23,6 +23,27 @@ stored_tags! {
     }
 }
 
+stored_enum! {
+    /// What a tool uses in place of an omitted argument.
+    #[derive(Debug, Clone, PartialEq, Eq, Hash)]
+    pub enum DeclaredDefault {
+        /// JSON text in RFC 8785 form. Never `null`.
+        1 => Known(String),
+        /// The default is too large to keep, or differs among the alternatives of a union.
+        2 => Unknown(()),
+    }
+}
+
+impl DeclaredDefault {
+    /// Returns the JSON text, if it is known.
+    pub fn json(&self) -> Option<&str> {
+        match self {
+            Self::Known(json) => Some(json),
+            Self::Unknown(()) => None,
+        }
+    }
+}
+
 /// The arguments object, a property, or an array's item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
@@ -30,8 +51,9 @@ pub struct Node {
     pub name: String,
     pub kind: Kind,
     pub is_required: bool,
-    /// JSON text in RFC 8785 form.
-    pub default: Option<String>,
+    pub default: Option<DeclaredDefault>,
+    /// Whether the schema has defaults within this value, for members that have no node.
+    pub has_unlisted_defaults: bool,
     /// The enum's values, each as JSON text in RFC 8785 form.
     pub allowed: Option<Vec<String>>,
     /// The index of the first child, or 0 without children. Properties are sorted by name, and an
@@ -47,6 +69,7 @@ impl Node {
             kind,
             is_required: false,
             default: None,
+            has_unlisted_defaults: false,
             allowed: None,
             first_child: 0,
             child_count: 0,
@@ -54,8 +77,9 @@ impl Node {
     }
 
     pub fn bytes(&self) -> usize {
-        let default = self.default.as_ref().map_or(0, String::len);
-        let allowed = self.allowed.iter().flatten().map(|value| value.len() + ENUM_VALUE_BYTES);
+        let default = self.default.as_ref().and_then(DeclaredDefault::json);
+        let default = default.map_or(0, |json| json.len() + VALUE_BYTES);
+        let allowed = self.allowed.iter().flatten().map(|value| value.len() + VALUE_BYTES);
         NODE_BYTES + self.name.len() + default + allowed.sum::<usize>()
     }
 

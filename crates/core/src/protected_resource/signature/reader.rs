@@ -5,20 +5,19 @@
 
 use std::{iter, ptr, slice};
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
 use super::{
+    keywords::{
+        ITEMS, REFERENCES, UNLISTED, UNLISTED_DEFAULTS, conditionals, has_default, one_or_many,
+        resolve, values_in, width,
+    },
     literal,
+    node::DeclaredDefault,
     shape::{Openness, Shape, Source, Types},
+    unread::DefaultFinder,
 };
 use crate::limits;
-
-/// Keywords that allow unlisted names, unless they are `false`.
-const UNLISTED: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
-/// Keywords that describe an array's items.
-const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
-const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
 /// The steps that every schema gets. References let a small schema describe many arguments.
 const BASE_STEPS: usize = 8_192;
@@ -26,7 +25,6 @@ const BASE_STEPS: usize = 8_192;
 const STEPS_PER_VALUE: usize = 16;
 /// Maximum nesting of the references and combinations that describe one value.
 const NESTING_MAX: usize = 32;
-const REFERENCE_MAX_BYTES: usize = 512;
 
 /// A reference that was followed.
 struct Hop<'a> {
@@ -37,6 +35,7 @@ struct Hop<'a> {
 
 pub(super) struct Reader<'a> {
     root: &'a Value,
+    pub defaults: DefaultFinder<'a>,
     hops: Vec<Hop<'a>>,
     /// The steps left for the whole schema.
     steps: usize,
@@ -48,10 +47,12 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub fn new(root: &'a Value) -> Self {
+        let steps = BASE_STEPS + STEPS_PER_VALUE * values_in(root).count();
         Self {
             root,
+            defaults: DefaultFinder::new(root, steps),
             hops: vec![Hop { target: root, previous: None }],
-            steps: BASE_STEPS + STEPS_PER_VALUE * count_values(root),
+            steps,
             allowance: 0,
             is_root: false,
         }
@@ -73,7 +74,15 @@ impl<'a> Reader<'a> {
         self.steps -= self.allowance;
         let shape = self.source(source, 0);
         self.steps += self.allowance;
-        shape.unwrap_or(Shape::of(Types::ALL))
+
+        shape.unwrap_or_else(|| {
+            let found = self.defaults.find([source]);
+            Shape {
+                default: found.own.then_some(DeclaredDefault::Unknown(())),
+                has_unlisted_defaults: found.nested,
+                ..Shape::of(Types::ALL)
+            }
+        })
     }
 
     fn charge(&mut self, steps: usize) -> Option<()> {
@@ -99,8 +108,8 @@ impl<'a> Reader<'a> {
             Source::AnyOf(sources) => {
                 let mut shape = Shape::any_of(self.each(sources, nesting)?);
                 // A property's default does not apply to an alternative that lacks the property.
-                if matches!(sources.last(), Some(Source::Nothing)) {
-                    shape.default = None;
+                if matches!(sources.last(), Some(Source::Nothing)) && shape.default.is_some() {
+                    shape.default = Some(DeclaredDefault::Unknown(()));
                 }
                 shape
             }
@@ -144,11 +153,7 @@ impl<'a> Reader<'a> {
 
     /// Resolves a JSON Pointer into the schema, unless it leads back to where it came from.
     fn follow(&mut self, reference: &str, trail: usize) -> Option<Source<'a>> {
-        if reference.len() > REFERENCE_MAX_BYTES {
-            return None;
-        }
-        let pointer = percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy();
-        let target = self.root.pointer(&pointer)?;
+        let target = resolve(self.root, reference)?;
 
         let mut earlier = iter::successors(Some(trail), |index| self.hops[*index].previous);
         if earlier.any(|index| ptr::eq(self.hops[index].target, target)) {
@@ -159,21 +164,27 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the keywords that do not bring in other schemas for the same value.
-    fn own_keywords(&self, schema: &'a Value, trail: usize) -> Shape<'a> {
+    fn own_keywords(&mut self, schema: &'a Value, trail: usize) -> Shape<'a> {
         let allowed = enum_values(schema);
         let mut shape = Shape::of(types(schema, allowed));
         shape.allowed = allowed.map(|values| values.iter().collect());
-        shape.default = literal::text(&schema["default"], limits::ARGUMENT_DEFAULT_MAX_BYTES);
+        shape.default = default(schema);
         shape.item = item(schema, trail);
         shape.openness = self.openness(schema);
 
+        let patterns = schema["patternProperties"].as_object().into_iter().flat_map(Map::values);
+        let mut unlisted: Vec<_> =
+            patterns.chain(UNLISTED.map(|keyword| &schema[keyword])).collect();
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
             if is_listable(name) {
                 shape.properties.insert(name, Source::Schema { schema: property, trail });
             } else {
                 shape.openness = Openness::Open;
+                unlisted.push(property);
             }
         }
+        shape.has_unlisted_defaults =
+            schema[UNLISTED_DEFAULTS] == true || self.defaults.find_in(unlisted).any();
 
         // A name that is required is allowed, even if `properties` omits it.
         for name in one_or_many(&schema["required"]).iter().filter_map(Value::as_str) {
@@ -203,6 +214,13 @@ impl<'a> Reader<'a> {
         } else {
             Openness::Unstated
         }
+    }
+}
+
+fn default(schema: &Value) -> Option<DeclaredDefault> {
+    match literal::text(&schema["default"], limits::ARGUMENT_DEFAULT_MAX_BYTES) {
+        Some(json) => Some(DeclaredDefault::Known(json)),
+        None => has_default(schema).then_some(DeclaredDefault::Unknown(())),
     }
 }
 
@@ -249,48 +267,6 @@ fn item(schema: &Value, trail: usize) -> Option<Source<'_>> {
     Some(Source::AnyOf(alternatives))
 }
 
-/// Returns the subschemas that apply only to some values.
-fn conditionals(schema: &Value) -> impl Iterator<Item = &Value> {
-    let dependent = ["dependentSchemas", "dependencies"].map(|keyword| schema[keyword].as_object());
-    let dependent = dependent.into_iter().flatten().flat_map(Map::values);
-    [&schema["then"], &schema["else"]]
-        .into_iter()
-        .chain(dependent)
-        .filter(|value| value.is_object())
-}
-
 fn subschemas(value: &Value, trail: usize) -> impl Iterator<Item = Source<'_>> {
     one_or_many(value).iter().map(move |schema| Source::Schema { schema, trail })
-}
-
-/// Reads a keyword that holds one value or a list. Go servers write an empty list as `null`.
-fn one_or_many(value: &Value) -> &[Value] {
-    match value {
-        Value::Null => &[],
-        Value::Array(values) => values,
-        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => {
-            slice::from_ref(value)
-        }
-    }
-}
-
-/// Counts the entries of the lists and maps that reading one level of `schema` iterates over.
-fn width(schema: &Value) -> usize {
-    let lists = ["type", "required", "allOf", "anyOf", "oneOf"].into_iter().chain(ITEMS);
-    let listed: usize = lists.map(|keyword| one_or_many(&schema[keyword]).len()).sum();
-
-    let maps = ["properties", "dependentSchemas", "dependencies"].into_iter();
-    let mapped: usize = maps.filter_map(|keyword| Some(schema[keyword].as_object()?.len())).sum();
-    listed + mapped
-}
-
-fn count_values(root: &Value) -> usize {
-    let mut pending = vec![root];
-    let mut count = 0;
-    while let Some(value) = pending.pop() {
-        count += 1;
-        pending.extend(value.as_array().into_iter().flatten());
-        pending.extend(value.as_object().into_iter().flat_map(Map::values));
-    }
-    count
 }

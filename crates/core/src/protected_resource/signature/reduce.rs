@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     literal,
-    node::{Kind, NODE_BYTES, Node},
+    node::{DeclaredDefault, Kind, NODE_BYTES, Node},
     reader::Reader,
     shape::{Shape, Source},
 };
@@ -33,8 +33,11 @@ pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
 
     let mut parents = VecDeque::from([Parent { index: 0, depth: 0, shape }]);
     while let Some(Parent { index, depth, shape }) = parents.pop_front() {
+        nodes[index].has_unlisted_defaults = shape.has_unlisted_defaults;
+
         let available = if depth < limits::SIGNATURE_DEPTH_MAX { room } else { 0 };
         let Some(children) = children(&mut reader, &shape, available) else {
+            nodes[index].has_unlisted_defaults |= reader.defaults.find(shape.children()).any();
             // An object that cannot list its names must not reject them.
             if nodes[index].kind == Kind::ClosedObject {
                 nodes[index].kind = Kind::OpenObject;
@@ -57,7 +60,8 @@ pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
     nodes
 }
 
-/// Returns an object's properties or an array's item, or `None` if they do not fit in `room`.
+/// Returns an object's properties or an array's item, or `None` if they do not fit in `room` or
+/// belong to only one of the value's types.
 fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Option<Vec<Child<'a>>> {
     let mut children = Vec::new();
     match shape.kind() {
@@ -76,7 +80,8 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
         }
         Kind::Array if room < NODE_BYTES => return None,
         Kind::Array => children.extend(shape.item.as_ref().map(|source| child(reader, source))),
-        Kind::Dyn | Kind::Bool | Kind::Integer | Kind::Number | Kind::String => {}
+        Kind::Dyn => return None,
+        Kind::Bool | Kind::Integer | Kind::Number | Kind::String => {}
     }
 
     // Names matter most, and then defaults. An enum only helps to find mistakes in rules.
@@ -86,8 +91,8 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
         }
     }
     if bytes(&children) > room {
-        for child in &mut children {
-            child.node.default = None;
+        for default in children.iter_mut().filter_map(|child| child.node.default.as_mut()) {
+            *default = DeclaredDefault::Unknown(());
         }
     }
     Some(children)

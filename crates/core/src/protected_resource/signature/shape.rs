@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::node::Kind;
+use super::node::{DeclaredDefault, Kind};
 
 /// Schemas that describe one value, and have not been read yet.
 pub(super) enum Source<'a> {
@@ -88,8 +88,9 @@ pub(super) enum Openness {
 /// One level of a schema, with its references and combinations resolved.
 pub(super) struct Shape<'a> {
     pub types: Types,
-    /// JSON text.
-    pub default: Option<String>,
+    pub default: Option<DeclaredDefault>,
+    /// Whether a member that is not in `properties` may have a default, at any depth.
+    pub has_unlisted_defaults: bool,
     pub allowed: Option<Vec<&'a Value>>,
     pub properties: BTreeMap<&'a str, Source<'a>>,
     pub required: BTreeSet<&'a str>,
@@ -103,6 +104,7 @@ impl<'a> Shape<'a> {
         Self {
             types,
             default: None,
+            has_unlisted_defaults: false,
             allowed: None,
             properties: BTreeMap::new(),
             required: BTreeSet::new(),
@@ -126,9 +128,14 @@ impl<'a> Shape<'a> {
 
     /// Returns the work that it takes to build or combine this shape.
     pub fn steps(&self) -> usize {
-        let default = self.default.as_ref().map_or(0, String::len);
+        let default = self.default.as_ref().and_then(DeclaredDefault::json).map_or(0, str::len);
         let allowed = self.allowed.as_ref().map_or(0, Vec::len);
         1 + self.properties.len() + self.required.len() + default / 16 + allowed / 8
+    }
+
+    /// Returns the schemas of the properties and the item.
+    pub fn children(&self) -> impl Iterator<Item = &Source<'a>> {
+        self.properties.values().chain(&self.item)
     }
 
     /// Combines shapes that all apply. The first default and the first enum win.
@@ -139,6 +146,7 @@ impl<'a> Shape<'a> {
         for shape in shapes {
             all.types = all.types.intersection(shape.types);
             all.default = all.default.or(shape.default);
+            all.has_unlisted_defaults |= shape.has_unlisted_defaults;
             all.allowed = all.allowed.or(shape.allowed);
             all.openness = all.openness.max(shape.openness);
             all.required.extend(shape.required);
@@ -164,7 +172,10 @@ impl<'a> Shape<'a> {
         let default = shapes.first().and_then(|shape| shape.default.clone());
         if shapes.iter().all(|shape| shape.default == default) {
             any.default = default;
+        } else {
+            any.default = Some(DeclaredDefault::Unknown(()));
         }
+        any.has_unlisted_defaults = shapes.iter().any(|shape| shape.has_unlisted_defaults);
 
         let enums: Option<Vec<_>> = shapes.iter_mut().map(|shape| shape.allowed.take()).collect();
         any.allowed = enums.map(|enums| enums.concat());

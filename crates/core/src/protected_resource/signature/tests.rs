@@ -34,7 +34,10 @@ fn a_schema_is_reduced_to_its_types_enums_and_defaults() {
         (json!({"type": ["null", "integer"]}), &integer),
         (json!({"allOf": [{"$ref": "#/$defs/an%20id"}, {"type": "number"}]}), &integer),
         (json!({"type": "integer", "enum": many}), &integer),
-        (json!({"type": "integer", "default": u64::MAX}), &integer),
+        (
+            json!({"type": "integer", "default": u64::MAX}),
+            &json!({"type": "integer", "x-unknown-default": true}),
+        ),
         (json!({"oneOf": [{"const": 1}, integer]}), &integer),
         (
             json!({"type": ["integer", "number"], "default": 5.0}),
@@ -53,7 +56,10 @@ fn a_schema_is_reduced_to_its_types_enums_and_defaults() {
         ),
         (json!({"type": ["string", "integer"]}), &any),
         (json!({"type": "decimal"}), &any),
-        (json!({"default": "x".repeat(limits::ARGUMENT_DEFAULT_MAX_BYTES)}), &any),
+        (
+            json!({"default": "x".repeat(limits::ARGUMENT_DEFAULT_MAX_BYTES)}),
+            &json!({"x-unknown-default": true}),
+        ),
         (json!({"$ref": "#/$defs/loop"}), &any),
         (json!({"$ref": "https://example.com/schema.json"}), &any),
         (json!(true), &any),
@@ -75,7 +81,7 @@ fn a_union_of_objects_requires_and_assumes_only_what_all_alternatives_do() {
         "type": "object",
         "properties": {
             "kind": {"type": "string", "enum": ["page", "workspace"]},
-            "limit": {"type": "integer"},
+            "limit": {"type": "integer", "x-unknown-default": true},
         },
         "required": ["kind"],
     });
@@ -231,7 +237,26 @@ fn schemas() -> impl Strategy<Value = Value> {
     (nested.clone(), nested).prop_map(|(a, b)| json!({"properties": {"a": a, "b": b}}))
 }
 
+/// Whether `truncated` has a default, known or not, wherever `whole` has one.
+fn keeps_defaults(whole: Property<'_>, truncated: Property<'_>) -> bool {
+    match whole.ty() {
+        Type::Array(array) => keeps_defaults(array.item(), truncated.item()),
+        Type::Object(object) => object.properties().all(|(name, property)| {
+            let kept = truncated.member(name);
+            (property.default().is_none() || kept.default().is_some())
+                && keeps_defaults(property, kept)
+        }),
+        _ => !whole.has_unlisted_defaults() || truncated.has_unlisted_defaults(),
+    }
+}
+
 proptest! {
+    #[test]
+    fn truncation_never_forgets_that_there_is_a_default(schema in schemas(), max_bytes in 12..400usize) {
+        let whole = signature(&schema);
+        prop_assert!(keeps_defaults(whole.arguments(), whole.truncated(max_bytes).arguments()));
+    }
+
     #[test]
     fn an_exported_schema_reduces_to_the_same_signature(schema in schemas(), max_bytes in 12..400usize) {
         let whole = signature(&schema);

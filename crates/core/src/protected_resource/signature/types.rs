@@ -2,9 +2,21 @@
 
 use std::fmt;
 
-use super::node::{Kind, Node};
+use super::node::{DeclaredDefault, Kind, Node};
 
 static DYN: Node = Node::new(Kind::Dyn);
+
+/// Stands for everything within a value that has unlisted defaults.
+static UNKNOWN: Node = Node {
+    name: String::new(),
+    kind: Kind::Dyn,
+    is_required: false,
+    default: Some(DeclaredDefault::Unknown(())),
+    has_unlisted_defaults: true,
+    allowed: None,
+    first_child: 0,
+    child_count: 0,
+};
 
 /// The declared type of a value. Any value may also be `null`.
 #[derive(Debug, Clone, Copy)]
@@ -40,9 +52,9 @@ impl fmt::Display for Type<'_> {
 pub struct ArrayType<'a>(Property<'a>);
 
 impl<'a> ArrayType<'a> {
-    /// Describes every item. It is never required, and has no default.
+    /// Describes every item. It is never required.
     pub fn item(self) -> Property<'a> {
-        Property::first(self.0.nodes, self.0.children())
+        self.0.item()
     }
 
     pub(super) fn declares_item(self) -> bool {
@@ -74,7 +86,7 @@ impl<'a> ObjectType<'a> {
     }
 }
 
-/// An object's property, or an array's item.
+/// The arguments object, an object's property, or an array's item.
 #[derive(Debug, Clone, Copy)]
 pub struct Property<'a> {
     nodes: &'a [Node],
@@ -82,9 +94,34 @@ pub struct Property<'a> {
 }
 
 impl<'a> Property<'a> {
-    /// Returns the first of `candidates`, or a property of any type if there is none.
-    pub(super) fn first(nodes: &'a [Node], candidates: &'a [Node]) -> Self {
-        Self { nodes, node: candidates.first().unwrap_or(&DYN) }
+    /// Returns the root of `nodes`.
+    pub(super) fn root(nodes: &'a [Node]) -> Self {
+        Self { nodes, node: nodes.first().unwrap_or(&DYN) }
+    }
+
+    /// Returns the declaration of a value that no schema describes.
+    pub fn undeclared() -> Self {
+        Self::root(&[])
+    }
+
+    /// Describes the member `name`, whether or not this is an object that lists it.
+    #[must_use]
+    pub fn member(self, name: &str) -> Self {
+        let Type::Object(object) = self.ty() else { return self.unlisted() };
+        object.get(name).unwrap_or_else(|| self.unlisted())
+    }
+
+    /// Describes every item, whether or not this is an array that declares them.
+    #[must_use]
+    pub fn item(self) -> Self {
+        match self.children().first() {
+            Some(node) if self.node.kind == Kind::Array => Self { node, ..self },
+            Some(_) | None => self.unlisted(),
+        }
+    }
+
+    fn unlisted(self) -> Self {
+        Self { node: if self.has_unlisted_defaults() { &UNKNOWN } else { &DYN }, ..self }
     }
 
     /// Returns the declared type.
@@ -105,9 +142,14 @@ impl<'a> Property<'a> {
         self.node.is_required
     }
 
-    /// Returns the declared default as JSON text in RFC 8785 form. Never `null`.
-    pub fn default(self) -> Option<&'a str> {
-        self.node.default.as_deref()
+    /// Returns the declared default. A `null` does not count as one.
+    pub fn default(self) -> Option<&'a DeclaredDefault> {
+        self.node.default.as_ref()
+    }
+
+    /// Whether the schema has defaults within this value, for members that the signature omits.
+    pub fn has_unlisted_defaults(self) -> bool {
+        self.node.has_unlisted_defaults
     }
 
     /// Returns the enum's values other than `null`, each as JSON text in RFC 8785 form.

@@ -59,7 +59,7 @@ pub enum FaultKind {
     /// An open object lists other names, but not this one.
     Doubtful,
     NotInEnum,
-    /// Calls that omit the argument cannot be evaluated.
+    /// Calls that omit the argument are probably not decided as intended.
     Optional,
 }
 
@@ -122,20 +122,20 @@ impl<'t, 'a> Typer<'t, 'a> {
             Form::Literal(literal) => literal.into(),
             Form::Arguments => {
                 self.typed.reads_arguments = true;
-                self.tool
-                    .signature
-                    .as_ref()
-                    .map_or(Ty::Undeclared, |signature| signature.root().into())
+                match &self.tool.signature {
+                    Some(signature) => return signature.arguments().into(),
+                    None => Ty::Undeclared,
+                }
             }
             Form::Variable(_, ty) => (*ty).into(),
             Form::Item(_) => return self.item.clone(),
             Form::Member(object, name) => {
-                let ty = self.value(object).ty;
-                return self.member(term, object, ty, name);
+                let parent = self.value(object);
+                return self.member(term, object, parent, name);
             }
             Form::Has(object, name) => {
-                let ty = self.value(object).ty;
-                self.member(term, object, ty, name);
+                let parent = self.value(object);
+                self.member(term, object, parent, name);
                 Ty::Bool
             }
             Form::List(items) => self.list(items),
@@ -218,7 +218,7 @@ impl<'t, 'a> Typer<'t, 'a> {
 
     /// Types `&&`, which `false` decides, or `||`, which `true` decides.
     fn junction(&mut self, operands: &'t [Term], decisive: bool) -> Ty<'a> {
-        self.typed.extra_steps += self.size;
+        self.typed.extra_steps += self.outline.size;
         if operands.iter().any(|operand| guards::truth(operand, &self.tool.name) == Some(decisive))
         {
             return Ty::Bool;
@@ -304,8 +304,13 @@ impl<'t, 'a> Typer<'t, 'a> {
         collected.map_or(Ty::Bool, Ty::list_of)
     }
 
-    /// Types `term`, which reads or tests the member `name` of `object`, whose type is `ty`.
-    fn member(&mut self, term: &Term, object: &Term, ty: Ty<'a>, name: &str) -> Value<'a> {
+    /// Types `term`, which reads or tests the member `name` of `object`, which is typed as `parent`.
+    fn member(&mut self, term: &Term, object: &Term, parent: Value<'a>, name: &str) -> Value<'a> {
+        let Value { ty, declaration } = parent;
+        if let Some(declaration) = declaration {
+            self.check_default(term, object, name, declaration.member(name));
+        }
+
         let declared = match ty {
             Ty::Object(declared) => declared,
             Ty::Map => return Ty::String.into(),
@@ -331,9 +336,49 @@ impl<'t, 'a> Typer<'t, 'a> {
         property.into()
     }
 
+    /// Reports a default that keeps `term` from doing what it seems to.
+    fn check_default(&mut self, term: &Term, object: &Term, name: &str, property: Property<'a>) {
+        let member = Selection(name);
+        let (problem, advice) = match property.default() {
+            Some(DeclaredDefault::Unknown(())) if !property.is_required() => (
+                format!(
+                    "{object}{member} may have a default that is too large or ambiguous to keep, \
+                     so calls that omit it cannot be evaluated"
+                ),
+                "Give it one small default in the input_schema, or make it required.",
+            ),
+            Some(DeclaredDefault::Known(_))
+                if term.tested_member().is_some() && !self.is_read(object, name) =>
+            {
+                (
+                    format!(
+                        "{object}{member} has a default, so it is present even if a call omits it"
+                    ),
+                    "Compare its value instead.",
+                )
+            }
+            Some(_) | None => return,
+        };
+        self.report(
+            term,
+            Check::Presence,
+            FaultKind::Optional,
+            problem,
+            Fix::Advice(advice.into()),
+        );
+    }
+
+    /// Whether the expression reads the member anywhere, rather than only testing for it.
+    fn is_read(&mut self, object: &Term, name: &str) -> bool {
+        self.typed.extra_steps += 4 * self.outline.size;
+        self.outline.terms().any(|term| {
+            matches!(&term.form, Form::Member(parent, read) if read == name && parent.is_same_path(object))
+        })
+    }
+
     /// Whether `term` can be evaluated if the call omits the member.
     fn is_guarded(&mut self, term: &Term, object: &Term, name: &str) -> bool {
-        self.typed.extra_steps += self.size;
+        self.typed.extra_steps += self.outline.size;
         term.tested_member().is_some()
             || self.assumptions.iter().any(|assumption| {
                 guards::proves_presence(*assumption, object, name, &self.tool.name)

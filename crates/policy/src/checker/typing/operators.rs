@@ -1,5 +1,6 @@
 //! The operand types that operators and functions accept at run time.
 
+use authrai_core::protected_resource::DeclaredDefault;
 use cel::common::ast::operators as op;
 
 use super::{
@@ -48,7 +49,7 @@ impl<'t, 'a> Typer<'t, 'a> {
             }
             (op::IN, [item, list]) => {
                 if let (Ty::Object(_), Some((object, name))) = (list.ty(), term.tested_member()) {
-                    self.member(term, object, list.ty().clone(), name);
+                    self.member(term, object, list.value.clone(), name);
                     return Ty::Bool.into();
                 }
                 if let Ty::List(declared) = &list.value.ty {
@@ -117,7 +118,8 @@ impl<'t, 'a> Typer<'t, 'a> {
         };
 
         self.typed.extra_steps += 4 * allowed.len();
-        let mut values = allowed.iter().map(String::as_str).chain(default);
+        let mut values =
+            allowed.iter().map(String::as_str).chain(default.and_then(DeclaredDefault::json));
         if values.any(|json| is_literal(json, literal)) {
             return self.accept(other, Check::Enum, &[]);
         }

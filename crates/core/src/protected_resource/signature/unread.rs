@@ -1,0 +1,111 @@
+//! Looks for defaults in the parts of a schema that its signature leaves out.
+//!
+//! If such a default were forgotten, `has(force) && force` would be false for a call that omits
+//! `force`, although the tool runs it with `true`.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use super::{
+    keywords::{
+        ITEMS, REFERENCES, UNLISTED, UNLISTED_DEFAULTS, conditionals, has_default, one_or_many,
+        resolve, values_in, width,
+    },
+    shape::Source,
+};
+
+/// Where a value's schemas may have defaults.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Found {
+    pub own: bool,
+    /// For a member, at any depth.
+    pub nested: bool,
+}
+
+impl Found {
+    const ANYWHERE: Self = Self { own: true, nested: true };
+
+    pub const fn any(self) -> bool {
+        self.own || self.nested
+    }
+}
+
+/// Searches one schema with a bounded amount of work. When in doubt, it reports a default.
+pub(super) struct DefaultFinder<'a> {
+    root: &'a Value,
+    root_has_defaults: bool,
+    steps: usize,
+}
+
+impl<'a> DefaultFinder<'a> {
+    pub fn new(root: &'a Value, steps: usize) -> Self {
+        let root_has_defaults =
+            values_in(root).any(|value| has_default(value) || value[UNLISTED_DEFAULTS] == true);
+        Self { root, root_has_defaults, steps }
+    }
+
+    pub fn find<'s>(&mut self, sources: impl IntoIterator<Item = &'s Source<'a>>) -> Found
+    where
+        'a: 's,
+    {
+        let mut pending: Vec<_> = sources.into_iter().collect();
+        let mut schemas = Vec::new();
+        while let Some(source) = pending.pop() {
+            match source {
+                Source::Schema { schema, .. } => schemas.push(*schema),
+                Source::AllOf(sources) | Source::AnyOf(sources) => pending.extend(sources),
+                Source::Anything | Source::Nothing => {}
+            }
+        }
+        self.find_in(schemas)
+    }
+
+    pub fn find_in(&mut self, schemas: Vec<&'a Value>) -> Found {
+        if !self.root_has_defaults {
+            return Found::default();
+        }
+        self.search(schemas).unwrap_or(Found::ANYWHERE)
+    }
+
+    /// Returns `None` if the steps run out, or a reference cannot be followed.
+    fn search(&mut self, schemas: Vec<&'a Value>) -> Option<Found> {
+        let mut found = Found::default();
+        let mut followed = BTreeSet::new();
+        let mut pending: Vec<_> = schemas.into_iter().map(|schema| (schema, false)).collect();
+
+        while let Some((schema, is_nested)) = pending.pop() {
+            if !schema.is_object() || is_nested && found.nested {
+                continue;
+            }
+            self.steps = self.steps.checked_sub(1 + width(schema))?;
+
+            found.own |= !is_nested && has_default(schema);
+            found.nested |= is_nested && has_default(schema) || schema[UNLISTED_DEFAULTS] == true;
+
+            for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
+                let target = resolve(self.root, reference)?;
+                if followed.insert((reference, is_nested)) {
+                    pending.push((target, is_nested));
+                }
+            }
+            pending.extend(of_same_value(schema).map(|other| (other, is_nested)));
+            pending.extend(of_members(schema).map(|member| (member, true)));
+        }
+        Some(found)
+    }
+}
+
+/// Returns the subschemas that describe the same value as `schema`.
+fn of_same_value(schema: &Value) -> impl Iterator<Item = &Value> {
+    let keywords = ["allOf", "anyOf", "oneOf"].into_iter();
+    keywords.flat_map(|keyword| one_or_many(&schema[keyword])).chain(conditionals(schema))
+}
+
+/// Returns the subschemas that describe members and items.
+fn of_members(schema: &Value) -> impl Iterator<Item = &Value> {
+    let named = ["properties", "patternProperties"].map(|keyword| schema[keyword].as_object());
+    let others =
+        ITEMS.into_iter().chain(UNLISTED).flat_map(|keyword| one_or_many(&schema[keyword]));
+    named.into_iter().flatten().flat_map(Map::values).chain(others)
+}
