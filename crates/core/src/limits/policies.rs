@@ -84,7 +84,7 @@ pub const CONDITION_REGEX_MAX_BYTES: usize = 64 * 1024;
 /// Fixed cost of a regular expression, charged once per condition because its compiled form stays
 /// in memory.
 pub const REGEX_STEPS: u64 = 50;
-/// Cost of a character class in a case-insensitive regular expression. Compiling one iterates over
+/// Cost of a non-ASCII class in a case-insensitive regular expression. Compiling one iterates over
 /// all its characters, up to a million.
 pub const FOLDED_CLASS_STEPS: u64 = 4_000;
 /// Stack size of the condition parser thread. The parser uses about 150 KiB per nesting level.

@@ -11,7 +11,9 @@ use regex_automata::{
     meta::{self, Regex},
     nfa::thompson::{self, WhichCaptures},
 };
-use regex_syntax::ast::{self, Ast, ClassSetBinaryOp, ClassSetItem, Visitor, parse::Parser};
+use regex_syntax::ast::{
+    self, Ast, ClassSet, ClassSetBinaryOp, ClassSetItem, Visitor, parse::Parser,
+};
 
 use super::shape::Shape;
 
@@ -47,7 +49,7 @@ pub fn class_cost(text: &str) -> u64 {
     limits::FOLDED_CLASS_STEPS.saturating_mul(folds)
 }
 
-/// Counts the character classes the compiler must case-fold. If any part of an expression is
+/// Counts the large character classes the compiler must case-fold. If any part of an expression is
 /// case-insensitive, all of it is treated that way.
 #[derive(Default)]
 struct ClassCounter {
@@ -71,19 +73,40 @@ impl Visitor for ClassCounter {
         };
         self.ignores_case |=
             flags.and_then(|flags| flags.flag_state(ast::Flag::CaseInsensitive)).is_some();
-        self.classes += u64::from(matches!(part, Ast::ClassUnicode(_) | Ast::ClassBracketed(_)));
+        self.classes += u64::from(match part {
+            // The outermost class is folded before it is negated.
+            Ast::ClassBracketed(class) => !is_ascii_set(&class.kind),
+            _ => matches!(part, Ast::ClassUnicode(_)),
+        });
         Ok(())
     }
 
     fn visit_class_set_item_pre(&mut self, item: &ClassSetItem) -> Result<(), Infallible> {
         let folds = matches!(item, ClassSetItem::Unicode(_) | ClassSetItem::Bracketed(_));
-        self.classes += u64::from(folds);
+        self.classes += u64::from(folds && !is_ascii_item(item));
         Ok(())
     }
 
     fn visit_class_set_binary_op_pre(&mut self, _: &ClassSetBinaryOp) -> Result<(), Infallible> {
         self.classes += 1;
         Ok(())
+    }
+}
+
+/// Whether the set has only ASCII characters, like `\s` or `[a-z]`, and so takes no time to fold.
+fn is_ascii_set(set: &ClassSet) -> bool {
+    matches!(set, ClassSet::Item(item) if is_ascii_item(item))
+}
+
+fn is_ascii_item(item: &ClassSetItem) -> bool {
+    match item {
+        ClassSetItem::Empty(_) => true,
+        ClassSetItem::Literal(literal) => literal.c.is_ascii(),
+        ClassSetItem::Range(range) => range.end.c.is_ascii(),
+        ClassSetItem::Ascii(class) => !class.negated,
+        ClassSetItem::Bracketed(class) => !class.negated && is_ascii_set(&class.kind),
+        ClassSetItem::Union(union) => union.items.iter().all(is_ascii_item),
+        ClassSetItem::Unicode(_) | ClassSetItem::Perl(_) => false,
     }
 }
 

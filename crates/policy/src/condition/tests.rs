@@ -350,11 +350,12 @@ fn the_cost_of_a_regular_expression_covers_its_memory_and_its_classes() {
         assert!(bytes as u64 <= 64 * steps, "{small}: {bytes} bytes for {steps} steps");
     }
     for (pattern, classes) in [
-        ("(?i)^[a-z]+-[0-9]+$", 2),
-        ("(?s-i:[a-z])", 1),
+        ("(?i)^[a-z]+-[^0-9]+$", 0),
+        ("(?i)^[a-ž]+[a[^b]]$", 3),
+        ("(?s-i:[a-ž])", 1),
         ("^[a-z]+$", 0),
         ("(?P<id>[a-z])(?:i[a-z])", 0),
-        ("(?i)\\p{Any}\\P{L}[^a]", 3),
+        ("(?i)\\p{Any}\\P{L}[^ä]", 3),
         // Each set operation case-folds again.
         (r"(?i)[\S&&\S--\S~~\S]", 4),
         // In verbose mode, white space can precede a flag.
