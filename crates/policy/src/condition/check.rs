@@ -1,8 +1,8 @@
 //! Checks a condition's syntax tree: names, operand types, depth, loops, size and cost.
 //!
 //! A single pass computes each subexpression's [`Shape`] and worst-case cost in steps, based on the
-//! API's limits on agents and requests. Loops are bounded by their list's length and cannot be
-//! nested, so the total cost is known before evaluation.
+//! API's limits on agents and requests. Loops are bounded by their list's length, so the
+//! total cost is known before evaluation.
 
 use std::sync::Arc;
 
@@ -61,7 +61,6 @@ fn error<T>(at: u64, message: impl Into<String>) -> Result<T, PartError> {
 struct Checker {
     /// The enclosing loops' variables, innermost last.
     variables: Vec<(String, Shape)>,
-    in_loop: bool,
     /// The enclosing loop's variable, if it iterates over scopes.
     scope_item: Option<String>,
     patterns: Patterns,
@@ -82,7 +81,6 @@ pub struct Checked {
 pub fn check(tree: &IdedExpr, stage: Stage, steps_max: u64) -> Result<Checked, PartError> {
     let mut checker = Checker {
         variables: Vec::new(),
-        in_loop: false,
         scope_item: None,
         patterns: Patterns::new(),
         stage,
@@ -333,8 +331,18 @@ impl Checker {
     }
 
     fn comprehension(&mut self, at: u64, of: &ComprehensionExpr, depth: usize) -> CheckResult {
-        if self.in_loop {
-            return error(at, "a loop cannot contain another loop");
+        // The checks in `wildcards` follow a scope through only one loop. Calls have no scopes.
+        if self.stage == Stage::Token && !self.variables.is_empty() {
+            return error(
+                at,
+                "in a token rule, a loop cannot contain another loop; use `in` or `||`",
+            );
+        }
+        if self.variables.iter().any(|(name, _)| *name == of.iter_var) {
+            return error(
+                at,
+                format!("an outer loop already uses `{}`; choose another name", of.iter_var),
+            );
         }
         if fields_of(&of.iter_var).is_some() || of.iter_var == "now" || of.iter_var2.is_some() {
             return error(at, format!("`{}` cannot be used as a loop variable", of.iter_var));
@@ -347,13 +355,12 @@ impl Checker {
             );
         };
         let start = self.part(&of.accu_init, depth + 1)?;
-        self.in_loop = true;
         self.scope_item = wildcards::is_scope_list(&of.iter_range).then(|| of.iter_var.clone());
         self.variables.push((of.accu_var.clone(), start.shape));
         self.variables.push((of.iter_var.clone(), item));
         let body = self.loop_body(of, count, depth);
         self.variables.truncate(self.variables.len().saturating_sub(2));
-        (self.in_loop, self.scope_item) = (false, None);
+        self.scope_item = None;
         let body = body?;
         let check = if wildcards::counts_scopes(of) { count } else { 0 };
         let steps =
@@ -412,7 +419,7 @@ fn failure(mut call: IdedExpr) -> Option<String> {
 fn too_expensive(steps: u64) -> String {
     format!(
         "can take {steps} steps, but the limit is {}; use fewer loops, shorter strings or smaller \
-         regular expressions",
+         regular expressions, or split it into several rules",
         limits::CONDITION_STEPS_MAX
     )
 }

@@ -20,14 +20,14 @@ type Evaluated<'a, T> = Result<T, Fault<'a>>;
 pub struct Interpreter<'a, 's> {
     input: &'a PolicyInput<'a>,
     session: &'s mut Session,
-    /// The current item of the running loop.
-    item: Value<'a>,
+    /// The current item of each running loop, innermost last.
+    items: Vec<Value<'a>>,
 }
 
 impl<'a, 's> Interpreter<'a, 's> {
     pub const fn new(input: &'a PolicyInput<'a>, session: &'s mut Session) -> Self {
         session.meter.start_condition();
-        Self { input, session, item: Value::Null }
+        Self { input, session, items: Vec::new() }
     }
 
     /// Evaluates `node`, which must be present and not `null`.
@@ -63,7 +63,9 @@ impl<'a, 's> Interpreter<'a, 's> {
                 .read(self.input, &mut self.session.meter)
                 .map_err(|cause| cause.at(node))?,
             Node::Arguments => arguments::of_call(self.input).map_err(|cause| cause.at(node))?,
-            Node::Item(_) => self.item.clone(),
+            Node::Item { depth, .. } => {
+                self.items.get(*depth).cloned().ok_or(Cause::Internal.at(node))?
+            }
             Node::Member(access) => return self.member(access, node),
             Node::Has(access) => match self.member(access, node)? {
                 Some(Value::Null) => return Err(Cause::Null.at(node)),
@@ -186,14 +188,26 @@ impl<'a, 's> Interpreter<'a, 's> {
             .map_err(|fault| if fault.cause.is_limit() { fault.cause.at(&of.range) } else { fault })
     }
 
+    /// Evaluates a part of a loop's body for one item.
+    fn with_item<T>(
+        &mut self,
+        item: Value<'a>,
+        node: &'a Node,
+        evaluate: impl FnOnce(&mut Self, &'a Node) -> T,
+    ) -> T {
+        self.items.push(item);
+        let result = evaluate(self, node);
+        self.items.pop();
+        result
+    }
+
     /// Evaluates `all` or `exists`. An item for which `test` is `decisive` ends the search.
     fn search(&mut self, list: &List<'a>, test: &'a Node, decisive: bool) -> Evaluated<'a, bool> {
         let mut undecided = Ok(!decisive);
         for item in list.items() {
             self.charge(1, test)?;
-            self.item = item;
 
-            match self.truth(test) {
+            match self.with_item(item, test, Self::truth) {
                 Ok(truth) if truth == decisive => return Ok(decisive),
                 Ok(_) => {}
                 Err(fault) => undecided = Err(fault.after(undecided.err())),
@@ -205,8 +219,7 @@ impl<'a, 's> Interpreter<'a, 's> {
     fn count(&mut self, list: &List<'a>, test: &'a Node) -> Evaluated<'a, u64> {
         let mut count = 0;
         for item in list.items() {
-            self.item = item;
-            count += u64::from(self.truth(test)?);
+            count += u64::from(self.with_item(item, test, Self::truth)?);
         }
         Ok(count)
     }
@@ -220,17 +233,16 @@ impl<'a, 's> Interpreter<'a, 's> {
     ) -> Evaluated<'a, Value<'a>> {
         let mut collected = Vec::new();
         for item in list.items() {
-            self.item = item;
             if let Some(test) = test
-                && !self.truth(test)?
+                && !self.with_item(item.clone(), test, Self::truth)?
             {
                 continue;
             }
 
             self.charge(BUILT_ITEM_STEPS, range)?;
             collected.push(match transform {
-                Some(transform) => self.value(transform)?,
-                None => self.item.clone(),
+                Some(transform) => self.with_item(item, transform, Self::value)?,
+                None => item,
             });
         }
         Ok(Value::List(List::Built(collected.into())))

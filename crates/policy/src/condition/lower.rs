@@ -19,14 +19,16 @@ use super::{
 
 /// Compiles `tree`, whose regular expressions are `patterns`.
 pub fn lower(tree: &IdedExpr, patterns: &Patterns) -> Option<Node> {
-    Scope { patterns, item: None }.node(tree)
+    Scope { patterns, variables: Vec::new() }.node(tree)
 }
 
 struct Scope<'a> {
     patterns: &'a Patterns,
-    item: Option<LoopVariable<'a>>,
+    /// The enclosing loops' variables, innermost last. Their names are distinct.
+    variables: Vec<LoopVariable<'a>>,
 }
 
+#[derive(Clone)]
 struct LoopVariable<'a> {
     name: &'a str,
     source: Option<Source>,
@@ -36,10 +38,14 @@ impl Scope<'_> {
     fn node(&self, tree: &IdedExpr) -> Option<Node> {
         match &tree.expr {
             Expr::Literal(literal) => constant(literal),
-            Expr::Ident(name) => match &self.item {
-                Some(item) if item.name == name => Some(Node::Item(item.source.clone())),
-                Some(_) | None => variables::named(name).map(Node::Variable),
-            },
+            Expr::Ident(name) => {
+                match self.variables.iter().position(|variable| variable.name == name) {
+                    Some(depth) => {
+                        Some(Node::Item { depth, source: self.variables[depth].source.clone() })
+                    }
+                    None => variables::named(name).map(Node::Variable),
+                }
+            }
             Expr::Select(select) => self.select(select),
             Expr::List(list) => {
                 let items: Option<_> = list.elements.iter().map(|item| self.node(item)).collect();
@@ -126,8 +132,8 @@ impl Scope<'_> {
     fn comprehension(&self, of: &ComprehensionExpr) -> Option<Node> {
         let range = self.node(&of.iter_range)?;
         let source = range.source().map(|source| source.extended("[]"));
-        let item = Some(LoopVariable { name: &of.iter_var, source });
-        let inner = Scope { patterns: self.patterns, item };
+        let mut inner = Scope { patterns: self.patterns, variables: self.variables.clone() };
+        inner.variables.push(LoopVariable { name: &of.iter_var, source });
 
         let Expr::Call(step) = &of.loop_step.expr else { return None };
         let body = match (&of.accu_init.expr, step.func_name.as_str(), step.args.as_slice()) {
@@ -149,7 +155,8 @@ impl Scope<'_> {
         let Expr::List(appended) = &call.args.last()?.expr else { return None };
 
         let item = self.node(appended.elements.first()?)?;
-        let transform = if matches!(item, Node::Item(_)) { None } else { Some(item) };
+        let is_kept = matches!(item, Node::Item { depth, .. } if depth + 1 == self.variables.len());
+        let transform = if is_kept { None } else { Some(item) };
         Some(Body::Collect { test, transform })
     }
 }

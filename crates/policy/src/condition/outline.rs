@@ -33,7 +33,7 @@ pub enum Form {
     Arguments,
     /// Any other variable, such as `agent.name`, or an item of one that is a list.
     Variable(String, VariableType),
-    /// The enclosing loop's variable.
+    /// An enclosing loop's variable.
     Item(String),
     /// `object.name` or `object['name']`.
     Member(Box<Term>, String),

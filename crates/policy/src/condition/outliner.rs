@@ -27,7 +27,7 @@ pub fn outline(text: &str) -> Option<Outline> {
         text,
         places,
         size: 0,
-        binding: None,
+        bindings: BTreeMap::new(),
         positions: BTreeMap::new(),
         regexes: BTreeMap::new(),
     };
@@ -48,8 +48,8 @@ struct Outliner<'a> {
     text: &'a str,
     places: SourceInfo,
     size: usize,
-    /// Loops cannot be nested, so there is at most one variable.
-    binding: Option<(&'a str, Binding<'a>)>,
+    /// The enclosing loops' variables.
+    bindings: BTreeMap<&'a str, Binding<'a>>,
     /// Both are by node, since an unrolled loop visits its nodes repeatedly.
     positions: BTreeMap<u64, Option<(usize, usize)>>,
     regexes: BTreeMap<u64, Option<Regex>>,
@@ -59,13 +59,11 @@ impl<'a> Outliner<'a> {
     fn term(&mut self, node: &'a IdedExpr) -> Option<Term> {
         let form = match &node.expr {
             Expr::Literal(value) => Form::Literal(literal(value)?),
-            Expr::Ident(name) => match &self.binding {
-                Some((variable, binding)) if variable == name => match binding {
-                    Binding::Literal(item) => return self.term(item),
-                    Binding::ItemOf(list) => Form::Variable(list.clone(), VariableType::String),
-                    Binding::Item => Form::Item(name.clone()),
-                },
-                _ => Form::Variable(name.clone(), VariableType::Timestamp),
+            Expr::Ident(name) => match self.bindings.get(name.as_str()) {
+                Some(Binding::Literal(item)) => return self.term(item),
+                Some(Binding::ItemOf(list)) => Form::Variable(list.clone(), VariableType::String),
+                Some(Binding::Item) => Form::Item(name.clone()),
+                None => Form::Variable(name.clone(), VariableType::Timestamp),
             },
             Expr::Select(select) => self.select(select)?,
             Expr::List(list) => Form::List(self.terms(&list.elements)?),
@@ -216,10 +214,10 @@ impl<'a> Outliner<'a> {
             Form::Variable(list, VariableType::Strings) => Binding::ItemOf(list.clone()),
             _ => Binding::Item,
         };
-        self.binding = Some((&each.iter_var, binding));
+        self.bindings.insert(&each.iter_var, binding);
         let filter = self.terms(filter)?.pop();
         let collects = self.terms(addition.and_then(collected))?.pop();
-        self.binding = None;
+        self.bindings.remove(each.iter_var.as_str());
 
         let variable = each.iter_var.clone();
         Some(Form::Loop(Box::new(Loop { range, variable, filter, collects })))
@@ -235,10 +233,10 @@ impl<'a> Outliner<'a> {
 
         let mut terms = Vec::new();
         for item in &list.elements {
-            self.binding = Some((&each.iter_var, Binding::Literal(item)));
+            self.bindings.insert(&each.iter_var, Binding::Literal(item));
             terms.push(self.term(test)?);
         }
-        self.binding = None;
+        self.bindings.remove(each.iter_var.as_str());
         Some(terms)
     }
 }

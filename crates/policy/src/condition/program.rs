@@ -16,8 +16,12 @@ pub enum Node {
     Variable(&'static Variable),
     /// `call.arguments`.
     Arguments,
-    /// The variable of the enclosing loop, and where its items come from. Loops cannot be nested.
-    Item(Option<Source>),
+    /// A loop's variable.
+    Item {
+        /// The number of loops around that loop.
+        depth: usize,
+        source: Option<Source>,
+    },
     /// `of.name` or `of[key]`.
     Member(Box<Access>),
     /// `has(of.name)` or `key in call.arguments`.
@@ -113,7 +117,7 @@ impl Node {
             Self::Bool(_) | Self::Int(_) | Self::Double(_) | Self::Text(_) => None,
             Self::Variable(variable) => Some(Source::exact(variable.name)),
             Self::Arguments => Some(Source::exact(ARGUMENTS)),
-            Self::Item(source) => source.clone(),
+            Self::Item { source, .. } => source.clone(),
             Self::Member(access) | Self::Has(access) => access.source(),
             Self::IsNull(operand) => operand.source(),
             Self::Guarded(guarded) => guarded.operand.source(),
@@ -149,7 +153,7 @@ impl Node {
             | Self::Text(_)
             | Self::Variable(_)
             | Self::Arguments
-            | Self::Item(_)
+            | Self::Item { .. }
             | Self::Member(_)
             | Self::Has(_)
             | Self::IsNull(_)

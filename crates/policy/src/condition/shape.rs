@@ -16,7 +16,7 @@ const SCALAR_BYTES: u64 = 8;
 const JSON_ITEM_MIN: &str = "0,";
 /// The length of a JSON list for which a loop's cost is computed. Charging for the 1,024 items that
 /// fit in the nominal arguments would leave too few steps for a useful loop body.
-const NOMINAL_LOOP_ITEMS: u64 = 256;
+const NOMINAL_LOOP_ITEMS: u64 = 64;
 
 /// A value's type and maximum size.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -104,3 +104,17 @@ fn the_conditions_of_one_call_share_a_total() {
         assert_eq!(compile("$.n == 1").evaluate(input, session), Ok(true));
     });
 }
+
+#[test]
+fn nested_loops_keep_their_own_items_and_share_the_limit() {
+    assert_results(
+        json!({"to": ["a@x", "b@y"], "rows": [[1, 2], [3]], "many": vec![vec![0; 1_000]; 300]}),
+        &[
+            ("$.to.all(to, ['@x', '@y'].exists(domain, to.endsWith(domain)))", Some(true)),
+            ("$.to.all(to, ['@x', '@z'].exists(domain, to.endsWith(domain)))", Some(false)),
+            ("$.rows.exists(row, row.exists(n, n == 3) && size(row) == 1)", Some(true)),
+            ("$.to.exists(to, [1, 2].map(n, to) == ['b@y', 'b@y'])", Some(true)),
+            ("$.many.exists(row, row.exists(n, n > 0))", None),
+        ],
+    );
+}

@@ -7,7 +7,9 @@ mod guards;
 mod operators;
 mod value;
 
-use authrai_core::protected_resource::{ObjectType, Tool};
+use std::collections::BTreeMap;
+
+use authrai_core::protected_resource::{DeclaredDefault, ObjectType, Property, Tool};
 
 use self::{
     guards::Assumption,
@@ -92,8 +94,8 @@ pub fn check<'a>(outline: &Outline, is_cost: bool, tool: &'a Tool) -> Typed<'a> 
     let mut typer = Typer {
         tool,
         is_cost,
-        size: outline.size,
-        item: Ty::Skipped.into(),
+        outline,
+        items: BTreeMap::new(),
         assumptions: Vec::new(),
         typed: Typed { outcomes: Vec::new(), reads_arguments: false, extra_steps: 0 },
     };
@@ -108,10 +110,9 @@ pub fn check<'a>(outline: &Outline, is_cost: bool, tool: &'a Tool) -> Typed<'a> 
 struct Typer<'t, 'a> {
     tool: &'a Tool,
     is_cost: bool,
-    /// The number of terms in the expression.
-    size: usize,
-    /// The value of the enclosing loop's variable.
-    item: Value<'a>,
+    outline: &'t Outline,
+    /// The values of the enclosing loops' variables.
+    items: BTreeMap<&'t str, Value<'a>>,
     assumptions: Vec<Assumption<'t>>,
     typed: Typed<'a>,
 }
@@ -128,7 +129,10 @@ impl<'t, 'a> Typer<'t, 'a> {
                 }
             }
             Form::Variable(_, ty) => (*ty).into(),
-            Form::Item(_) => return self.item.clone(),
+            Form::Item(name) => match self.items.get(name.as_str()) {
+                Some(item) => return item.clone(),
+                None => Ty::Skipped,
+            },
             Form::Member(object, name) => {
                 let parent = self.value(object);
                 return self.member(term, object, parent, name);
@@ -288,13 +292,14 @@ impl<'t, 'a> Typer<'t, 'a> {
         let outer = self.assumptions.len();
         if let Form::Loop(inner) = &range.form
             && inner.variable == each.variable
-            && let (Some(filter), Some(Term { form: Form::Item(_), .. })) =
+            && let (Some(filter), Some(Term { form: Form::Item(kept), .. })) =
                 (&inner.filter, &inner.collects)
+            && *kept == inner.variable
         {
             self.assumptions.push((filter, true));
         }
 
-        self.item = item;
+        self.items.insert(&each.variable, item);
         if let Some(filter) = &each.filter {
             self.condition(filter);
             self.assumptions.push((filter, true));
