@@ -19,6 +19,7 @@ use super::{
     dynamic,
     fields::{DELEGATION, DELEGATION_FIELDS, Stage, fields_of, names, record},
     functions::{self, FUNCTIONS},
+    hints,
     lower::compared_with_null,
     re2,
     rewrite::rewrite,
@@ -163,10 +164,9 @@ impl Checker {
                 at,
                 format!("`{name}` is not a value; use one of its fields: {}", names(name, fields)),
             ),
-            None => error(
-                at,
-                format!("unknown name `{name}`; use `agent`, `person`, `request`, `call` or `now`"),
-            ),
+            None => {
+                error(at, format!("unknown name `{name}`; {}", hints::for_name(name, self.stage)))
+            }
         }
     }
 
@@ -452,6 +452,9 @@ fn no_such_call(call: &CallExpr, operands: &[Shape]) -> String {
     if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name != "in" {
         if call::is_function(&name) {
             return format!("`{name}` does not accept {}", shapes.join(" and "));
+        }
+        if let Some(hint) = hints::for_function(&name) {
+            return format!("unknown function `{name}`; {hint}");
         }
         return format!(
             "unknown function `{name}`; available: {}, the get… time accessors, {}",

@@ -19,6 +19,7 @@ mod dynamic;
 mod failure;
 mod fields;
 mod functions;
+mod hints;
 mod interpreter;
 mod lower;
 mod meter;

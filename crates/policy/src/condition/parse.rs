@@ -13,7 +13,7 @@ use std::{
 use authrai_core::limits;
 use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
 
-use super::check;
+use super::{check, hints};
 
 /// The parser's nesting limit. Slightly above the condition limit, so that the checker reports the
 /// error.
@@ -61,7 +61,7 @@ pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
 /// Parses a condition into a syntax tree with source positions.
 pub fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), ConditionError> {
     let parser = Parser::new().max_recursion_depth(PARSER_DEPTH_MAX);
-    parser.parse_with_source_info(text).map_err(|errors| syntax_error(&errors))
+    parser.parse_with_source_info(text).map_err(|errors| syntax_error(text, &errors))
 }
 
 /// Maps an error's subexpression to a source position.
@@ -77,14 +77,14 @@ pub fn locate(text: &str, places: &SourceInfo, error: check::PartError) -> Condi
 }
 
 /// Converts the parser's first error.
-fn syntax_error(errors: &cel::ParseErrors) -> ConditionError {
+fn syntax_error(text: &str, errors: &cel::ParseErrors) -> ConditionError {
     let Some(first) = errors.errors.first() else {
         return ConditionError { position: None, message: "is not a CEL expression".to_owned() };
     };
     let message = if first.msg.contains("Recursion limit") {
         check::too_deep()
-    } else if first.msg.contains("token recognition error at: '=") {
-        "`=` is not an operator; compare with `==`".to_owned()
+    } else if let Some(fix) = hints::for_syntax(text, &first.msg) {
+        fix.to_owned()
     } else {
         first.msg.replace("Syntax error: ", "")
     };

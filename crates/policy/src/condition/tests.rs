@@ -284,6 +284,32 @@ fn invalid_condition_is_rejected_with_its_position() {
 }
 
 #[test]
+fn a_habit_from_another_language_is_rejected_with_what_to_write() {
+    for (text, fix) in [
+        ("call.arguments.a and call.arguments.b", "`&&`"),
+        ("call.arguments.a OR call.arguments.b", "`||`"),
+        ("not call.arguments.a", "`!`"),
+        ("call.arguments.a not in ['x']", "!(x in list)"),
+        ("call.arguments.a contains 'x'", "text.contains('x')"),
+        ("call.arguments.a <> 1", "`!=`"),
+        ("call.arguments.a > 10,000", "without separators"),
+        ("call.arguments.a > 10_000", "without separators"),
+        (r"call.arguments.a.matches('\.env')", "raw string"),
+        ("cents > 100", "call.arguments.cents"),
+        ("args.cents > 100", "write `call.arguments`"),
+        ("call.arguments.branch == main", "'main'"),
+        ("call.arguments.a == True", "`true`"),
+        ("call.arguments.a.toLowerCase() == 'x'", "(?i)"),
+        ("call.arguments.a.includes('x')", "`contains`"),
+        ("call.arguments.a.startswith('x')", "`startsWith`"),
+        ("call.arguments.a.exists(x, x.b.exists(x, x))", "choose another name"),
+    ] {
+        let error = compile_for(Stage::Call, text).expect_err(text);
+        assert!(error.message.contains(fix), "{text}: {error}");
+    }
+}
+
+#[test]
 fn length_depth_size_and_cost_are_limited() {
     let long = format!("agent.owner == '{}'", "x".repeat(limits::CONDITION_MAX_BYTES));
     assert!(compile(&long).expect_err("long").message.contains("the limit is 1024"));
