@@ -18,12 +18,12 @@ use super::{
     issue::{Cause, Issue},
     tools::no_list,
     typing::{self, Fault, FaultKind, Fix, Outcome, Site},
-    wording::{Speller, folded, list, quoted_list},
+    wording::{Speller, letters, list, quoted_list},
 };
 use crate::condition::{Outline, Selection};
 
 /// Cost of typing one term for one group of tools, including a message.
-const TERM_STEPS: usize = 40;
+pub const TERM_STEPS: usize = 40;
 
 /// A rule's condition or cost that reads arguments.
 pub struct Expression<'r, 'a> {
@@ -294,7 +294,7 @@ fn suggest_name(
         return hint;
     }
 
-    let wanted = folded(given);
+    let wanted = letters(given);
     if let Some(path) = roots().find_map(|root| path_to(&wanted, root, speller)) {
         return format!(" Did you mean call.arguments{path}?");
     }
@@ -314,7 +314,7 @@ fn path_to(wanted: &str, object: ObjectType<'_>, speller: &mut Speller) -> Optio
         if !speller.can_search(TERM_STEPS) {
             return None;
         }
-        if folded(name) == wanted {
+        if letters(name) == wanted {
             return Some(Selection(name).to_string());
         }
         if let Type::Object(inner) = property.ty()

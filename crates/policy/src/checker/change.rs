@@ -14,7 +14,7 @@ use super::{
     escapes::Escapes,
     inventory::Inventory,
     issue::{Cause, Issue},
-    references,
+    references, renames,
     report::Report,
     rescoping,
     resource_changes::{Impact, ResourceChange},
@@ -60,6 +60,8 @@ pub(super) fn check_within(
     checker.check_references(&affected.all, &mut report, |task, issues, checker| {
         judge.judge(task, issues, checker)
     });
+
+    renames::check(before, &resources, &mut checker, &mut report);
 
     checker.advise(&affected.in_changed_policies, &mut report);
     rescoping::check(after, tenant, &resources, &mut report);
@@ -220,7 +222,7 @@ impl<'a> Judge<'_, 'a> {
                      or both in one apply.{alternative}",
                     issue.message
                 );
-                ("tools", message)
+                (if culprit.new.is_some() { "tools" } else { "id" }, message)
             }
         };
         Finding {

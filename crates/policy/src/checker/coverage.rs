@@ -82,6 +82,11 @@ pub fn is_catch_all(pattern: &str) -> bool {
     !pattern.is_empty() && pattern.bytes().all(|byte| byte == b'*')
 }
 
+/// Whether one of a rule's case-sensitive lists matches `value`. An omitted list does not.
+pub fn has_match(patterns: &Option<Vec<String>>, value: &str) -> bool {
+    patterns.iter().flatten().any(|pattern| Glob::new(pattern).matches(value))
+}
+
 impl<'a> Coverage<'a> {
     pub fn of(
         rule: &Rule,

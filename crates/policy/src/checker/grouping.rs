@@ -8,7 +8,7 @@ use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
     coverage::Coverage,
     inventory::{Inventory, ROOT},
-    wording::folded,
+    wording::letters,
 };
 use crate::condition::Matcher;
 use crate::condition::{Form, Outline, Test};
@@ -135,5 +135,5 @@ fn mentioned_names(outline: &Outline) -> BTreeSet<String> {
         Form::Member(_, name) => Some(name.as_str()),
         _ => term.tested_member().map(|(_, name)| name),
     });
-    names.chain([ROOT]).map(folded).collect()
+    names.chain([ROOT]).map(letters).collect()
 }

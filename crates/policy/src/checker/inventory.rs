@@ -17,7 +17,7 @@ use authrai_core::{
 
 use super::{
     budget::{Budget, OverBudget},
-    wording::{Speller, folded},
+    wording::{Speller, letters},
 };
 
 /// Cost of indexing one tool or argument.
@@ -133,7 +133,7 @@ impl<'a> Inventory<'a> {
             let mut declared = vec![(ROOT, class)];
             self.add_members(root, class, &mut declared, budget)?;
             for (name, class) in declared {
-                index.entry(folded(name)).or_default().push((position, class));
+                index.entry(letters(name)).or_default().push((position, class));
             }
         }
         Ok(listing.arguments.get_or_init(|| index))

@@ -20,12 +20,14 @@ mod known;
 mod max_ttl;
 mod outlines;
 mod references;
+mod renames;
 mod report;
 mod rescoping;
 mod resource_changes;
 mod selector;
 mod shadow;
 mod shift;
+mod successors;
 mod task;
 #[cfg(test)]
 mod tests;

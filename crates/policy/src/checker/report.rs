@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use authrai_core::{id::PolicyId, limits};
+use authrai_core::{id::PolicyId, limits, policy::RuleRef};
 
 use super::{Finding, Level, Subject};
 
@@ -50,6 +50,11 @@ impl Report {
         if !is_explained {
             self.add(warning);
         }
+    }
+
+    /// Whether there is an error about this rule.
+    pub fn rejects(&self, rule: RuleRef) -> bool {
+        self.errors.iter().any(|error| error.rule == Some(rule))
     }
 
     /// Whether no further error would be reported.

@@ -2,7 +2,7 @@
 
 use authrai_core::{
     State,
-    glob::{Glob, any},
+    glob::any,
     id::Tenant,
     limits,
     policy::{Effect, Rule},
@@ -11,7 +11,7 @@ use authrai_core::{
 use super::{
     Finding, Level, Subject,
     budget::{Budget, VALUE_STEPS, pattern_steps},
-    coverage::ToolPattern,
+    coverage::{ToolPattern, has_match},
     report::Report,
     resource_changes::ResourceChange,
     task::{Duty, Task},
@@ -110,19 +110,13 @@ impl Rescoped<'_, '_> {
     }
 
     fn warning(&self, task: &Task<'_>, message: String) -> Finding {
-        let mut tools = self.resource.new.into_iter().flat_map(|new| new.tools.iter().flatten());
-        let index = tools.position(|tool| tool.name == self.name).unwrap_or_default();
         Finding {
             level: Level::Warning,
             subject: Subject::Resource(self.resource.id),
             rule: Some(task.at),
-            field: format!("tools[{index}].scope"),
+            field: format!("{}.scope", self.resource.field_of(self.name)),
             position: None,
             message,
         }
     }
-}
-
-fn has_match(patterns: &Option<Vec<String>>, value: &str) -> bool {
-    patterns.iter().flatten().any(|pattern| Glob::new(pattern).matches(value))
 }

@@ -85,6 +85,12 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.name)
     }
 
+    /// Returns the path of a tool within the changed resource, such as `tools[2]`.
+    pub fn field_of(&self, name: &str) -> String {
+        let index = tools_of(self.new).position(|tool| tool.name == name);
+        format!("tools[{}]", index.unwrap_or_default())
+    }
+
     /// Whether the change cannot introduce an error in any rule.
     pub fn is_harmless(&self) -> bool {
         !self.has_new_name()

@@ -39,7 +39,7 @@ pub fn the_resources(resources: &[&ProtectedResource]) -> String {
 }
 
 /// Returns what is left of a name if case, `_` and `-` are ignored.
-pub fn folded(name: &str) -> String {
+pub fn letters(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
 }
 
@@ -57,14 +57,14 @@ impl Speller {
         name: &str,
         known: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
-        let wanted = folded(name).replace('*', "");
+        let wanted = letters(name).replace('*', "");
         let mut best = None;
         let mut best_score = SIMILARITY_MIN;
         for candidate in known {
             if self.0.spend(30 + name.len() * candidate.len() / 8).is_err() {
                 break;
             }
-            let score = similarity(&wanted, &folded(candidate));
+            let score = similarity(&wanted, &letters(candidate));
             if score > best_score {
                 best = Some(candidate);
                 best_score = score;
@@ -89,7 +89,10 @@ impl Speller {
 fn similarity(wanted: &str, candidate: &str) -> f64 {
     let score = strsim::jaro_winkler(wanted, candidate);
     // Jaro-Winkler misses a dropped prefix, as in `commit` for `git_commit`.
-    let is_part = wanted.len().min(candidate.len()) > 3
-        && (candidate.contains(wanted) || wanted.contains(candidate));
-    if is_part { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
+    if is_part(wanted, candidate) { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
+}
+
+/// Whether one name contains the other, and is too long for that to be chance.
+pub fn is_part(one: &str, other: &str) -> bool {
+    one.len().min(other.len()) > 3 && (one.contains(other) || other.contains(one))
 }

@@ -4,6 +4,7 @@ mod bounds;
 mod changes;
 mod correct;
 mod mistakes;
+mod renames;
 
 use authrai_core::{
     Action, State,

@@ -15,7 +15,7 @@ use self::{
     guards::Assumption,
     value::{Ty, Value},
 };
-use super::wording::folded;
+use super::wording::letters;
 use crate::condition::{Form, Loop, Outline, Selection, Term};
 
 /// One check of one term.
@@ -88,6 +88,14 @@ pub struct Typed<'a> {
     pub reads_arguments: bool,
     /// The work that does not depend on the expression's size alone, in steps.
     pub extra_steps: usize,
+}
+
+impl Typed<'_> {
+    /// Returns the checks that the tool passes.
+    pub fn passed(&self) -> impl Iterator<Item = Site> {
+        let passes = self.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Pass));
+        passes.map(|(site, _)| *site)
+    }
 }
 
 pub fn check<'a>(outline: &Outline, is_cost: bool, tool: &'a Tool) -> Typed<'a> {
@@ -425,10 +433,10 @@ impl<'t, 'a> Typer<'t, 'a> {
 
         // Evaluation fails on another spelling of a name, even in an open object.
         self.typed.extra_steps += 8 * count;
-        let wanted = folded(name);
+        let wanted = letters(name);
         let is_misspelled = declared
             .properties()
-            .any(|(other, _)| folded(other) == wanted && edges(other) == edges(name));
+            .any(|(other, _)| letters(other) == wanted && edges(other) == edges(name));
         let is_top_level = matches!(object.form, Form::Arguments);
         let mut problem = if is_top_level {
             format!("there is no argument {name:?}")

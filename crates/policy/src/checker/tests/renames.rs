@@ -1,0 +1,107 @@
+//! A rename must not escape a rule just because something else keeps the old name.
+
+use authrai_core::{policy::UpdatePolicy, testing::samples::update_policy};
+
+use super::*;
+
+const MIRROR: u8 = 3;
+const FORCED: &str = "has(call.arguments.force) && call.arguments.force";
+
+/// Returns a tenant with this rule, in which `Mirror` has the same tools as `Git`.
+fn mirrored(rule: &Value) -> Tenant {
+    let mirror = resource(MIRROR, "Mirror", Some(git_tools()));
+    Tenant::new().with([mirror.into()]).with_rules(std::slice::from_ref(rule))
+}
+
+fn push_as(name: &str) -> Tool {
+    Tool { name: name.into(), ..git_tools().remove(1) }
+}
+
+fn push_with(schema: &Value) -> Tool {
+    tool("git_push", "git.write", schema)
+}
+
+fn hidden(tool: Tool) -> Tool {
+    Tool { hidden: true, ..tool }
+}
+
+fn replace_push(replacements: Vec<Tool>) -> Action {
+    let mut tools = git_tools();
+    tools.splice(1..2, replacements);
+    set_tools(GIT, tools)
+}
+
+#[test]
+fn a_tool_cannot_be_renamed_out_of_a_rule() {
+    for rule in [
+        json!({"tools": ["git_push"], "resources": [GIT, MIRROR]}),
+        json!({"tools": ["git_push"]}),
+        json!({"tools": ["git_*"], "resources": [GIT]}),
+        on("*", "call.tool == 'git_push'"),
+    ] {
+        for replacements in [
+            vec![push_as("upload")],
+            vec![push_as("upload"), hidden(push_as("git_push"))],
+            vec![Tool::new("push", "git.write")],
+        ] {
+            let findings = mirrored(&rule).check([replace_push(replacements)]);
+            let finding = assert_first(&findings, Level::Error, r#""git_push" under a new name"#);
+            assert_eq!(finding.field, "tools[1].name");
+        }
+    }
+}
+
+#[test]
+fn a_tool_can_be_removed_or_added_or_renamed_together_with_its_rule() {
+    let tenant = mirrored(&json!({"tools": ["*_push"]}));
+    assert_eq!(tenant.check([replace_push(vec![])]), []);
+    assert_eq!(tenant.check([replace_push(vec![push_as("git_push"), push_as("upload")])]), []);
+    assert_eq!(tenant.check([replace_push(vec![push_as("repo_push")])]), []);
+
+    let rules = Some(policy(1, &[json!({"tools": ["*_push", "upload"]})]).rules);
+    let edit = UpdatePolicy { rules, ..update_policy(1) };
+    assert_eq!(tenant.check([replace_push(vec![push_as("upload")]), edit.into()]), []);
+}
+
+#[test]
+fn a_doubtful_rename_gets_a_warning() {
+    let tenant = mirrored(&json!({"tools": ["git_push"]}));
+    let unlike = replace_push(vec![Tool::new("upload", "git.write")]);
+    assert_first(&tenant.check([unlike]), Level::Warning, "under a new name");
+
+    // `gateway pin` hides both names, and someone later unhides the new one.
+    let pin = replace_push(vec![hidden(push_as("git_push")), hidden(push_as("upload"))]);
+    assert_eq!(tenant.check([pin.clone()]), []);
+    let unhide = replace_push(vec![hidden(push_as("git_push")), push_as("upload")]);
+    assert_first(&tenant.with([pin]).check([unhide]), Level::Warning, "under a new name");
+}
+
+#[test]
+fn an_argument_or_an_enum_value_cannot_be_renamed_out_of_a_rule() {
+    let renamed = json!({"properties": {"overwrite": {"type": "boolean"}}});
+    let open = json!({"properties": renamed["properties"], "additionalProperties": true});
+    let uppercase = json!({"properties": {"mode": {"enum": ["REBASE"]}}, "required": ["mode"]});
+
+    for (rule, schema) in [
+        (on("git_*", FORCED), &renamed),
+        (on("git_push", FORCED), &open),
+        (on("git_push", "call.arguments.mode == 'rebase'"), &uppercase),
+    ] {
+        let tenant = mirrored(&rule);
+        let findings = tenant.check([replace_push(vec![push_with(schema)])]);
+        assert_first(&findings, Level::Error, "loses what the deny rule");
+
+        let findings = tenant.check([replace_push(vec![hidden(push_with(schema))])]);
+        assert_first(&findings, Level::Warning, "before you unhide");
+    }
+}
+
+#[test]
+fn one_tool_of_a_pattern_can_drop_an_argument_or_use_another_name_that_the_rule_reads() {
+    let without = push_with(&json!({"properties": {"remote": {"type": "string"}}}));
+    assert_accepted(&mirrored(&on("git_*", FORCED)).check([replace_push(vec![without])]));
+
+    let either = on("git_*", "has(call.arguments.force) || has(call.arguments.count)");
+    let counted = push_with(&json!({"properties": {"count": {"type": "integer"}}}));
+    assert_accepted(&mirrored(&either).check([replace_push(vec![counted])]));
+}
