@@ -3,25 +3,32 @@
 
 use authrai_core::{
     Permission,
+    glob::Glob,
     policy::{Approvers, Effect, Policy, Reviewers, Rule},
 };
 
 use super::{
-    budget::{OverBudget, VALUE_STEPS},
+    Level,
+    budget::{OverBudget, VALUE_STEPS, pattern_steps},
     catalog::Catalog,
     issue::Issue,
-    max_ttl,
-    outlines::Outlines,
+    literals, max_ttl,
+    outlines::{Outlines, expressions},
     selector,
     shadow::Allows,
-    wording::quoted_list,
+    wording::{quoted_list, the_resources},
 };
 use crate::agents::AgentLists;
 
 /// Cost of working out one person's roles and groups.
 const PERSON_STEPS: usize = 100;
 
-/// Adds the warnings about a rule of `policy` to `issues`. Its [`selector::relevant_expressions`]
+/// Returns the rule's expressions that can cause a warning. Parsing is slow, so the others are skipped.
+pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, &str)> {
+    expressions(rule).filter(|(_, text)| selector::is_relevant(text) || literals::is_relevant(text))
+}
+
+/// Adds the warnings about a rule of `policy` to `issues`. Its [`relevant_expressions`]
 /// must have been loaded.
 pub fn check<'a>(
     policy: &Policy,
@@ -32,16 +39,20 @@ pub fn check<'a>(
     issues: &mut Vec<Issue<'a>>,
 ) -> Result<(), OverBudget> {
     let mut selectors = selector::in_lists(rule);
-    for (field, text) in selector::relevant_expressions(rule) {
-        selectors.extend(selector::in_expression(field, outlines.get(text, &mut catalog.budget)?));
+    for (field, text) in relevant_expressions(rule) {
+        let outline = outlines.get(text, &mut catalog.budget)?;
+        selectors.extend(selector::in_expression(field, outline));
+        issues.extend(literals::check(field, outline));
     }
     catalog.budget.spend(selectors.len() * VALUE_STEPS)?;
     for selector in &selectors {
         issues.extend(catalog.check(selector)?);
     }
 
-    // An entry that matches nothing would explain these two warnings.
-    if issues.is_empty() {
+    // An entry that matches nothing would explain these warnings.
+    if issues.iter().all(|issue| issue.level == Level::Note) {
+        issues.extend(check_scopes(rule, catalog)?);
+
         let lists = AgentLists::of(rule);
         if catalog.known.agents
             && lists.is_combination()
@@ -59,12 +70,49 @@ pub fn check<'a>(
         }
     }
 
+    if rule.throttle().and_then(|throttle| throttle.cost.as_deref()).map(str::trim) == Some("0") {
+        let message =
+            "Every call costs 0, so the limit is never reached. Omit cost to count calls.";
+        issues.push(Issue::warning("cost", message));
+    }
+
     let Catalog { state, tenant, budget, .. } = catalog;
     if let Some(message) = max_ttl::warning(state, *tenant, rule, budget)? {
         issues.push(Issue::warning("max_ttl", message));
     }
     issues.extend(allows.check(policy, rule, budget)?);
     Ok(())
+}
+
+/// Warns about a scope that none of the rule's own resources has.
+fn check_scopes(
+    rule: &Rule,
+    catalog: &mut Catalog<'_>,
+) -> Result<Option<Issue<'static>>, OverBudget> {
+    let Catalog { state, tenant, known, budget, .. } = catalog;
+    let ids = rule.resources.iter().flatten().filter(|_| known.resources);
+    let resources: Vec<_> =
+        ids.filter_map(|id| state.resources.find(*tenant, *id)).map(AsRef::as_ref).collect();
+    let scopes = resources.iter().flat_map(|resource| &resource.scopes);
+    let names: Vec<_> = scopes.map(|scope| scope.name.as_str()).collect();
+    if names.is_empty() {
+        return Ok(None);
+    }
+
+    for (index, entry) in rule.scopes.iter().flatten().enumerate() {
+        let glob = Glob::new(entry);
+        if !budget
+            .any(pattern_steps([entry]), names.iter().map(|name| glob.overlaps_scope(name)))?
+        {
+            let message = format!(
+                "{entry:?} matches no scope of {}. Choose from {}, or change resources.",
+                the_resources(&resources),
+                quoted_list(names.len(), names),
+            );
+            return Ok(Some(Issue::warning(format!("scopes[{index}]"), message)));
+        }
+    }
+    Ok(None)
 }
 
 /// Warns if there are fewer possible reviewers than the rule requires.

@@ -18,11 +18,12 @@ use authrai_core::{
 use authrai_token::{scope, target::normalized};
 
 use super::{
+    Level,
     budget::{Budget, OverBudget, VALUE_STEPS},
     issue::Issue,
     known::Known,
     selector::{Kind, Selector},
-    wording::Speller,
+    wording::{Speller, is_part, letters},
 };
 use crate::{agents::AgentLists, target_pattern::TargetPattern};
 
@@ -58,13 +59,33 @@ impl<'a> Catalog<'a> {
         let Selector { field, kind, value, is_pattern, position } = selector;
         let known = self.indexes.get(kind).into_iter().flatten().map(AsRef::as_ref);
         let mut advice = self.speller.hint(value, known);
+        // A rule may rightly wait for a flag that no agent has today.
+        if *kind == Kind::MetadataKey && advice.is_empty() {
+            return Ok(None);
+        }
+
         if !is_pattern && value.contains('*') {
             advice += " Here, * is not a wildcard.";
         } else if advice.is_empty() {
             advice += " Correct it, unless that is yet to be added.";
         }
         let message = format!("{value:?} matches no {}.{advice}", kind.noun());
-        Ok(Some(Issue::warning(field, message).at(*position)))
+        let is_deliberate = *kind == Kind::Target && !self.resembles_resource(value)?;
+        let level = if is_deliberate { Level::Note } else { Level::Warning };
+        Ok(Some(Issue::new(level, field, message).at(*position)))
+    }
+
+    /// Whether an unregistered target, which tokens may well have, seems meant for a resource.
+    fn resembles_resource(&mut self, target: &str) -> Result<bool, OverBudget> {
+        let host = letters(host_of(target));
+        for resource in self.state.resources.list(&self.tenant) {
+            self.budget.spend(8 * VALUE_STEPS)?;
+            let names = [host_of(&resource.key), resource.name.as_str()];
+            if is_part(&host, &letters(names[0])) || self.speller.mistyped(&host, names).is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(target.contains('*'))
     }
 
     fn knows(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
@@ -141,6 +162,7 @@ impl<'a> Catalog<'a> {
             Kind::ModelProvider => collect(budget, agents.map(|it| or_empty(&it.model_provider))),
             Kind::ModelName => collect(budget, agents.map(|it| or_empty(&it.model_name))),
             Kind::Framework => collect(budget, agents.map(|it| or_empty(&it.framework))),
+            Kind::MetadataKey => collect(budget, agents.flat_map(|agent| agent.metadata.keys())),
             Kind::Scope => {
                 let allowed = agents.flat_map(|it| it.client.allowed_scope.iter().flatten());
                 collect(
@@ -164,6 +186,12 @@ impl<'a> Catalog<'a> {
             }
         }
     }
+}
+
+/// Returns a URL's host, or the start of any other target.
+fn host_of(target: &str) -> &str {
+    let rest = target.split_once("://").map_or(target, |(_, rest)| rest);
+    rest.split(['/', ':']).next().unwrap_or(rest)
 }
 
 fn collect<'a>(

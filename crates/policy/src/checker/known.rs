@@ -24,6 +24,7 @@ impl Known {
             | Kind::Owner
             | Kind::ModelProvider
             | Kind::ModelName
+            | Kind::MetadataKey
             | Kind::Framework => self.agents,
             Kind::Scope | Kind::Target => self.resources,
             Kind::Group | Kind::PersonId => self.people,

@@ -17,6 +17,7 @@ mod grouping;
 mod inventory;
 mod issue;
 mod known;
+mod literals;
 mod max_ttl;
 mod outlines;
 mod references;
@@ -165,7 +166,7 @@ impl<'a> Checker<'a> {
     }
 
     fn advise(&mut self, tasks: &[Task<'_>], report: &mut Report) {
-        let texts = tasks.iter().flat_map(|task| selector::relevant_expressions(task.rule));
+        let texts = tasks.iter().flat_map(|task| advice::relevant_expressions(task.rule));
         self.outlines.load(texts.map(|(_, text)| text), &mut self.catalog.budget);
 
         for task in tasks {

@@ -1,10 +1,11 @@
 //! The values in a rule that refer to something: list entries, approver groups, and literals in the
 //! condition.
 
+use std::collections::BTreeSet;
+
 use authrai_core::policy::{Approvers, Effect, Rule};
 
-use super::outlines::expressions;
-use crate::condition::{Matcher, Mode, Outline};
+use crate::condition::{Form, Matcher, Mode, Outline, Term};
 
 /// What a selector refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,6 +18,7 @@ pub enum Kind {
     ModelProvider,
     ModelName,
     Framework,
+    MetadataKey,
     Scope,
     Target,
     Group,
@@ -37,6 +39,7 @@ impl Kind {
             Self::ModelProvider => "agent's model provider",
             Self::ModelName => "agent's model",
             Self::Framework => "agent's framework",
+            Self::MetadataKey => "key in an agent's metadata",
             Self::Scope => "scope that a resource or an agent's allowed_scope lists",
             Self::Target => "registered resource",
             Self::Group => "known group",
@@ -47,6 +50,8 @@ impl Kind {
         }
     }
 }
+
+const METADATA: &str = "agent.metadata";
 
 const VARIABLES: [(&str, Kind); 14] = [
     ("agent.name", Kind::AgentName),
@@ -134,15 +139,40 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
     found
 }
 
-/// Returns the rule's expressions that can contain selectors. Parsing is slow, so the others are
-/// skipped.
-pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, &str)> {
-    expressions(rule).filter(|(_, text)| VARIABLES.iter().any(|(name, _)| text.contains(name)))
+/// Whether an expression with this text can contain selectors.
+pub fn is_relevant(text: &str) -> bool {
+    text.contains(METADATA) || VARIABLES.iter().any(|(name, _)| text.contains(name))
+}
+
+/// Returns the key of `agent.metadata` that `term` reads or tests.
+fn metadata_key(term: &Term) -> Option<&str> {
+    match &term.form {
+        Form::Member(object, key) | Form::Has(object, key) => {
+            matches!(&object.form, Form::Variable(name, _) if name == METADATA).then_some(key)
+        }
+        Form::Test(test) if test.variable == METADATA => Some(&test.matchers.first()?.text),
+        _ => None,
+    }
 }
 
 /// Returns the literals that an expression compares with variables.
 pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
     let mut found = Vec::new();
+    let mut keys = BTreeSet::new();
+    for term in outline.terms() {
+        if let Some(key) = metadata_key(term)
+            && keys.insert(key)
+        {
+            found.push(Selector {
+                field: field.to_owned(),
+                kind: Kind::MetadataKey,
+                value: key.to_owned(),
+                is_pattern: false,
+                position: term.position,
+            });
+        }
+    }
+
     for test in outline.tests() {
         let Some(&(_, kind)) = VARIABLES.iter().find(|(name, _)| *name == test.variable) else {
             continue;

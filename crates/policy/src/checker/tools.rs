@@ -65,13 +65,26 @@ impl ToolNames<'_, '_> {
         }
     }
 
-    /// Describes a name or pattern that matches no listed tool. It can only be an error if every
-    /// resource lists its tools.
+    /// Describes a name or pattern that matches no listed tool. While some resource has no tool
+    /// list, only an evident typo can be an error.
     fn unmatched(&mut self, field: String, entry: &str, is_error: bool) -> Issue<'static> {
         let coverage = self.coverage;
         let names = coverage.all_tools().map(|tool| tool.name.as_str());
-        let hint = self.inventory.speller.hint(entry, names);
+        let mut hint = self.inventory.speller.hint(entry, names);
+        if entry.contains(".*") {
+            hint =
+                format!(" It is not a regular expression; write {:?}.", entry.replace(".*", "*"));
+        }
+
         if !coverage.is_fully_listed() {
+            if is_error && self.is_mistyped(entry) {
+                let message = format!(
+                    "No resource lists the tool {entry:?}.{hint} If it belongs to a resource \
+                     without a tool list, name that one in resources."
+                );
+                return Issue::new(Level::Error, field, message);
+            }
+
             let message = format!("The tool {entry:?} is unchecked, {}{hint}", no_list(coverage));
             return Issue::warning(field, message);
         }
@@ -80,6 +93,12 @@ impl ToolNames<'_, '_> {
         let fix = if hint.is_empty() { self.fix_without_hint(entry) } else { hint };
         let level = if is_error { Level::Error } else { Level::Warning };
         Issue::new(level, field, format!("{entry:?} matches no tool of {resources}.{fix}"))
+    }
+
+    /// Whether the entry is more likely a typo than a tool of some resource that the rule does not name.
+    fn is_mistyped(&mut self, entry: &str) -> bool {
+        let names = self.coverage.all_tools().map(|tool| tool.name.as_str());
+        self.rule.resources.is_none() && self.inventory.speller.mistyped(entry, names).is_some()
     }
 
     fn fix_without_hint(&mut self, entry: &str) -> String {

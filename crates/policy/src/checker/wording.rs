@@ -80,6 +80,16 @@ impl Speller {
             .unwrap_or_default()
     }
 
+    /// Returns the nearest known name if a single slip of the keyboard turns it into `name`.
+    pub fn mistyped<'a>(
+        &mut self,
+        name: &str,
+        known: impl IntoIterator<Item = &'a str>,
+    ) -> Option<&'a str> {
+        let nearest = self.nearest(name, known)?;
+        (strsim::osa_distance(&letters(name), &letters(nearest)) <= 1).then_some(nearest)
+    }
+
     /// Whether a search that takes `steps` is affordable.
     pub fn can_search(&mut self, steps: usize) -> bool {
         self.0.spend(steps).is_ok()

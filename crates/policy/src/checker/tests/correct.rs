@@ -3,7 +3,14 @@
 use super::*;
 
 /// Conditions on `refund` that work for every valid call.
-const WELL_TYPED: [&str; 34] = [
+const WELL_TYPED: [&str; 41] = [
+    r"call.arguments.reference.matches(r'(?i)\b(drop|alter)\s+table\b') || call.arguments.reference.matches(r'(?i)^\s*delete\s+from\s+\w+\s*$')",
+    "call.arguments.tags.exists(tag, !['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'].exists(end, tag.endsWith(end)))",
+    "call.arguments.reference in ['*', 's3:*'] || call.arguments.reference.contains('SELECT *')",
+    "now.getHours() >= 18 || now.getHours() < 8 || now.getDayOfWeek() in [0, 6]",
+    "now.getHours() >= 8 && now.getHours() < 24 && now.getMinutes() > 30",
+    "now.getHours('Asia/Tokyo') < 8 && now.getHours() >= 18",
+    "has(agent.metadata.frozen)",
     "call.arguments.cents > 10000",
     "call.arguments.cents > 99.5",
     "call.arguments.rate > 1",
@@ -71,6 +78,7 @@ fn a_well_typed_expression_is_accepted() {
 fn a_guard_or_a_default_makes_an_optional_argument_safe() {
     let conditions = [
         "call.arguments.amend",
+        "has(call.arguments.amend) && call.arguments.amend",
         "has(call.arguments.author)",
         "call.arguments.author == null",
         "has(call.arguments.author) && call.arguments.author == 'root'",
@@ -122,6 +130,7 @@ fn selectors_that_match_something_are_accepted() {
             "*",
             "has(call.arguments.cents) && call.arguments.cents > 5 || has(call.arguments.force)",
         ),
+        json!({"target_services": ["https://api.stripe.com", "payments"]}),
         json!({"resources": [GIT], "scopes": ["git.*"]}),
         json!({"target_services": ["any", "HTTPS://*.example/*", "https://r1.example"]}),
         json!({"condition": "agent.name == 'mailer' && request.intent == ''"}),

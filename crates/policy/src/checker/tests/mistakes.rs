@@ -23,6 +23,11 @@ fn a_name_that_no_resource_declares_is_an_error_with_the_nearest_valid_name() {
         json!({"tools": ["git_commit", "git_push"], "condition": "call.arguments.force"});
     let table = [
         (json!({"tools": ["git_comit"]}), r#"Did you mean "git_commit"?"#),
+        (json!({"tools": ["git_.*"]}), r#"write "git_*""#),
+        (
+            on("git_commit", "call.arguments.files.all(f, ['a'].all(p, f.pth != p))"),
+            r#"mean "path"?"#,
+        ),
         (json!({"tools": ["commit"]}), r#"Did you mean "git_commit"?"#),
         (json!({"tools": ["gitCommit"]}), r#"Did you mean "git_commit"?"#),
         (json!({"tools": ["git_push", "refnud"]}), r#"Did you mean "refund"?"#),
@@ -132,6 +137,17 @@ fn a_rule_that_may_be_meant_that_way_gets_a_warning() {
         (on("refund", "call.arguments['x-note'] == ''"), r#"!("x-note" in call.arguments)"#),
         (costing("call.arguments.body.fee"), "has(call.arguments.body.fee) ? "),
         (on("refund", "has(call.arguments.options.dry_rnu)"), r#"Did you mean "dry_run"?"#),
+        (on("git_commit", "has(call.arguments.amend)"), "Compare its value instead"),
+        (on("git_commit", "call.arguments.branch_name == 'release/*'"), "* is not a wildcard"),
+        (on("git_commit", "call.arguments.branch_name in ['main', 'v*']"), "* is not a wildcard"),
+        (on("git_commit", "call.arguments.message.endsWith('*.env')"), "* is not a wildcard"),
+        (on("refund", "now.getDayOfWeek() in [6, 7]"), "0 for Sunday"),
+        (on("refund", "now.getHours('Europe/Berlin') > 1800"), "0 to 23"),
+        (on("refund", "now.getHours() >= 18 && has(person.id) && now.getHours() < 8"), "with ||"),
+        (on("refund", "has(agent.metadata.teir)"), r#"Did you mean "tier"?"#),
+        (costing("0"), "Omit cost"),
+        (json!({"resources": [GIT], "scopes": ["refunds"]}), r#"Choose from "git.admin""#),
+        (json!({"target_services": ["http://r1.example/mcp"]}), r#"mean "https://r1.example"?"#),
         (json!({"tools": ["Refund"]}), r#"Write "refund""#),
         (json!({"tools": ["refund", "gti_*"]}), r#""gti_*" matches no tool"#),
         (on("*", "call.tool.startsWith('svn')"), r#""svn" matches no tool"#),
@@ -169,8 +185,8 @@ fn what_no_tool_list_or_schema_can_confirm_is_reported_as_unchecked() {
     let tenant = Tenant::new().with([wiki.into(), mail.into()]);
     let wiki_arguments = json!({"tools": ["*"], "resources": [3], "condition": "call.arguments.a"});
     let table = [
-        (typo.clone(), r#"no tool list for the resource "Wiki""#),
-        (typo, r#"Did you mean "git_commit"?"#),
+        (json!({"tools": ["edit_page"]}), r#"no tool list for the resource "Wiki""#),
+        (json!({"tools": ["git_comit"], "resources": [GIT, 3]}), r#"Did you mean "git_commit"?"#),
         (json!({"tools": ["git_log"], "resources": [GIT, 3]}), "partly unchecked"),
         (json!({"tools": ["*"], "resources": [3], "except_tools": ["a"]}), "is unchecked"),
         (
@@ -185,8 +201,9 @@ fn what_no_tool_list_or_schema_can_confirm_is_reported_as_unchecked() {
     assert_caught(&tenant, Level::Warning, &table);
 
     // A resource that the rule does not cover excuses nothing, nor does one without a list excuse
-    // a tool that has a schema.
+    // a tool that has a schema, or an evident typo.
     let table = [
+        (typo, r#"Did you mean "git_commit"?"#),
         (json!({"tools": ["git_comit"], "resources": [GIT]}), "git_commit"),
         (on("git_commit", "call.arguments.branch == ''"), "branch_name"),
     ];

@@ -166,8 +166,12 @@ struct Tenant(World);
 impl Tenant {
     /// Has the agent `mailer`, and no resources.
     fn empty() -> Self {
-        let mailer =
-            CreateAgent { name: "mailer".into(), owner: "sales".into(), ..new_agent(MAILER) };
+        let mailer = CreateAgent {
+            name: "mailer".into(),
+            owner: "sales".into(),
+            metadata: [("tier".into(), "1".into())].into(),
+            ..new_agent(MAILER)
+        };
         Self(World::new()).with([mailer.into()])
     }
 

@@ -1,0 +1,157 @@
+//! Warns about literals that make a valid expression useless, such as the hour 25.
+
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
+use cel::common::ast::operators as op;
+
+use super::issue::Issue;
+use crate::condition::{Form, Literal, Outline, Term};
+
+/// A part of the time, and the values that it takes.
+struct Accessor {
+    name: &'static str,
+    values: RangeInclusive<i64>,
+    described: &'static str,
+}
+
+static ACCESSORS: [Accessor; 6] = [
+    Accessor { name: "getMonth", values: 0..=11, described: "0 for January to 11" },
+    Accessor { name: "getDate", values: 1..=31, described: "1 to 31" },
+    Accessor { name: "getDayOfMonth", values: 0..=30, described: "0 to 30" },
+    Accessor { name: "getDayOfWeek", values: 0..=6, described: "0 for Sunday to 6" },
+    Accessor { name: "getHours", values: 0..=23, described: "0 to 23" },
+    Accessor { name: "getMinutes", values: 0..=59, described: "0 to 59" },
+];
+
+/// Whether [`check`] can find anything in this text.
+pub fn is_relevant(text: &str) -> bool {
+    text.contains('*') || text.contains("now")
+}
+
+/// Returns the warnings about one expression.
+pub fn check<'a>(field: &str, outline: &Outline) -> impl Iterator<Item = Issue<'a>> {
+    outline.terms().filter_map(move |term| {
+        let message =
+            wildcard(term).or_else(|| impossible_time(term)).or_else(|| empty_period(term))?;
+        Some(Issue::warning(field, message).at(term.position))
+    })
+}
+
+/// Finds a pattern such as `*.env` where strings are compared literally.
+fn wildcard(term: &Term) -> Option<String> {
+    let Form::Apply(function, operands) = &term.form else { return None };
+    let comparisons = [op::EQUALS, op::NOT_EQUALS, op::IN, "contains", "startsWith", "endsWith"];
+    if !comparisons.contains(&function.as_str()) {
+        return None;
+    }
+
+    let pattern = operands.iter().flat_map(items).find_map(|operand| match &operand.form {
+        Form::Literal(Literal::String(text)) if looks_like_pattern(text) => Some(text),
+        _ => None,
+    })?;
+    Some(format!(
+        "In {pattern:?}, * is not a wildcard. Use startsWith, endsWith or contains without it. To \
+         look for a real *, use matches with [*]."
+    ))
+}
+
+/// False for the stars that tools do receive, as in `*`, `SELECT *`, `count(*)` and `s3:*`.
+fn looks_like_pattern(text: &str) -> bool {
+    text.contains('*')
+        && text.contains(char::is_alphanumeric)
+        && !text.contains([' ', '('])
+        && (text.contains("://") || !text.contains(':'))
+}
+
+/// Returns the items of a list, or any other term by itself.
+fn items(term: &Term) -> &[Term] {
+    match &term.form {
+        Form::List(items) => items,
+        _ => std::slice::from_ref(term),
+    }
+}
+
+/// A comparison of a part of `now` with integers.
+struct TimeTest<'a> {
+    accessor: &'static Accessor,
+    zone: Option<String>,
+    operator: &'a str,
+    integers: BTreeSet<i64>,
+}
+
+impl<'a> TimeTest<'a> {
+    fn of(term: &'a Term) -> Option<Self> {
+        let Form::Apply(operator, operands) = &term.form else { return None };
+        let [Term { form: Form::Apply(name, inputs), .. }, right] = operands.as_slice() else {
+            return None;
+        };
+        let accessor = ACCESSORS.iter().find(|accessor| accessor.name == name)?;
+        if !matches!(&inputs.first()?.form, Form::Variable(variable, _) if variable == "now") {
+            return None;
+        }
+
+        let integers = items(right).iter().map(|item| match item.form {
+            Form::Literal(Literal::Int(integer)) => Some(integer),
+            _ => None,
+        });
+        let zone = inputs.get(1).map(Term::to_string);
+        Some(Self { accessor, zone, operator, integers: integers.collect::<Option<_>>()? })
+    }
+
+    fn compares(&self, value: i64, integer: i64) -> bool {
+        match self.operator {
+            op::EQUALS | op::IN => value == integer,
+            op::LESS => value < integer,
+            op::LESS_EQUALS => value <= integer,
+            op::GREATER => value > integer,
+            op::GREATER_EQUALS => value >= integer,
+            _ => true,
+        }
+    }
+
+    fn holds_for(&self, value: i64) -> bool {
+        self.integers.iter().any(|integer| self.compares(value, *integer))
+    }
+
+    fn excludes(&self, other: &Self) -> bool {
+        let mut values = self.accessor.values.clone();
+        self.accessor.name == other.accessor.name
+            && self.zone == other.zone
+            && !values.any(|value| self.holds_for(value) && other.holds_for(value))
+    }
+}
+
+fn impossible_time(term: &Term) -> Option<String> {
+    let test = TimeTest::of(term)?;
+    let Accessor { name, values, described } = test.accessor;
+
+    let mut integers = test.integers.iter();
+    let impossible =
+        integers.find(|integer| !values.clone().any(|value| test.compares(value, **integer)))?;
+    Some(format!("The comparison with {impossible} is never true. {name} returns {described}."))
+}
+
+/// Finds a period such as `hours >= 18 && hours < 8`.
+fn empty_period(term: &Term) -> Option<String> {
+    let Form::And(operands) = &term.form else { return None };
+    let [left, right] = operands.as_slice() else { return None };
+
+    let later = required_tests(right);
+    let earlier = required_tests(left);
+    let test = earlier.iter().find(|test| later.iter().any(|other| test.excludes(other)))?;
+    Some(format!(
+        "No value of {} passes both comparisons, so this is never true. Join them with || instead.",
+        test.accessor.name
+    ))
+}
+
+/// Returns the tests that must hold if `term` does.
+fn required_tests(term: &Term) -> Vec<TimeTest<'_>> {
+    match &term.form {
+        // An unrolled loop can have hundreds of operands, which are too many to compare in pairs.
+        Form::And(operands) if operands.len() == 2 => {
+            operands.iter().flat_map(required_tests).collect()
+        }
+        _ => TimeTest::of(term).into_iter().collect(),
+    }
+}
