@@ -180,7 +180,6 @@ test("a call template needs a resource", async ({ page, api: root, visit }) => {
 });
 
 test("a resource's templates use the tools and arguments that it declares", async ({ page, api: root, visit }) => {
-  test.slow();
   const { key, api } = await shop(root);
   const bank = await api.post("/resources", BANK);
   const sentences = {
