@@ -1,5 +1,7 @@
 //! Finds the changes to a tool's arguments that its rules were not written for.
 
+use std::collections::HashSet;
+
 use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
 use authrai_sys::untrusted::quoted;
 use serde_json::Value;
@@ -7,10 +9,67 @@ use serde_json::Value;
 /// Describes the first change between two JSON Schemas after which a tool needs another review.
 /// Requiring an argument, or removing a value from an enum, only narrows what callers can send.
 pub fn between(old: &Value, new: &Value) -> Option<String> {
-    match (Signature::from_schema(old), Signature::from_schema(new)) {
-        (Ok(old), Ok(new)) => of_type("", old.root(), new.root()),
-        _ => Some("its pinned schema was invalid".to_owned()),
+    let (Ok(before), Ok(after)) = (Signature::from_schema(old), Signature::from_schema(new)) else {
+        return Some("its pinned schema was invalid".to_owned());
+    };
+
+    // Signatures give the better description, but omit unions, bounds and the deepest levels.
+    of_type("", before.root(), after.root()).or_else(|| {
+        let pointer = difference(old, new, true)?;
+        Some(format!("its schema changed at {}", quoted(&pointer)))
+    })
+}
+
+/// Returns the path of the first keyword that differs, other than annotations. If `may_narrow`, a
+/// longer `required` and a shorter `enum` do not count. Under `not` or `oneOf`, they could widen.
+fn difference(old: &Value, new: &Value, may_narrow: bool) -> Option<String> {
+    if let (Value::Array(old), Value::Array(new)) = (old, new)
+        && old.len() == new.len()
+    {
+        return old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
+            Some(format!("/{index}{}", difference(old, new, may_narrow)?))
+        });
     }
+
+    among_members(old, new, |keyword, old, new| match keyword {
+        "description" | "title" | "examples" | "deprecated" | "$comment" => None,
+        "required" if may_narrow && is_subset(old, new) => None,
+        "enum" if may_narrow && new.is_array() && (old.is_null() || is_subset(new, old)) => None,
+        "properties" => among_members(old, new, |_, old, new| difference(old, new, may_narrow)),
+        "patternProperties" | "$defs" | "definitions" => {
+            among_members(old, new, |_, old, new| difference(old, new, false))
+        }
+        "items" => difference(old, new, may_narrow),
+        "allOf" | "anyOf" | "oneOf" | "prefixItems" | "additionalProperties" => {
+            difference(old, new, false)
+        }
+        _ => (old != new).then(String::new),
+    })
+}
+
+/// Applies `compare` to the members of two objects, and returns the path of the first difference.
+fn among_members(
+    old: &Value,
+    new: &Value,
+    compare: impl Fn(&str, &Value, &Value) -> Option<String>,
+) -> Option<String> {
+    let (Value::Object(before), Value::Object(after)) = (old, new) else {
+        return (old != new).then(String::new);
+    };
+
+    let added = after.keys().filter(|name| !before.contains_key(*name));
+    before.keys().chain(added).find_map(|name| {
+        // Indexing cannot tell `const: null` from no `const`.
+        if before.get(name).xor(after.get(name)) == Some(&Value::Null) && name == "const" {
+            return Some(format!("/{name}"));
+        }
+        Some(format!("/{name}{}", compare(name, &old[name], &new[name])?))
+    })
+}
+
+fn is_subset(part: &Value, whole: &Value) -> bool {
+    let whole: HashSet<_> = whole.as_array().into_iter().flatten().collect();
+    part.as_array().into_iter().flatten().all(|item| whole.contains(item))
 }
 
 /// Recursion is bounded by the depth of a signature.

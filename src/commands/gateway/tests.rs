@@ -78,6 +78,7 @@ fn a_schema_change_needs_review_unless_it_only_narrows_the_arguments() {
     let old = json!({"required": ["to"], "properties": {
         "to": {"type": "array", "items": {"type": "string"}},
         "mode": {"type": "string", "enum": ["draft", "send"], "default": "draft"},
+        "via": {"anyOf": [{"type": "string", "maxLength": 9}, {"properties": {"title": {}}}]},
     }});
     for (patch, value, expected) in [
         ("/properties/to/items/type", json!("integer"), Some("from string to integer")),
@@ -87,6 +88,14 @@ fn a_schema_change_needs_review_unless_it_only_narrows_the_arguments() {
         ("/properties", json!({"to": old["properties"]["to"]}), Some("lost the argument")),
         ("/additionalProperties", json!(true), Some("unlisted names")),
         ("/required", json!([]), Some("no longer required")),
+        (
+            "/properties/via/anyOf/1/properties",
+            json!({"description": {}}),
+            Some("properties/title"),
+        ),
+        ("/properties/via/anyOf/0/type", json!("array"), Some("via/anyOf/0/type")),
+        ("/properties/via/anyOf/0/maxLength", json!(99), Some("maxLength")),
+        ("/properties/via/anyOf/1/title", json!("Relay"), None),
         ("/required", json!(["mode", "to"]), None),
         ("/properties/mode/enum", json!(["draft"]), None),
         ("/properties/to/description", json!("Recipients"), None),
