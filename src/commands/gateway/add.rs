@@ -266,7 +266,9 @@ impl Add {
         }
 
         let scopes: BTreeSet<_> = upstream.callable().map(|tool| &tool.settings.scope).collect();
-        scopes.into_iter().cloned().collect()
+        // An existing tools file may have stricter scopes, which nobody should get by default.
+        let proposed = ["read", "write"].map(|access| format!("{}.{access}", self.name));
+        proposed.into_iter().filter(|scope| scopes.contains(scope)).collect()
     }
 
     /// Summarizes the tools by scope, and asks for their review.
