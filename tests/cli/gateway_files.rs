@@ -190,8 +190,10 @@ async fn renaming_a_resource_in_git_and_reverting_it_keeps_its_rules() {
     repository.assert_rules_apply().await;
 
     // Renaming the upstream changes the name and the URL at once, so only the ID can match.
-    repository.edit("gateway.yaml", "  files:", &format!("  store:\n    id: {id}"));
+    repository.edit("gateway.yaml", "  files:", "  store:");
     repository.write("store.tools.yaml", OPERATIONS);
+    repository.run("apply -f gateway.yaml --yes").await.expect(65, &format!("add `id: {id}`"));
+    repository.edit("gateway.yaml", "  store:", &format!("  store:\n    id: {id}"));
     repository.run("apply -f gateway.yaml --yes").await.expect(0, "name: files → store");
     assert_eq!(repository.resource().await["id"], id);
     repository.assert_rules_apply().await;

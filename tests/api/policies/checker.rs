@@ -176,3 +176,18 @@ async fn an_agent_cannot_be_renamed_out_of_a_restricting_rule() {
     registrar.patch(&agent, &rename).await.expect(200);
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_plan_warns_if_an_agent_without_an_id_is_renamed_out_of_a_rule() {
+    let node = TestNode::start().await;
+    let id = node.api.agent("mailer").await;
+    let policies = [policy(&json!({"effect": "deny", "agents": ["mailer"]}))];
+
+    for (name, warns) in [("mailer", false), ("postman", true)] {
+        let agents = [json!({"name": name, "owner": "sales"})];
+        let file = json!({"configuration": {"agents": agents, "policies": policies}});
+        let plan = node.api.post("/v1/configuration/plan", &file).await.expect(200);
+        assert_eq!(plan["warnings"].to_string().contains(&format!("id: {id}")), warns, "{plan}");
+    }
+    node.stop().await;
+}

@@ -2,18 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::{
-    State,
-    id::{PolicyId, ResourceId, Tenant},
-};
+use authrai_core::id::PolicyId;
 use authrai_policy::{Finding, Known, Level, Subject};
-use authrai_sys::untrusted::quoted;
 use authrai_wire::{
     configuration::plan::PlanWarningLevel,
     policy::finding::{Reader, field_error},
 };
 
-use super::planner::Planner;
+use super::{leftovers, planner::Planner};
 
 /// Rejects the errors that the plan introduces, and adds all other findings about the objects that
 /// the configuration lists or affects. Call this after planning every section.
@@ -49,7 +45,7 @@ pub(super) fn check(planner: &mut Planner) {
         add(planner, &reader, &finding, finding.level.max(Level::Warning));
     }
 
-    warn_about_abandoned_resources(planner, &before, &after);
+    leftovers::check(planner, &before, &after);
 }
 
 /// Like [`check`] for an offline plan. It cannot tell which errors are new, so all of them count.
@@ -86,30 +82,4 @@ fn add(planner: &mut Planner, reader: &Reader<'_>, finding: &Finding, level: Lev
         Level::Warning => planner.remark(PlanWarningLevel::Warning, path, message),
         Level::Note => planner.remark(PlanWarningLevel::Note, path, message),
     }
-}
-
-/// An entry whose name and identifier both change is a new resource. Its rules would move to it,
-/// and leave the old one registered and unprotected.
-fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: &State) {
-    let tenant = planner.tenant;
-    let still_named = named_by_rules(after, tenant);
-    for id in named_by_rules(before, tenant).difference(&still_named) {
-        let is_abandoned =
-            planner.has_resources_section && planner.path_of(Subject::Resource(*id)).is_none();
-        if let Some(resource) = after.resources.get(id).filter(|_| is_abandoned) {
-            let message = format!(
-                "{} at {} stays registered, but no rule will name it any more. If you renamed and \
-                 moved it, add `id: {id}` to its entry. Otherwise, delete it with --prune.",
-                quoted(&resource.name),
-                resource.identifier
-            );
-            planner.warn("resources".to_owned(), message);
-        }
-    }
-}
-
-fn named_by_rules(state: &State, tenant: Tenant) -> BTreeSet<ResourceId> {
-    let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
-    let rules = active.flat_map(|policy| policy.rules.iter());
-    rules.flat_map(|rule| rule.resources.iter().flatten().copied()).collect()
 }

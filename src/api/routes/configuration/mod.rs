@@ -9,6 +9,7 @@ mod entries;
 mod export;
 mod findings;
 mod issuers;
+mod leftovers;
 pub mod matching;
 pub mod offline;
 mod planner;
