@@ -19,9 +19,9 @@ use super::{
 };
 use crate::limits;
 
-/// The steps that every schema gets. References let a small schema describe many arguments.
-const BASE_STEPS: usize = 8_192;
-/// The additional steps per JSON value in the schema.
+/// The steps that every schema gets. They are few, because one request can have thousands of schemas.
+const BASE_STEPS: usize = 64;
+/// The additional steps per JSON value in the schema. References let a value count several times.
 const STEPS_PER_VALUE: usize = 16;
 /// Maximum nesting of the references and combinations that describe one value.
 const NESTING_MAX: usize = 32;
@@ -47,7 +47,7 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub fn new(root: &'a Value) -> Self {
-        let steps = BASE_STEPS + STEPS_PER_VALUE * values_in(root).count();
+        let steps = BASE_STEPS + values_in(root).map(steps_for).sum::<usize>();
         Self {
             root,
             defaults: DefaultFinder::new(root, steps),
@@ -269,4 +269,9 @@ fn item(schema: &Value, trail: usize) -> Option<Source<'_>> {
 
 fn subschemas(value: &Value, trail: usize) -> impl Iterator<Item = Source<'_>> {
     one_or_many(value).iter().map(move |schema| Source::Schema { schema, trail })
+}
+
+/// Returns the steps that one value of the schema pays for. A long default costs more to read.
+fn steps_for(value: &Value) -> usize {
+    STEPS_PER_VALUE + value.as_str().map_or(0, str::len) / 2
 }

@@ -182,6 +182,16 @@ fn a_schema_that_expands_exponentially_keeps_its_other_arguments() {
 }
 
 #[test]
+fn a_small_schema_cannot_expand_to_a_large_signature() {
+    let mut schema = json!({"$ref": "#/0", "6": {}});
+    for level in 0..6 {
+        let next = json!({"$ref": format!("#/{}", level + 1)});
+        schema[level.to_string()] = json!({"properties": {"a": next, "b": next, "c": next}});
+    }
+    assert!(signature(&schema).nodes.len() < schema.to_string().len() / 2);
+}
+
+#[test]
 fn levels_beyond_the_depth_limit_become_open() {
     let schema = (0..20).fold(json!({}), |inner, _| json!({"properties": {"a": inner}}));
     let signature = signature(&schema);
