@@ -13,6 +13,7 @@ use authrai_http::{
     auth::Caller,
     freshness::catch_up::catch_up,
     problem::{ApiResult, Code, Problem},
+    request::client::RateLimitKey,
 };
 use authrai_node::actors::{CommandError, Completed, RequestContext};
 use authrai_policy::Level;
@@ -76,7 +77,8 @@ impl<'a, P> CheckedWrite<'a, P> {
                 catch_up(app, caller.client()).await?;
             }
 
-            let (epoch, outcome) = check(caller, command.clone().into(), expected).await?;
+            let (epoch, outcome) =
+                check(caller, command.clone().into(), expected, is_emergency).await?;
             let checked_in = match outcome {
                 Outcome::Accepted => Some(epoch),
                 Outcome::Inapplicable => Some(NO_EPOCH),
@@ -104,6 +106,7 @@ async fn check<P>(
     caller: &Caller<P>,
     action: Action,
     expected: Option<(PolicyId, u64)>,
+    is_urgent: bool,
 ) -> ApiResult<(u64, Outcome)> {
     let view = caller.view();
     let tenant = caller.tenant();
@@ -117,7 +120,8 @@ async fn check<P>(
     }
 
     let work = move || judge(&view.state, tenant, permissions, &action);
-    let outcome = caller.app.cpu_pool.run_unmetered(caller.client().into(), work).await?;
+    let limit_key = RateLimitKey { is_urgent, ..caller.client().into() };
+    let outcome = caller.app.cpu_pool.run_unmetered(limit_key, work).await?;
     Ok((epoch, outcome))
 }
 

@@ -21,6 +21,8 @@ pub struct CpuPool {
     waiting: Limiter<RateLimitKey>,
     turns: FairQueue<RateLimitKey>,
     threads: Threads<RateLimitKey>,
+    /// For requests that revoke access, which must not wait for a job that is already running.
+    urgent_threads: Threads<RateLimitKey>,
 }
 
 impl CpuPool {
@@ -30,10 +32,12 @@ impl CpuPool {
     ///
     /// See [`Threads::new`].
     pub fn new() -> io::Result<Self> {
+        let capacity = limits::CPU_THREADS.shrink_to(half_the_cpus());
         Ok(Self {
             waiting: Limiter::new(limits::CPU_JOBS),
             turns: FairQueue::new(limits::CPU_TURNS),
-            threads: Threads::new("long-work", limits::CPU_THREADS.shrink_to(half_the_cpus()))?,
+            threads: Threads::new("long-work", capacity)?,
+            urgent_threads: Threads::new("urgent-work", capacity)?,
         })
     }
 
@@ -61,7 +65,8 @@ impl CpuPool {
         limit_key: RateLimitKey,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        self.threads.run(limit_key, 1, work).await.map_err(|_| internal_error())
+        let threads = if limit_key.is_urgent { &self.urgent_threads } else { &self.threads };
+        threads.run(limit_key, 1, work).await.map_err(|_| internal_error())
     }
 
     /// Waits for the slot of `limit_key` and holds it for `pause`, to account for work that the
@@ -108,6 +113,20 @@ mod tests {
 
     use super::*;
     use crate::request::client::Client;
+
+    #[tokio::test]
+    async fn urgent_work_does_not_wait_for_a_running_job() {
+        let cpu_pool = CpuPool::new().expect("threads");
+        let ordinary = RateLimitKey::from(Client::Organization(OrgId::from_ulid(1)));
+        let urgent = RateLimitKey { is_urgent: true, ..ordinary };
+
+        let (send, receive) = std::sync::mpsc::channel();
+        let (received, _) = tokio::join!(
+            cpu_pool.run_unmetered(ordinary, move || receive.recv_timeout(Duration::from_secs(60))),
+            cpu_pool.run_unmetered(urgent, move || send.send(())),
+        );
+        assert_eq!(received.expect("no panic"), Ok(()));
+    }
 
     #[tokio::test]
     async fn work_delays_only_its_own_client() {
