@@ -79,7 +79,8 @@ impl Parameters {
             .append_pair("code_challenge", &self.challenge)
             .append_pair("state", self.state.as_deref().unwrap_or_default())
             .append_pair("scope", &self.scope.join(" "))
-            .append_pair("resource", &self.resource.id.to_string());
+            .append_pair("resource", &self.resource.id.to_string())
+            .append_pair("identifier", &self.resource.identifier);
         text.finish().into_bytes()
     }
 }
