@@ -38,6 +38,8 @@ pub(super) struct Observation {
     pub(super) cause: Cause,
     /// The evaluation error without which the outcome would differ.
     pub(super) error: Option<Arc<EvaluationError>>,
+    /// The errors of the other rules that match through one, such as a budget that is charged.
+    pub(super) other_errors: Vec<Arc<EvaluationError>>,
     /// The rules that give the request this outcome without an error.
     pub(super) triggered: Vec<RuleRef>,
     /// The token, if one was issued.
@@ -96,6 +98,7 @@ impl Observation {
             outcome,
             cause: triggered.first().copied().or(rule).map_or(Cause::Default, Cause::Rule),
             error: own_error.filter(|_| triggered.is_empty()).or(failed_allow),
+            other_errors: explanation.result.other_errors.clone(),
             triggered,
             token: issued,
         })
@@ -141,6 +144,7 @@ impl Observation {
             outcome: Outcome::Denied,
             cause: Cause::Rejected(reason),
             error: None,
+            other_errors: Vec::new(),
             triggered: Vec::new(),
             token: None,
         }

@@ -115,6 +115,7 @@ impl<'a> Runner<'a> {
     fn run(&mut self, test: ResolvedTest) -> Result<TestResult, FieldError> {
         let mut requests = Requests::new(self.sandbox.clone());
 
+        let mut earlier_errors = Vec::new();
         for step in &test.before {
             let (attempt, observed) = self.perform(&mut requests, step)?;
             if observed.outcome != step.expect {
@@ -126,9 +127,18 @@ impl<'a> Runner<'a> {
                 let problem = format!("{which} {}", mismatch(step, &observed));
                 return Ok(self.result(test.name, step, &observed, Some(problem)));
             }
+            if observed.outcome == Outcome::Allowed {
+                earlier_errors.extend(observed.other_errors);
+            }
         }
 
-        let (_, observed) = self.perform(&mut requests, &test.own)?;
+        let (_, mut observed) = self.perform(&mut requests, &test.own)?;
+        // The budget may be spent only because it matched an earlier request through an error.
+        if let Some(error) =
+            earlier_errors.into_iter().find(|error| observed.cause == Cause::Rule(error.rule))
+        {
+            observed.error.get_or_insert(error);
+        }
         let problem = judge(&test, &observed);
         Ok(self.result(test.name, &test.own, &observed, problem))
     }

@@ -157,16 +157,25 @@ fn a_test_passes_through_an_evaluation_error_only_if_it_says_so() {
 policies:
   - name: Tiers
     rules: [{effect: allow, scopes: [vip], condition: \"agent.metadata.tier == '1'\"}]
+  - name: Orders
+    rules: [{effect: throttle, name: once, resources: [Store], tools: [list], per: agent, limit: 1,
+             window_seconds: 60, condition: call.arguments.limit % 2 == 1}]
 ";
+    let after_error = "resource: Store, tool: list, arguments: {limit: 1}, \
+                       before: [{arguments: {limit: 1.5}}], expect: throttled";
     let malformed = "resource: Store, tool: list, arguments: {limit: many}, expect: denied";
     let too_many = "resource: Store, tool: list, arguments: {limit: 101}, expect: denied";
     let also_intern =
         format!("{REFUND}, arguments: {{cents: many}}, agent: intern, expect: denied");
     let failed_allow = "agent: intern, source: agent, scope: [vip], expect: denied";
 
-    for (fields, passes_without_flag) in
-        [(malformed, false), (too_many, true), (&also_intern, true), (failed_allow, false)]
-    {
+    for (fields, passes_without_flag) in [
+        (malformed, false),
+        (too_many, true),
+        (&also_intern, true),
+        (failed_allow, false),
+        (after_error, false),
+    ] {
         let section = tests(&[fields, &format!("{fields}, error: true")]);
         let report = check(&[STORE, rules, &section], &["--output", "json"]).expect(1).json();
         assert_eq!(report["tests"][0]["passed"], passes_without_flag, "{fields}: {report:#}");
