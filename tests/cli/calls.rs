@@ -135,7 +135,8 @@ async fn a_test_token_or_another_organizations_never_vouches_for_itself() {
         by_variable.env("AUTHRAI_URL", url).env("AUTHRAI_ORGANIZATION", &organization);
         let mut by_issuer = authrai(&words);
         by_issuer.env("AUTHRAI_ISSUER", &issuer);
-        for command in [shop.admin.command(&words), by_variable, by_issuer] {
+        let verify = shop.admin.command(&["token", "verify", token, "--resource", PAY]);
+        for command in [shop.admin.command(&words), by_variable, by_issuer, verify] {
             let output = output_of(command).await;
             assert_eq!(output.status.success(), *is_ours, "{output:?}");
         }

@@ -40,6 +40,13 @@ pub async fn complete(flags: &ArgMatches, body: &mut Value) -> Result<(), Failur
     Ok(())
 }
 
+/// Whether the environment or a login names an organization.
+pub fn is_configured(flags: &ArgMatches) -> bool {
+    variable(ORGANIZATION).is_some()
+        || of_issuer(flags).is_some()
+        || Access::of(flags, false).is_ok_and(|access| access.key().is_ok())
+}
+
 struct Tenant {
     organization: String,
     environment: String,

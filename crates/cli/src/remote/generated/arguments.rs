@@ -36,7 +36,7 @@ struct Input<'a> {
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
 
 /// The two flags of a target. The first must resolve, and the second can be any string.
-const RESOURCE: &str = "resource";
+pub(super) const RESOURCE: &str = "resource";
 const TARGET_SERVICE: &str = "target-service";
 
 impl Input<'_> {

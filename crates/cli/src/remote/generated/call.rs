@@ -54,7 +54,11 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     if let Some(mistake) = mistake(operation, &request) {
         return Err(Failure::new(Exit::Usage, mistake));
     }
-    if operation.id == "consumeToken" {
+    // A resource belongs to one tenant, although another can register the same URL.
+    let verifies_for_resource = operation.id == "verifyToken"
+        && matches!(flags.try_contains_id(arguments::RESOURCE), Ok(true))
+        && tenant::is_configured(flags);
+    if operation.id == "consumeToken" || verifies_for_resource {
         tenant::complete(flags, request.body.get_or_insert_default()).await?;
     }
 
