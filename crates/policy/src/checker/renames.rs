@@ -20,7 +20,7 @@ use super::{
     shift::{Change, Shift},
     successors::{self, Succession},
     task::{Duty, Task},
-    typing::{self, Fault, FaultKind, Outcome},
+    typing::{self, Fault, Outcome, Typed},
 };
 use crate::condition::{Matcher, Test};
 
@@ -73,11 +73,12 @@ struct Renames<'r, 'a> {
     report: &'r mut Report,
 }
 
-impl<'a> Renames<'_, 'a> {
+impl Renames<'_, '_> {
     fn check(&mut self, tasks: &[Task<'_>]) -> Result<(), OverBudget> {
         let successions = successors::of_tools(self.resource, self.budget)?;
-        let extended = self.extended_tools()?;
-        if successions.is_empty() && extended.is_empty() {
+        let kept = self.resource.tools.iter().filter_map(|tool| tool.old.zip(tool.new));
+        let redeclared: Vec<_> = kept.filter(|(old, new)| old.signature != new.signature).collect();
+        if successions.is_empty() && redeclared.is_empty() {
             return Ok(());
         }
 
@@ -93,24 +94,11 @@ impl<'a> Renames<'_, 'a> {
             for succession in &successions {
                 self.check_tool(task, succession)?;
             }
-            for (old, new) in &extended {
+            for (old, new) in &redeclared {
                 self.check_arguments(task, old, new)?;
             }
         }
         Ok(())
-    }
-
-    /// Returns the tools that gain an argument or an enum value, before and after the change.
-    fn extended_tools(&mut self) -> Result<Vec<(&'a Tool, &'a Tool)>, OverBudget> {
-        let mut extended = Vec::new();
-        for (old, new) in self.resource.tools.iter().filter_map(|tool| tool.old.zip(tool.new)) {
-            if let (Some(before), Some(after)) = (&old.signature, &new.signature)
-                && successors::declares_more(before.arguments(), after.arguments(), self.budget)?
-            {
-                extended.push((old, new));
-            }
-        }
-        Ok(extended)
     }
 
     fn check_tool(
@@ -190,57 +178,49 @@ impl<'a> Renames<'_, 'a> {
         if !self.restricts(task.rule, old)? || !self.restricts(task.rule, new)? {
             return Ok(());
         }
-        let Some(fault) = self.new_fault(task.rule, old, new)? else { return Ok(()) };
 
-        let (level, fix) = if new.hidden {
-            (Level::Warning, "Update the rule before you unhide the tool.")
-        } else {
-            let fix = "If it was renamed, update the rule in the same apply. Otherwise, apply the \
-                       removal on its own first.";
-            (Level::Error, fix)
-        };
-        let message = format!(
-            "The tool {:?} of {:?} loses what {} checks: {}. {fix}",
-            new.name,
-            self.resource.name(),
-            the_rule(task),
-            fault.problem,
-        );
-        let field = format!("{}.input_schema", self.resource.field_of(&new.name));
-        self.add(level, task, field, message);
-        Ok(())
-    }
-
-    /// Returns a use of an argument that fits `old`, but not `new`.
-    fn new_fault<'t>(
-        &mut self,
-        rule: &Rule,
-        old: &'t Tool,
-        new: &'t Tool,
-    ) -> Result<Option<Fault<'t>>, OverBudget> {
-        for (field, text) in relevant_expressions(rule) {
+        for (field, text) in relevant_expressions(task.rule) {
             let outline = self.outlines.get(text, self.budget)?;
             self.budget.spend(2 * outline.size * TERM_STEPS)?;
             let [before, after] =
                 [old, new].map(|tool| typing::check(outline, field == "cost", tool));
             self.budget.spend(before.extra_steps + after.extra_steps)?;
 
-            let passed: BTreeSet<_> = before.passed().collect();
-            // The rule already knows the new name if it finds one that it did not find before.
-            if after.passed().any(|site| !passed.contains(&site)) {
-                continue;
-            }
-
-            for (site, outcome) in after.outcomes {
-                if let Outcome::Fault(fault) = outcome
-                    && fault.kind != FaultKind::Optional
-                    && passed.contains(&site)
-                {
-                    return Ok(Some(fault));
-                }
+            if let Some(fault) = new_fault(&before, &after)
+                && successors::has_new_argument(old, new, self.budget)?
+            {
+                let (level, fix) = if new.hidden {
+                    (Level::Warning, "Update the rule before you unhide the tool.")
+                } else {
+                    let fix = "If it was renamed, update the rule in the same apply. Otherwise, \
+                               apply the removal on its own first.";
+                    (Level::Error, fix)
+                };
+                self.add_loss(level, task, new, &format!("{}. {fix}", fault.problem));
+            } else if let Some(path) = newly_optional(&before, &after) {
+                let loss = format!(
+                    "{path} is no longer required or defaulted, so has() is false for calls that \
+                     omit it. Declare its default, or make the rule cover those calls."
+                );
+                self.add_loss(Level::Warning, task, new, &loss);
             }
         }
-        Ok(None)
+        Ok(())
+    }
+
+    fn add_loss(&mut self, level: Level, task: &Task<'_>, tool: &Tool, loss: &str) {
+        let message = format!(
+            "The tool {:?} of {:?} loses what {} checks: {loss}",
+            tool.name,
+            self.resource.name(),
+            the_rule(task),
+        );
+        self.add(
+            level,
+            task,
+            format!("{}.input_schema", self.resource.field_of(&tool.name)),
+            message,
+        );
     }
 
     fn add(&mut self, level: Level, task: &Task<'_>, field: String, message: String) {
@@ -254,6 +234,26 @@ impl<'a> Renames<'_, 'a> {
             message,
         });
     }
+}
+
+/// Returns a use of an argument that fit the tool before, and no longer does.
+fn new_fault<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t Fault<'a>> {
+    let passed: BTreeSet<_> = before.passed().collect();
+    // The rule already knows the new name if it finds one that it did not find before.
+    if after.passed().any(|site| !passed.contains(&site)) {
+        return None;
+    }
+
+    after.outcomes.iter().find_map(|(site, outcome)| match outcome {
+        Outcome::Fault(fault) if passed.contains(site) => Some(fault),
+        Outcome::Fault(_) | Outcome::Pass | Outcome::Undecided => None,
+    })
+}
+
+/// Returns a tested argument that valid calls always had before, and can now lack.
+fn newly_optional<'t>(before: &Typed<'_>, after: &'t Typed<'_>) -> Option<&'t String> {
+    let optional = after.tested.iter().filter(|(_, is_optional)| **is_optional);
+    optional.map(|(path, _)| path).find(|path| before.tested.get(*path) == Some(&false))
 }
 
 fn the_rule(task: &Task<'_>) -> String {

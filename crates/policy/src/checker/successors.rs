@@ -82,7 +82,12 @@ fn argument_names(tool: &Tool) -> impl Iterator<Item = &str> {
 }
 
 /// Whether `new` declares a name or an enum value, at any depth, that `old` does not.
-pub fn declares_more(
+pub fn has_new_argument(old: &Tool, new: &Tool, budget: &mut Budget) -> Result<bool, OverBudget> {
+    let (Some(old), Some(new)) = (&old.signature, &new.signature) else { return Ok(false) };
+    declares_more(old.arguments(), new.arguments(), budget)
+}
+
+fn declares_more(
     old: Property<'_>,
     new: Property<'_>,
     budget: &mut Budget,

@@ -105,3 +105,13 @@ fn one_tool_of_a_pattern_can_drop_an_argument_or_use_another_name_that_the_rule_
     let counted = push_with(&json!({"properties": {"count": {"type": "integer"}}}));
     assert_accepted(&mirrored(&either).check([replace_push(vec![counted])]));
 }
+
+#[test]
+fn losing_a_default_that_a_rule_relies_on_gets_a_warning() {
+    let forced = push_with(&json!({"properties": {"force": {"default": true}}}));
+    let tenant = mirrored(&on("git_push", FORCED)).with([replace_push(vec![forced])]);
+
+    let optional = push_with(&json!({"properties": {"force": {}}}));
+    assert_first(&tenant.check([replace_push(vec![optional])]), Level::Warning, "has() is false");
+    assert_eq!(tenant.check([replace_push(vec![push_as("git_push")])]), []);
+}

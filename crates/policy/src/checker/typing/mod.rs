@@ -86,6 +86,8 @@ pub struct Typed<'a> {
     pub outcomes: Vec<(Site, Outcome<'a>)>,
     /// Whether calls to the tool can reach a term that reads an argument.
     pub reads_arguments: bool,
+    /// The arguments that the expression tests for, and whether a valid call can leave each absent.
+    pub tested: BTreeMap<String, bool>,
     /// The work that does not depend on the expression's size alone, in steps.
     pub extra_steps: usize,
 }
@@ -105,7 +107,12 @@ pub fn check<'a>(outline: &Outline, is_cost: bool, tool: &'a Tool) -> Typed<'a> 
         outline,
         items: BTreeMap::new(),
         assumptions: Vec::new(),
-        typed: Typed { outcomes: Vec::new(), reads_arguments: false, extra_steps: 0 },
+        typed: Typed {
+            outcomes: Vec::new(),
+            reads_arguments: false,
+            tested: BTreeMap::new(),
+            extra_steps: 0,
+        },
     };
     if is_cost {
         typer.cost(&outline.root);
@@ -320,8 +327,12 @@ impl<'t, 'a> Typer<'t, 'a> {
     /// Types `term`, which reads or tests the member `name` of `object`, which is typed as `parent`.
     fn member(&mut self, term: &Term, object: &Term, parent: Value<'a>, name: &str) -> Value<'a> {
         let Value { ty, declaration } = parent;
-        if let Some(declaration) = declaration {
-            self.check_default(term, object, name, declaration.member(name));
+        let property = declaration.unwrap_or_else(Property::undeclared).member(name);
+        self.check_default(term, object, name, property);
+
+        let is_optional = !property.is_required() && property.default().is_none();
+        if term.tested_member().is_some() && ty.may_have(name) {
+            self.typed.tested.insert(format!("{object}{}", Selection(name)), is_optional);
         }
 
         let declared = match ty {
@@ -338,11 +349,10 @@ impl<'t, 'a> Typer<'t, 'a> {
             }
         };
 
-        let Some(property) = declared.get(name) else {
+        if declared.get(name).is_none() {
             return self.undeclared(term, object, declared, name).into();
-        };
+        }
         self.accept(term, Check::Operands, &[]);
-        let is_optional = !property.is_required() && property.default().is_none();
         if is_optional && !self.is_guarded(term, object, name) {
             self.report_optional(term, object, name);
         }

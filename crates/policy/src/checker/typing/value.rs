@@ -102,6 +102,14 @@ impl<'a> Ty<'a> {
         matches!(self, Self::Skipped | Self::Undeclared | Self::Dyn)
     }
 
+    /// Whether an argument of this type can have the member `name`.
+    pub fn may_have(&self, name: &str) -> bool {
+        match self {
+            Self::Object(object) => object.is_open() || object.get(name).is_some(),
+            _ => matches!(self, Self::Undeclared | Self::Dyn),
+        }
+    }
+
     /// Returns the type of a value that is either of the two, or `None` if they are unrelated.
     /// Values can be compared exactly if their types can be joined.
     pub fn join(&self, other: &Self) -> Option<Self> {
