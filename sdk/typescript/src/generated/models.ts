@@ -514,54 +514,54 @@ export interface components {
          */
         AllowRule: {
             /** @description The agent IDs or names to match. */
-            agents?: components["schemas"]["Patterns"] | null;
+            agents?: components["schemas"]["Patterns"];
             /**
              * @description A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
              *     call rule, it also sees `call.tool` and `call.arguments`.
              */
-            condition?: string | null;
+            condition?: string;
             /** @enum {string} */
             effect: "allow";
             /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"] | null;
+            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
              *     `allow`.
              */
-            groups?: components["schemas"]["Patterns"] | null;
+            groups?: components["schemas"]["Patterns"];
             /** @description Only for `allow`: the maximum token lifetime, in seconds. */
-            max_ttl?: number | null;
+            max_ttl?: number;
             /** @description Shown to a caller whom the rule denies or throttles. */
-            message?: string | null;
+            message?: string;
             /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"] | null;
+            model_names?: components["schemas"]["Patterns"];
             /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"] | null;
+            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
-            owners?: components["schemas"]["Patterns"] | null;
+            owners?: components["schemas"]["Patterns"];
             /**
              * @description The registered resources to match, by name or ID, without wildcards. The rule follows
              *     them when they are renamed or moved, and responses show their current names. A token
              *     request for `any` overlaps every resource, but no list covers it.
              */
-            resources?: components["schemas"]["Patterns"] | null;
+            resources?: components["schemas"]["Patterns"];
             /**
              * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
              *     scope. Other rules match if they overlap any requested scope.
              */
-            scopes?: components["schemas"]["ScopePatterns"] | null;
+            scopes?: components["schemas"]["ScopePatterns"];
             /**
              * @description If true, matches only requests signed by the agent. If false, matches only unsigned
              *     requests.
              */
-            signed?: boolean | null;
+            signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
              *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
-            target_services?: components["schemas"]["Patterns"] | null;
+            target_services?: components["schemas"]["Patterns"];
         };
         /** @description The groups whose members can use a resource. */
         AllowedGroups: {
@@ -813,7 +813,8 @@ export interface components {
             rule: number;
             /**
              * @description Whether the agent has changed since the token was requested, in these or any other fields
-             *     that policies can use, or an approved request has lost a review that it needs. A stale
+             *     that policies can use, or the called tool has another `input_schema` or other `units`, or an
+             *     approved request has lost a review that it needs. A stale
              *     approval is void: make the request again.
              */
             stale: boolean;
@@ -1217,19 +1218,20 @@ export interface components {
              * @description Whether a local person counts as independent of whoever issued their sign-in link, who
              *     could have used it. Defaults to false.
              */
-            allow_local?: boolean | null;
+            allow_local?: boolean;
             /** @description The number of reviewers required. Defaults to 1. */
-            count?: number | null;
+            count?: number;
             /**
              * @description Each reviewer must be a person in one of these groups, and needs no role if their identity
              *     provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
              */
-            groups?: components["schemas"]["GroupNames"] | null;
+            groups?: components["schemas"]["GroupNames"];
             /**
              * @description Requires approval by the person the agent is acting for. If there is no such person, the
              *     rule denies the request.
+             * @enum {boolean}
              */
-            subject?: true | null;
+            subject?: true;
         };
         ArgumentNames: string[];
         Arguments: {
@@ -2833,64 +2835,64 @@ export interface components {
          */
         DenyRule: {
             /** @description The agent IDs or names to match. */
-            agents?: components["schemas"]["Patterns"] | null;
+            agents?: components["schemas"]["Patterns"];
             /**
              * @description A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
              *     call rule, it also sees `call.tool` and `call.arguments`.
              */
-            condition?: string | null;
+            condition?: string;
             /** @enum {string} */
             effect: "deny";
             /**
              * @description Only for call rules: skips the tools that their resource lists under these scopes. With
              *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
              */
-            except_scopes?: components["schemas"]["ScopePatterns"] | null;
+            except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
-            except_tools?: components["schemas"]["ToolPatterns"] | null;
+            except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"] | null;
+            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
              *     `allow`.
              */
-            groups?: components["schemas"]["Patterns"] | null;
+            groups?: components["schemas"]["Patterns"];
             /** @description Shown to a caller whom the rule denies or throttles. */
-            message?: string | null;
+            message?: string;
             /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"] | null;
+            model_names?: components["schemas"]["Patterns"];
             /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"] | null;
+            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
-            owners?: components["schemas"]["Patterns"] | null;
+            owners?: components["schemas"]["Patterns"];
             /**
              * @description The registered resources to match, by name or ID, without wildcards. The rule follows
              *     them when they are renamed or moved, and responses show their current names. A token
              *     request for `any` overlaps every resource, but no list covers it.
              */
-            resources?: components["schemas"]["Patterns"] | null;
+            resources?: components["schemas"]["Patterns"];
             /**
              * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
              *     scope. Other rules match if they overlap any requested scope.
              */
-            scopes?: components["schemas"]["ScopePatterns"] | null;
+            scopes?: components["schemas"]["ScopePatterns"];
             /**
              * @description If true, matches only requests signed by the agent. If false, matches only unsigned
              *     requests.
              */
-            signed?: boolean | null;
+            signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
              *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
-            target_services?: components["schemas"]["Patterns"] | null;
+            target_services?: components["schemas"]["Patterns"];
             /**
              * @description The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
              *     they cannot `allow`, and priority does not apply to them.
              */
-            tools?: components["schemas"]["ToolPatterns"] | null;
+            tools?: components["schemas"]["ToolPatterns"];
         };
         /** @description A scope defined by a resource. */
         DescribedScopeData: {
@@ -5545,76 +5547,76 @@ export interface components {
          */
         RequireApprovalRule: {
             /** @description The agent IDs or names to match. */
-            agents?: components["schemas"]["Patterns"] | null;
+            agents?: components["schemas"]["Patterns"];
             /**
              * @description Only for `require_approval`: how long until an approval expires, in seconds. Defaults to
              *     3600.
              */
-            approval_ttl?: number | null;
+            approval_ttl?: number;
             /** @description Only for `require_approval`: who must approve. Defaults to one reviewer. */
-            approvers?: components["schemas"]["Approvers"] | null;
+            approvers?: components["schemas"]["Approvers"];
             /**
              * @description A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
              *     call rule, it also sees `call.tool` and `call.arguments`.
              */
-            condition?: string | null;
+            condition?: string;
             /** @enum {string} */
             effect: "require_approval";
             /**
              * @description Only for call rules: skips the tools that their resource lists under these scopes. With
              *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
              */
-            except_scopes?: components["schemas"]["ScopePatterns"] | null;
+            except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
-            except_tools?: components["schemas"]["ToolPatterns"] | null;
+            except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"] | null;
+            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
              *     `allow`.
              */
-            groups?: components["schemas"]["Patterns"] | null;
+            groups?: components["schemas"]["Patterns"];
             /** @description Shown to a caller whom the rule denies or throttles. */
-            message?: string | null;
+            message?: string;
             /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"] | null;
+            model_names?: components["schemas"]["Patterns"];
             /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"] | null;
+            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
-            owners?: components["schemas"]["Patterns"] | null;
+            owners?: components["schemas"]["Patterns"];
             /**
              * @description The registered resources to match, by name or ID, without wildcards. The rule follows
              *     them when they are renamed or moved, and responses show their current names. A token
              *     request for `any` overlaps every resource, but no list covers it.
              */
-            resources?: components["schemas"]["Patterns"] | null;
+            resources?: components["schemas"]["Patterns"];
             /**
              * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
              *     scope. Other rules match if they overlap any requested scope.
              */
-            scopes?: components["schemas"]["ScopePatterns"] | null;
+            scopes?: components["schemas"]["ScopePatterns"];
             /**
              * @description If true, matches only requests signed by the agent. If false, matches only unsigned
              *     requests.
              */
-            signed?: boolean | null;
+            signed?: boolean;
             /**
              * @description Only for `require_approval`: whether the token is single-use, regardless of the request.
              *     Defaults to false.
              */
-            single_use?: boolean | null;
+            single_use?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
              *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
-            target_services?: components["schemas"]["Patterns"] | null;
+            target_services?: components["schemas"]["Patterns"];
             /**
              * @description The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
              *     they cannot `allow`, and priority does not apply to them.
              */
-            tools?: components["schemas"]["ToolPatterns"] | null;
+            tools?: components["schemas"]["ToolPatterns"];
         };
         RequiredClaims: {
             [key: string]: string | number | boolean;
@@ -6627,87 +6629,87 @@ export interface components {
          */
         ThrottleRule: {
             /** @description The agent IDs or names to match. */
-            agents?: components["schemas"]["Patterns"] | null;
+            agents?: components["schemas"]["Patterns"];
             /**
              * @description A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
              *     call rule, it also sees `call.tool` and `call.arguments`.
              */
-            condition?: string | null;
+            condition?: string;
             /**
              * @description Only for `throttle` in a call rule: what a call costs, as a CEL expression. A call is
              *     denied unless it yields a non-negative integer. Defaults to 1.
              */
-            cost?: string | null;
+            cost?: string;
             /** @enum {string} */
             effect: "throttle";
             /**
              * @description Only for call rules: skips the tools that their resource lists under these scopes. With
              *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
              */
-            except_scopes?: components["schemas"]["ScopePatterns"] | null;
+            except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
-            except_tools?: components["schemas"]["ToolPatterns"] | null;
+            except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"] | null;
+            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
              *     `allow`.
              */
-            groups?: components["schemas"]["Patterns"] | null;
+            groups?: components["schemas"]["Patterns"];
             /** @description Only for `throttle`: the maximum number of tokens, or total cost of calls, per window. */
-            limit: number | null;
+            limit: number;
             /** @description Shown to a caller whom the rule denies or throttles. */
-            message?: string | null;
+            message?: string;
             /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"] | null;
+            model_names?: components["schemas"]["Patterns"];
             /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"] | null;
+            model_providers?: components["schemas"]["Patterns"];
             /**
              * @description Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
              *     in a call rule.
              */
-            name?: string | null;
+            name?: string;
             /** @description The agent owners to match. */
-            owners?: components["schemas"]["Patterns"] | null;
+            owners?: components["schemas"]["Patterns"];
             /**
              * @description Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
              *     across all agents. With `person`, requests without a person are counted per agent.
              *     Defaults to `agent`, but is required in a call rule.
              */
-            per?: components["schemas"]["Per"] | null;
+            per?: components["schemas"]["Per"];
             /**
              * @description The registered resources to match, by name or ID, without wildcards. The rule follows
              *     them when they are renamed or moved, and responses show their current names. A token
              *     request for `any` overlaps every resource, but no list covers it.
              */
-            resources?: components["schemas"]["Patterns"] | null;
+            resources?: components["schemas"]["Patterns"];
             /**
              * @description Only for token rules: the scopes to match. An `allow` rule must cover every requested
              *     scope. Other rules match if they overlap any requested scope.
              */
-            scopes?: components["schemas"]["ScopePatterns"] | null;
+            scopes?: components["schemas"]["ScopePatterns"];
             /**
              * @description If true, matches only requests signed by the agent. If false, matches only unsigned
              *     requests.
              */
-            signed?: boolean | null;
+            signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
              *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
-            target_services?: components["schemas"]["Patterns"] | null;
+            target_services?: components["schemas"]["Patterns"];
             /**
              * @description The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
              *     they cannot `allow`, and priority does not apply to them.
              */
-            tools?: components["schemas"]["ToolPatterns"] | null;
+            tools?: components["schemas"]["ToolPatterns"];
             /**
              * @description Only for `throttle`: the window length, in seconds. A window starts with its first
              *     token.
              */
-            window_seconds: number | null;
+            window_seconds: number;
         };
         /** @description A token's details, without the token itself. */
         Token: {

@@ -5529,7 +5529,7 @@ class ThrottleRule(Model):
     never matches. If the person's groups are unknown, the rule matches unless it is an
     `allow`.
     """
-    limit: int | None
+    limit: int
     """Only for `throttle`: the maximum number of tokens, or total cost of calls, per window."""
     message: str | None = None
     """Shown to a caller whom the rule denies or throttles."""
@@ -5577,7 +5577,7 @@ class ThrottleRule(Model):
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
     """
-    window_seconds: int | None
+    window_seconds: int
     """
     Only for `throttle`: the window length, in seconds. A window starts with its first
     token.
@@ -6591,7 +6591,8 @@ class Approval(Model):
     stale: bool
     """
     Whether the agent has changed since the token was requested, in these or any other fields
-    that policies can use, or an approved request has lost a review that it needs. A stale
+    that policies can use, or the called tool has another `input_schema` or other `units`, or an
+    approved request has lost a review that it needs. A stale
     approval is void: make the request again.
     """
     status: ApprovalStatus

@@ -1226,49 +1226,49 @@ class AllowRule(TypedDict):
     sequence of characters.
     """
 
-    agents: NotRequired[Patterns | None]
+    agents: NotRequired[Patterns]
     """The agent IDs or names to match."""
-    condition: NotRequired[str | None]
+    condition: NotRequired[str]
     """
     A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["allow"]
-    frameworks: NotRequired[Patterns | None]
+    frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
-    groups: NotRequired[Patterns | None]
+    groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
     never matches. If the person's groups are unknown, the rule matches unless it is an
     `allow`.
     """
-    max_ttl: NotRequired[int | None]
+    max_ttl: NotRequired[int]
     """Only for `allow`: the maximum token lifetime, in seconds."""
-    message: NotRequired[str | None]
+    message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns | None]
+    model_names: NotRequired[Patterns]
     """The model names to match."""
-    model_providers: NotRequired[Patterns | None]
+    model_providers: NotRequired[Patterns]
     """The model providers to match."""
-    owners: NotRequired[Patterns | None]
+    owners: NotRequired[Patterns]
     """The agent owners to match."""
-    resources: NotRequired[Patterns | None]
+    resources: NotRequired[Patterns]
     """
     The registered resources to match, by name or ID, without wildcards. The rule follows
     them when they are renamed or moved, and responses show their current names. A token
     request for `any` overlaps every resource, but no list covers it.
     """
-    scopes: NotRequired[ScopePatterns | None]
+    scopes: NotRequired[ScopePatterns]
     """
     Only for token rules: the scopes to match. An `allow` rule must cover every requested
     scope. Other rules match if they overlap any requested scope.
     """
-    signed: NotRequired[bool | None]
+    signed: NotRequired[bool]
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
     """
-    target_services: NotRequired[Patterns | None]
+    target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
@@ -1297,19 +1297,19 @@ class Approvers(TypedDict):
     match a request, the approvers of each must approve.
     """
 
-    allow_local: NotRequired[bool | None]
+    allow_local: NotRequired[bool]
     """
     Whether a local person counts as independent of whoever issued their sign-in link, who
     could have used it. Defaults to false.
     """
-    count: NotRequired[int | None]
+    count: NotRequired[int]
     """The number of reviewers required. Defaults to 1."""
-    groups: NotRequired[GroupNames | None]
+    groups: NotRequired[GroupNames]
     """
     Each reviewer must be a person in one of these groups, and needs no role if their identity
     provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
     """
-    subject: NotRequired[Literal[True] | None]
+    subject: NotRequired[Literal[True]]
     """
     Requires approval by the person the agent is acting for. If there is no such person, the
     rule denies the request.
@@ -1725,60 +1725,60 @@ class DenyRule(TypedDict):
     sequence of characters.
     """
 
-    agents: NotRequired[Patterns | None]
+    agents: NotRequired[Patterns]
     """The agent IDs or names to match."""
-    condition: NotRequired[str | None]
+    condition: NotRequired[str]
     """
     A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["deny"]
-    except_scopes: NotRequired[ScopePatterns | None]
+    except_scopes: NotRequired[ScopePatterns]
     """
     Only for call rules: skips the tools that their resource lists under these scopes. With
     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
     """
-    except_tools: NotRequired[ToolPatterns | None]
+    except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
-    frameworks: NotRequired[Patterns | None]
+    frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
-    groups: NotRequired[Patterns | None]
+    groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
     never matches. If the person's groups are unknown, the rule matches unless it is an
     `allow`.
     """
-    message: NotRequired[str | None]
+    message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns | None]
+    model_names: NotRequired[Patterns]
     """The model names to match."""
-    model_providers: NotRequired[Patterns | None]
+    model_providers: NotRequired[Patterns]
     """The model providers to match."""
-    owners: NotRequired[Patterns | None]
+    owners: NotRequired[Patterns]
     """The agent owners to match."""
-    resources: NotRequired[Patterns | None]
+    resources: NotRequired[Patterns]
     """
     The registered resources to match, by name or ID, without wildcards. The rule follows
     them when they are renamed or moved, and responses show their current names. A token
     request for `any` overlaps every resource, but no list covers it.
     """
-    scopes: NotRequired[ScopePatterns | None]
+    scopes: NotRequired[ScopePatterns]
     """
     Only for token rules: the scopes to match. An `allow` rule must cover every requested
     scope. Other rules match if they overlap any requested scope.
     """
-    signed: NotRequired[bool | None]
+    signed: NotRequired[bool]
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
     """
-    target_services: NotRequired[Patterns | None]
+    target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
-    tools: NotRequired[ToolPatterns | None]
+    tools: NotRequired[ToolPatterns]
     """
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
@@ -2071,72 +2071,72 @@ class RequireApprovalRule(TypedDict):
     sequence of characters.
     """
 
-    agents: NotRequired[Patterns | None]
+    agents: NotRequired[Patterns]
     """The agent IDs or names to match."""
-    approval_ttl: NotRequired[int | None]
+    approval_ttl: NotRequired[int]
     """
     Only for `require_approval`: how long until an approval expires, in seconds. Defaults to
     3600.
     """
-    approvers: NotRequired[Approvers | None]
+    approvers: NotRequired[Approvers]
     """Only for `require_approval`: who must approve. Defaults to one reviewer."""
-    condition: NotRequired[str | None]
+    condition: NotRequired[str]
     """
     A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["require_approval"]
-    except_scopes: NotRequired[ScopePatterns | None]
+    except_scopes: NotRequired[ScopePatterns]
     """
     Only for call rules: skips the tools that their resource lists under these scopes. With
     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
     """
-    except_tools: NotRequired[ToolPatterns | None]
+    except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
-    frameworks: NotRequired[Patterns | None]
+    frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
-    groups: NotRequired[Patterns | None]
+    groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
     never matches. If the person's groups are unknown, the rule matches unless it is an
     `allow`.
     """
-    message: NotRequired[str | None]
+    message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns | None]
+    model_names: NotRequired[Patterns]
     """The model names to match."""
-    model_providers: NotRequired[Patterns | None]
+    model_providers: NotRequired[Patterns]
     """The model providers to match."""
-    owners: NotRequired[Patterns | None]
+    owners: NotRequired[Patterns]
     """The agent owners to match."""
-    resources: NotRequired[Patterns | None]
+    resources: NotRequired[Patterns]
     """
     The registered resources to match, by name or ID, without wildcards. The rule follows
     them when they are renamed or moved, and responses show their current names. A token
     request for `any` overlaps every resource, but no list covers it.
     """
-    scopes: NotRequired[ScopePatterns | None]
+    scopes: NotRequired[ScopePatterns]
     """
     Only for token rules: the scopes to match. An `allow` rule must cover every requested
     scope. Other rules match if they overlap any requested scope.
     """
-    signed: NotRequired[bool | None]
+    signed: NotRequired[bool]
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
     """
-    single_use: NotRequired[bool | None]
+    single_use: NotRequired[bool]
     """
     Only for `require_approval`: whether the token is single-use, regardless of the request.
     Defaults to false.
     """
-    target_services: NotRequired[Patterns | None]
+    target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
-    tools: NotRequired[ToolPatterns | None]
+    tools: NotRequired[ToolPatterns]
     """
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
@@ -2150,83 +2150,83 @@ class ThrottleRule(TypedDict):
     sequence of characters.
     """
 
-    agents: NotRequired[Patterns | None]
+    agents: NotRequired[Patterns]
     """The agent IDs or names to match."""
-    condition: NotRequired[str | None]
+    condition: NotRequired[str]
     """
     A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
     call rule, it also sees `call.tool` and `call.arguments`.
     """
-    cost: NotRequired[str | None]
+    cost: NotRequired[str]
     """
     Only for `throttle` in a call rule: what a call costs, as a CEL expression. A call is
     denied unless it yields a non-negative integer. Defaults to 1.
     """
     effect: Literal["throttle"]
-    except_scopes: NotRequired[ScopePatterns | None]
+    except_scopes: NotRequired[ScopePatterns]
     """
     Only for call rules: skips the tools that their resource lists under these scopes. With
     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
     """
-    except_tools: NotRequired[ToolPatterns | None]
+    except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to which the rule does not apply, in their exact case."""
-    frameworks: NotRequired[Patterns | None]
+    frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
-    groups: NotRequired[Patterns | None]
+    groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
     never matches. If the person's groups are unknown, the rule matches unless it is an
     `allow`.
     """
-    limit: int | None
+    limit: int
     """Only for `throttle`: the maximum number of tokens, or total cost of calls, per window."""
-    message: NotRequired[str | None]
+    message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns | None]
+    model_names: NotRequired[Patterns]
     """The model names to match."""
-    model_providers: NotRequired[Patterns | None]
+    model_providers: NotRequired[Patterns]
     """The model providers to match."""
-    name: NotRequired[str | None]
+    name: NotRequired[str]
     """
     Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
     in a call rule.
     """
-    owners: NotRequired[Patterns | None]
+    owners: NotRequired[Patterns]
     """The agent owners to match."""
-    per: NotRequired[Per | None]
+    per: NotRequired[Per]
     """
     Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
     across all agents. With `person`, requests without a person are counted per agent.
     Defaults to `agent`, but is required in a call rule.
     """
-    resources: NotRequired[Patterns | None]
+    resources: NotRequired[Patterns]
     """
     The registered resources to match, by name or ID, without wildcards. The rule follows
     them when they are renamed or moved, and responses show their current names. A token
     request for `any` overlaps every resource, but no list covers it.
     """
-    scopes: NotRequired[ScopePatterns | None]
+    scopes: NotRequired[ScopePatterns]
     """
     Only for token rules: the scopes to match. An `allow` rule must cover every requested
     scope. Other rules match if they overlap any requested scope.
     """
-    signed: NotRequired[bool | None]
+    signed: NotRequired[bool]
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
     """
-    target_services: NotRequired[Patterns | None]
+    target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
-    tools: NotRequired[ToolPatterns | None]
+    tools: NotRequired[ToolPatterns]
     """
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
     """
-    window_seconds: int | None
+    window_seconds: int
     """
     Only for `throttle`: the window length, in seconds. A window starts with its first
     token.
