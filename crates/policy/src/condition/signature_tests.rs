@@ -94,6 +94,7 @@ fn a_default_that_the_signature_cannot_keep_is_an_error_rather_than_absent() {
     for (options, expected) in [
         (json!({"properties": {"force": {"default": "x".repeat(600)}}}), None),
         (crowded, None),
+        (json!({"allOf": [{"properties": {"force": {"default": false}}}, forced]}), None),
         (wide, None),
         (json!({"anyOf": [forced, plain]}), None),
         (json!({"anyOf": [forced, {"type": "string"}]}), None),

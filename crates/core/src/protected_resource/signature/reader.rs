@@ -21,8 +21,10 @@ use crate::limits;
 
 /// The steps that every schema gets. They are few, because one request can have thousands of schemas.
 const BASE_STEPS: usize = 64;
-/// The additional steps per JSON value in the schema. References let a value count several times.
+/// The additional steps per JSON value in the schema.
 const STEPS_PER_VALUE: usize = 16;
+/// The additional steps per reference, which is enough to read a model of a dozen fields again.
+const STEPS_PER_REFERENCE: usize = 128;
 /// Maximum nesting of the references and combinations that describe one value.
 const NESTING_MAX: usize = 32;
 
@@ -79,7 +81,8 @@ impl<'a> Reader<'a> {
             let found = self.defaults.find([source]);
             Shape {
                 default: found.own.then_some(DeclaredDefault::Unknown(())),
-                has_unlisted_defaults: found.nested,
+                // A misspelled member cannot be found here, so its absence must not decide a rule.
+                has_unlisted_defaults: found.nested || self.allowance == 0,
                 ..Shape::of(Types::ALL)
             }
         })
@@ -146,9 +149,12 @@ impl<'a> Reader<'a> {
             return Some(own);
         }
 
+        // A default beside a reference overrides that of its target.
+        let own_default = own.default.clone();
         let mut shapes = vec![own];
         shapes.extend(self.each(&others, nesting)?);
-        Some(Shape::all_of(shapes))
+        let shape = Shape::all_of(shapes);
+        Some(Shape { default: own_default.or(shape.default), ..shape })
     }
 
     /// Resolves a JSON Pointer into the schema, unless it leads back to where it came from.
@@ -273,5 +279,6 @@ fn subschemas(value: &Value, trail: usize) -> impl Iterator<Item = Source<'_>> {
 
 /// Returns the steps that one value of the schema pays for. A long default costs more to read.
 fn steps_for(value: &Value) -> usize {
-    STEPS_PER_VALUE + value.as_str().map_or(0, str::len) / 2
+    let reference = if value["$ref"].is_string() { STEPS_PER_REFERENCE } else { 0 };
+    STEPS_PER_VALUE + reference + value.as_str().map_or(0, str::len) / 2
 }

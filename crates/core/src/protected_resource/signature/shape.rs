@@ -138,14 +138,19 @@ impl<'a> Shape<'a> {
         self.properties.values().chain(&self.item)
     }
 
-    /// Combines shapes that all apply. The first default and the first enum win.
+    /// Combines shapes that all apply. The first enum wins.
     pub fn all_of(shapes: Vec<Self>) -> Self {
         let mut all = Self::of(Types::ALL);
         let mut properties: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let mut items = Vec::new();
         for shape in shapes {
             all.types = all.types.intersection(shape.types);
-            all.default = all.default.or(shape.default);
+            all.default = match (all.default, shape.default) {
+                (Some(earlier), Some(later)) if earlier != later => {
+                    Some(DeclaredDefault::Unknown(()))
+                }
+                (earlier, later) => earlier.or(later),
+            };
             all.has_unlisted_defaults |= shape.has_unlisted_defaults;
             all.allowed = all.allowed.or(shape.allowed);
             all.openness = all.openness.max(shape.openness);

@@ -182,13 +182,34 @@ fn a_schema_that_expands_exponentially_keeps_its_other_arguments() {
 }
 
 #[test]
-fn a_small_schema_cannot_expand_to_a_large_signature() {
+fn a_small_schema_is_not_expanded_beyond_what_it_pays_for() {
     let mut schema = json!({"$ref": "#/0", "6": {}});
     for level in 0..6 {
         let next = json!({"$ref": format!("#/{}", level + 1)});
         schema[level.to_string()] = json!({"properties": {"a": next, "b": next, "c": next}});
     }
-    assert!(signature(&schema).nodes.len() < schema.to_string().len() / 2);
+
+    let signature = signature(&schema);
+    let last = (0..6).fold(signature.arguments(), |parent, _| parent.member("c"));
+    assert_eq!(last.default(), Some(&DeclaredDefault::Unknown(())));
+}
+
+#[test]
+fn many_arguments_can_share_one_model() {
+    let optional = json!({"anyOf": [{"type": "string"}, {"type": "null"}], "default": null});
+    for (arguments, fields) in [(12, 20), (30, 12)] {
+        let model: Value =
+            (0..fields).map(|field| (format!("f{field}"), optional.clone())).collect();
+        let properties: Value = (0..arguments)
+            .map(|index| (format!("a{index}"), json!({"$ref": "#/$defs/Model"})))
+            .collect();
+
+        let signature = signature(
+            &json!({"properties": properties, "$defs": {"Model": {"properties": model}}}),
+        );
+        let strings = signature.nodes.iter().filter(|node| node.kind == Kind::String);
+        assert_eq!(strings.count(), arguments * fields);
+    }
 }
 
 #[test]
