@@ -54,6 +54,7 @@ async fn a_misspelled_name_or_an_empty_key_is_rejected_by_every_way_to_write_a_p
     for (broken, field, fix) in [
         (policy(&json!({"effect": "allow", "scopes": null})), "rules[0].scopes", "has no value"),
         (policy(&no_groups), "rules[0].approvers.groups", "has no value"),
+        (policy(&json!({"effect": "deny", "when": "true"})), "rules[0].when", "Use condition"),
         (any_resource, "rules[0].tools[0]", r#"Did you mean "git_commit"?"#),
         (stay_off_main("git_comit", "branch_name"), "rules[0].tools[0]", r#"mean "git_commit"?"#),
         (stay_off_main("git_commit", "branch"), "rules[0].condition", r#"mean "branch_name"?"#),

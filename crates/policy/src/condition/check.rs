@@ -116,7 +116,10 @@ impl Checker {
             Expr::List(list) => self.list(part.id, list, depth),
             Expr::Call(call) => self.call(part, call, depth),
             Expr::Comprehension(of) => self.comprehension(part.id, of, depth),
-            Expr::Map(_) => error(part.id, "map literals are not supported; use a list"),
+            Expr::Map(_) => error(
+                part.id,
+                "map literals are not supported; compare members, or test size(x) == 0",
+            ),
             Expr::Struct(_) => error(part.id, "message literals are not supported"),
             Expr::Unspecified => error(part.id, "is not a CEL expression"),
         }?;
@@ -419,7 +422,7 @@ fn failure(mut call: IdedExpr) -> Option<String> {
 fn too_expensive(steps: u64) -> String {
     format!(
         "can take {steps} steps, but the limit is {}; use fewer loops, shorter strings or smaller \
-         regular expressions, or split it into several rules",
+         regular expressions (`.+` and size() instead of `.{{1,99}}`), or split it into several rules",
         limits::CONDITION_STEPS_MAX
     )
 }
@@ -462,5 +465,10 @@ fn no_such_call(call: &CallExpr, operands: &[Shape]) -> String {
             call::MACROS.join(", ")
         );
     }
-    format!("`{name}` cannot be applied to {}", shapes.join(" and "))
+
+    let lists_values =
+        matches!(operands, [Shape::Bool, Shape::Text(_) | Shape::Int]) && name == "||";
+    let hint =
+        if lists_values { "; to compare with several values, write x in [a, b]" } else { "" };
+    format!("`{name}` cannot be applied to {}{hint}", shapes.join(" and "))
 }

@@ -11,6 +11,12 @@ pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
         return Some(r"a backslash starts an escape; use a raw string, as in r'\.env$'");
     }
 
+    if error.contains("token recognition error at: ''") {
+        return Some(
+            "this string has no closing quote; in YAML, quote a whole value that contains ` #`",
+        );
+    }
+
     // Every second piece is inside a string.
     let mut code = text.split(['\'', '"']).step_by(2).flat_map(str::split_whitespace);
     code.find_map(|word| match word.trim_start_matches('(').to_lowercase().as_str() {
@@ -22,8 +28,14 @@ pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
             Some("search with a method, as in text.contains('x') or text.matches('^x')")
         }
         word if is_grouped_number(word) => Some("write the number without separators, as in 10000"),
+        word if has_unit(word) => Some("write the number without a unit, as in 10 * 1024"),
         _ => None,
     })
+}
+
+fn has_unit(word: &str) -> bool {
+    let number = word.trim_start_matches(['$', '€']).trim_end_matches(char::is_alphabetic);
+    number != word && number.parse::<f64>().is_ok()
 }
 
 fn is_grouped_number(word: &str) -> bool {

@@ -19,10 +19,17 @@ const REPETITIONS_MAX: u32 = 1_000;
 ///
 /// A message naming the offending part of `text`.
 pub fn translate(text: &str) -> Result<String, String> {
-    let parsed = Parser::new()
-        .parse(text)
-        .map_err(|error| format!("this is not a valid regular expression: {}", error.kind()))?;
+    let parsed = Parser::new().parse(text).map_err(|error| describe(error.kind()))?;
     ast::visit(&parsed, Translator { text, copied: 0, translated: String::new() })
+}
+
+fn describe(error: &ast::ErrorKind) -> String {
+    let fix = match error {
+        ast::ErrorKind::RepetitionMissing => "; write .* for any text, or use endsWith",
+        ast::ErrorKind::UnsupportedLookAround => "; combine several matches with ! and &&",
+        _ => "",
+    };
+    format!("this is not a valid regular expression: {error}{fix}")
 }
 
 /// Copies the source from left to right, replacing some spans.

@@ -27,7 +27,7 @@ use super::{
     agent::CreateAgent,
     description, name,
     organization::settings::PatchSettings,
-    policy::CreatePolicy,
+    policy::{CreatePolicy, hints},
     resource::CreateResource,
     schema,
     trust::{CreateTrustedIssuer, identity::claims},
@@ -51,7 +51,7 @@ request_body! {
         /// The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources.
         #[schema(max_items = 1000)]
         optional policies: Vec<(CreatePolicy, ConfiguredPolicy)> as Vec<ConfiguredPolicy> =
-            entries(limits::POLICIES_PER_TENANT_MAX),
+            rules::array(0..=limits::POLICIES_PER_TENANT_MAX, hints::policy),
         /// The webhooks, matched by `id` or else by name.
         #[schema(max_items = 100)]
         optional webhooks: Vec<ConfiguredWebhook> as Vec<ConfiguredWebhook> =

@@ -3,6 +3,7 @@
 pub mod approvers;
 pub mod change;
 pub mod finding;
+pub(crate) mod hints;
 pub mod of_agent;
 pub mod references;
 pub mod replay;
@@ -16,7 +17,7 @@ use authrai_core::{
     limits,
     policy::{self, Effect},
 };
-use authrai_http::extract::{Checked, FromQuery, Parameters, fields, request_body, rules};
+use authrai_http::extract::{Checked, FromQuery, Parameters, request_body, rules};
 use authrai_policy::{Checker, RuleDraft, RuleError, ValidationCost};
 use serde::Serialize;
 use serde_json::Value;
@@ -253,7 +254,7 @@ impl Rule {
 }
 
 fn rule_list(value: Value) -> Checked<Vec<Rule>> {
-    rules::array(1..=limits::RULES_MAX, fields::object)(value)
+    rules::array(1..=limits::RULES_MAX, hints::rule)(value)
 }
 
 /// Returns what validating `rules` costs.
@@ -436,6 +437,7 @@ impl FromQuery for PolicyFilter {
 
 #[cfg(test)]
 mod tests {
+    use authrai_http::extract::fields;
     use serde_json::json;
 
     use super::*;

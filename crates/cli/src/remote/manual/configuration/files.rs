@@ -72,6 +72,13 @@ impl Files {
                 )));
             };
 
+            if sections.contains_key("rules") {
+                let place = source.place(document, "rules");
+                return Err(invalid(&format!(
+                    "{place}: this is a single policy. Make it an item of a `policies:` list"
+                )));
+            }
+
             for (section, value) in sections {
                 // A null section is not managed, so a file that was cut short prunes nothing.
                 if section == "$schema" || value.is_null() {

@@ -27,12 +27,16 @@ pub fn fix_for(line: &str, error: &str) -> Option<&'static str> {
         Some("this key appears twice. Merge the two, or start a new list item with -")
     } else if ["[*", ", *", "- *", ": *"].iter().any(|start| line.contains(start)) {
         Some("YAML reads a leading * as an alias. Put the pattern in quotes, as in \"*\"")
-    } else if value.contains(" ? ") && value.contains(": ") {
+    } else if error.contains("unknown escape") {
+        Some(r"YAML reads \ in double quotes as an escape. Double it, or use a >- block")
+    } else if error.contains("mapping values") && value.contains(": ") {
         Some(
             "YAML reads a colon followed by a space as a key. Put the whole value in double quotes",
         )
     } else if value.starts_with(['\'', '[']) && line.contains("condition:") {
         Some("YAML ends this value at its closing quote or bracket. Put all of it in double quotes")
+    } else if error.contains("mapping values") {
+        Some("this key is indented too far. Align it with the key above it")
     } else {
         None
     }
@@ -63,6 +67,9 @@ mod tests {
         for (line, fix) in [
             ("tools: [*]", "in quotes"),
             ("tools: [a, *_file]", "in quotes"),
+            ("message: Denied: ask us", "double quotes"),
+            ("  tools: [a]", "Align it"),
+            (r#"condition: "a.matches('\.env')""#, "Double it"),
             ("effect: allow", "appears twice"),
             ("cost: has(a.b) ? a.b : 1", "double quotes"),
             ("condition: 'dba' in person.groups", "double quotes"),
