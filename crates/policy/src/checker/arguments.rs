@@ -30,6 +30,8 @@ pub struct Expression<'r, 'a> {
     pub rule: &'r Rule,
     pub field: &'static str,
     pub outline: &'r Outline,
+    /// For a cost: the rule's condition, which may prove that an argument is present.
+    pub given: Option<&'r Outline>,
     pub coverage: &'r Coverage<'a>,
 }
 
@@ -59,9 +61,10 @@ impl<'a> Expression<'_, 'a> {
         let mut tallies: BTreeMap<Site, Tally<'_, 'a>> = BTreeMap::new();
         let mut without_schema = Vec::new();
         for group in &groups {
-            budget.spend(self.outline.size * TERM_STEPS)?;
+            let given_size = self.given.map_or(0, |condition| condition.size);
+            budget.spend(self.outline.size * (TERM_STEPS + given_size))?;
             let tool = group.members[0].tool;
-            let typed = typing::check(self.outline, self.field == "cost", tool);
+            let typed = typing::check(self.outline, self.field == "cost", self.given, tool);
             budget.spend(typed.extra_steps)?;
 
             if typed.reads_arguments && lacks_schema(group) {

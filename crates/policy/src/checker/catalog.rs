@@ -52,6 +52,11 @@ impl<'a> Catalog<'a> {
 
     /// Returns a warning if the selector matches nothing that exists.
     pub fn check(&mut self, selector: &Selector) -> Result<Option<Issue<'static>>, OverBudget> {
+        if selector.position.is_none() && selector.value.starts_with('!') {
+            let message = "! does not negate an entry of a list. Use a condition, such as \
+                           !('admins' in person.groups) or agent.owner != 'ops'.";
+            return Ok(Some(Issue::warning(&selector.field, message)));
+        }
         if !self.known.has_all(selector.kind) || self.knows(selector)? {
             return Ok(None);
         }
@@ -66,6 +71,8 @@ impl<'a> Catalog<'a> {
 
         if !is_pattern && value.contains('*') {
             advice += " Here, * is not a wildcard.";
+        } else if *kind == Kind::Scope && self.has_tool(value)? {
+            advice += " To select the tool with that name, use tools.";
         } else if advice.is_empty() {
             advice += " Correct it, unless that is yet to be added.";
         }
@@ -73,6 +80,12 @@ impl<'a> Catalog<'a> {
         let is_deliberate = *kind == Kind::Target && !self.resembles_resource(value)?;
         let level = if is_deliberate { Level::Note } else { Level::Warning };
         Ok(Some(Issue::new(level, field, message).at(*position)))
+    }
+
+    fn has_tool(&mut self, name: &str) -> Result<bool, OverBudget> {
+        let resources = self.state.resources.list(&self.tenant);
+        let tools = resources.flat_map(|resource| resource.tools.iter().flatten());
+        self.budget.any(1, tools.map(|tool| tool.name == name))
     }
 
     /// Whether an unregistered target, which tokens may well have, seems meant for a resource.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use cel::common::ast::operators as op;
 
-use super::issue::Issue;
+use super::{contradictions, issue::Issue};
 use crate::condition::{Form, Literal, Outline, Term};
 
 /// A part of the time, and the values that it takes.
@@ -25,14 +25,17 @@ static ACCESSORS: [Accessor; 6] = [
 
 /// Whether [`check`] can find anything in this text.
 pub fn is_relevant(text: &str) -> bool {
-    text.contains('*') || text.contains("now")
+    let has_strings = text.contains(['\'', '"']);
+    text.contains("now") || has_strings && text.contains(['*', '&', '|'])
 }
 
 /// Returns the warnings about one expression.
 pub fn check<'a>(field: &str, outline: &Outline) -> impl Iterator<Item = Issue<'a>> {
     outline.terms().filter_map(move |term| {
-        let message =
-            wildcard(term).or_else(|| impossible_time(term)).or_else(|| empty_period(term))?;
+        let message = wildcard(term)
+            .or_else(|| impossible_time(term))
+            .or_else(|| empty_period(term))
+            .or_else(|| contradictions::check(term))?;
         Some(Issue::warning(field, message).at(term.position))
     })
 }

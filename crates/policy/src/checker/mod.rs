@@ -10,6 +10,7 @@ mod arguments;
 mod budget;
 mod catalog;
 mod change;
+mod contradictions;
 mod coverage;
 mod escapes;
 mod finding;

@@ -50,15 +50,19 @@ pub fn check<'a>(
     }
     ToolNames { rule, coverage: &coverage, inventory, budget, issues }.check_lists()?;
 
+    // The condition comes before the cost.
+    let mut given = None;
     for (field, text) in relevant_expressions(rule) {
         let outline = outlines.get(text, budget)?;
         let mut names = ToolNames { rule, coverage: &coverage, inventory, budget, issues };
         names.check_expression(field, outline)?;
 
         if outline.reads_arguments() {
-            let expression = arguments::Expression { rule, field, outline, coverage: &coverage };
+            let expression =
+                arguments::Expression { rule, field, outline, given, coverage: &coverage };
             expression.check(inventory, budget, issues)?;
         }
+        given = Some(outline);
     }
     Ok(())
 }

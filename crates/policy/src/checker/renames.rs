@@ -183,7 +183,7 @@ impl Renames<'_, '_> {
             let outline = self.outlines.get(text, self.budget)?;
             self.budget.spend(2 * outline.size * TERM_STEPS)?;
             let [before, after] =
-                [old, new].map(|tool| typing::check(outline, field == "cost", tool));
+                [old, new].map(|tool| typing::check(outline, field == "cost", None, tool));
             self.budget.spend(before.extra_steps + after.extra_steps)?;
 
             if let Some(fault) = new_fault(&before, &after)

@@ -12,7 +12,7 @@ const WELL_TYPED: [&str; 41] = [
     "now.getHours('Asia/Tokyo') < 8 && now.getHours() >= 18",
     "has(agent.metadata.frozen)",
     "call.arguments.cents > 10000",
-    "call.arguments.cents > 99.5",
+    "call.arguments.cents > 99.0",
     "call.arguments.rate > 1",
     "call.arguments.rate <= 0.5 || call.arguments.rate == call.arguments.cents",
     "call.arguments.rate in [1, 2.5]",
@@ -72,6 +72,10 @@ fn a_well_typed_expression_is_accepted() {
         "call.arguments.extra.amount",
     ];
     assert_clean(&costs.map(costing));
+
+    let mut guarded = costing("call.arguments.body.fee");
+    guarded["condition"] = "has(call.arguments.body.fee)".into();
+    assert_clean(&[guarded]);
 }
 
 #[test]
@@ -131,6 +135,7 @@ fn selectors_that_match_something_are_accepted() {
             "has(call.arguments.cents) && call.arguments.cents > 5 || has(call.arguments.force)",
         ),
         json!({"target_services": ["https://api.stripe.com", "payments"]}),
+        json!({"condition": "'git.read' in request.scope && 'refunds' in request.scope"}),
         json!({"resources": [GIT], "scopes": ["git.*"]}),
         json!({"target_services": ["any", "HTTPS://*.example/*", "https://r1.example"]}),
         json!({"condition": "agent.name == 'mailer' && request.intent == ''"}),

@@ -45,6 +45,7 @@ impl<'t, 'a> Typer<'t, 'a> {
                 equality(left, right)
             }
             (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [left, right]) => {
+                self.check_fraction(left, right);
                 ordering(left, right)
             }
             (op::IN, [item, list]) => {
@@ -96,6 +97,19 @@ impl<'t, 'a> Typer<'t, 'a> {
                 ty
             }
             Err(Mismatch { problem, advice }) => self.reject(term, check, problem, advice),
+        }
+    }
+
+    /// Doubts `cents > 99.99`, whose limit is in another unit than its argument.
+    fn check_fraction(&mut self, left: &Operand<'t, 'a>, right: &Operand<'t, 'a>) {
+        let (argument, limit) = argument_first(left, right);
+        if let (Ty::Int, Form::Literal(Literal::Double(number))) = (argument.ty(), &limit.term.form)
+            && number.fract() != 0.0
+        {
+            let problem = format!("{} is an integer, but is compared with {number}", argument.term);
+            let fix =
+                Fix::Advice("Write a whole number in the argument's unit, such as cents.".into());
+            self.report(limit.term, Check::Use, FaultKind::Doubtful, problem, fix);
         }
     }
 

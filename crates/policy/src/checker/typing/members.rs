@@ -1,0 +1,185 @@
+//! Types the terms that read or test a member of an object.
+
+use authrai_core::protected_resource::{DeclaredDefault, ObjectType, Property};
+
+use super::{
+    Check, FaultKind, Fix, Typer, guards,
+    value::{Ty, Value},
+};
+use crate::{
+    checker::wording::letters,
+    condition::{Form, Selection, Term},
+};
+
+impl<'a> Typer<'_, 'a> {
+    /// Types `term`, which reads or tests the member `name` of `object`, which is typed as `parent`.
+    pub(super) fn member(
+        &mut self,
+        term: &Term,
+        object: &Term,
+        parent: Value<'a>,
+        name: &str,
+    ) -> Value<'a> {
+        let Value { ty, declaration } = parent;
+        let property = declaration.unwrap_or_else(Property::undeclared).member(name);
+        self.check_default(term, object, name, property);
+
+        let is_optional = !property.is_required() && property.default().is_none();
+        if term.tested_member().is_some() && ty.may_have(name) {
+            self.typed.tested.insert(format!("{object}{}", Selection(name)), is_optional);
+        }
+
+        let declared = match ty {
+            Ty::Object(declared) => declared,
+            Ty::Map => return Ty::String.into(),
+            Ty::Skipped | Ty::Undeclared | Ty::Dyn => {
+                self.accept(term, Check::Operands, &[&ty]);
+                return ty.into();
+            }
+            _ => {
+                let problem = format!("{object} is {ty}, so it has no member {name:?}");
+                let advice = member_advice(object, &ty, name);
+                return self.reject(term, Check::Operands, problem, advice).into();
+            }
+        };
+
+        if declared.get(name).is_none() {
+            return self.undeclared(term, object, declared, name).into();
+        }
+        self.accept(term, Check::Operands, &[]);
+        if is_optional && !self.is_guarded(term, object, name) {
+            self.report_optional(term, object, name);
+        }
+        property.into()
+    }
+
+    /// Reports a default that keeps `term` from doing what it seems to.
+    fn check_default(&mut self, term: &Term, object: &Term, name: &str, property: Property<'a>) {
+        let member = Selection(name);
+        let (problem, advice) = match property.default() {
+            Some(DeclaredDefault::Unknown(())) if !property.is_required() => (
+                format!(
+                    "{object}{member} may have a default that is too large or ambiguous to keep, \
+                     so calls that omit it cannot be evaluated"
+                ),
+                "Give it one small default in the input_schema, or make it required.",
+            ),
+            Some(DeclaredDefault::Known(_))
+                if term.tested_member().is_some() && !self.is_read(object, name) =>
+            {
+                (
+                    format!(
+                        "{object}{member} has a default, so it is present even if a call omits it"
+                    ),
+                    "Compare its value instead.",
+                )
+            }
+            Some(_) | None => return,
+        };
+        self.report(
+            term,
+            Check::Presence,
+            FaultKind::Optional,
+            problem,
+            Fix::Advice(advice.into()),
+        );
+    }
+
+    /// Whether the expression reads the member anywhere, rather than only testing for it.
+    fn is_read(&mut self, object: &Term, name: &str) -> bool {
+        self.typed.extra_steps += 4 * self.outline.size;
+        self.outline.terms().any(|term| {
+            matches!(&term.form, Form::Member(parent, read) if read == name && parent.is_same_path(object))
+        })
+    }
+
+    /// Whether `term` can be evaluated if the call omits the member.
+    fn is_guarded(&mut self, term: &Term, object: &Term, name: &str) -> bool {
+        self.typed.extra_steps += self.outline.size;
+        term.tested_member().is_some()
+            || self.assumptions.iter().any(|assumption| {
+                guards::proves_presence(*assumption, object, name, &self.tool.name)
+            })
+    }
+
+    fn report_optional(&mut self, term: &Term, object: &Term, name: &str) {
+        let test = match object.form {
+            Form::Arguments if !Selection(name).is_identifier() => {
+                format!("({name:?} in {object})")
+            }
+            _ => format!("has({term})"),
+        };
+        let (consequence, advice) = if self.is_cost {
+            ("are denied", format!("Give them a cost, as in {test} ? … : 1."))
+        } else {
+            let advice = format!(
+                "Write !{test} || … if they should match, or {test} && … if they should not."
+            );
+            ("cannot be evaluated and match the rule", advice)
+        };
+        let problem =
+            format!("{term} is optional and has no default, so calls that omit it {consequence}");
+        self.report(term, Check::Presence, FaultKind::Optional, problem, Fix::Advice(advice));
+    }
+
+    fn undeclared(
+        &mut self,
+        term: &Term,
+        object: &Term,
+        declared: ObjectType<'a>,
+        name: &str,
+    ) -> Ty<'a> {
+        let count = declared.properties().count();
+        if declared.is_open() && count == 0 {
+            self.accept(term, Check::Operands, &[&Ty::Undeclared]);
+            return Ty::Undeclared;
+        }
+
+        // Evaluation fails on another spelling of a name, even in an open object.
+        self.typed.extra_steps += 8 * count;
+        let wanted = letters(name);
+        let is_misspelled = declared
+            .properties()
+            .any(|(other, _)| letters(other) == wanted && edges(other) == edges(name));
+        let is_top_level = matches!(object.form, Form::Arguments);
+        let mut problem = if is_top_level {
+            format!("there is no argument {name:?}")
+        } else {
+            format!("{object} has no member {name:?}")
+        };
+
+        let (kind, ty) = if is_misspelled {
+            problem += " in this spelling";
+            (FaultKind::Fails, Ty::Skipped)
+        } else if declared.is_open() {
+            problem += ", although undeclared names are accepted";
+            (FaultKind::Doubtful, Ty::Undeclared)
+        } else if self.is_guarded(term, object, name) {
+            (FaultKind::Absent, Ty::Skipped)
+        } else {
+            (FaultKind::Fails, Ty::Skipped)
+        };
+        let fix = Fix::Name { given: name.to_owned(), object: declared, is_top_level };
+        self.report(term, Check::Operands, kind, problem, fix);
+        ty
+    }
+}
+
+/// Counts the `_` and `-` at each end of a name. Only inner ones are a matter of spelling.
+fn edges(name: &str) -> [usize; 2] {
+    let separators = ['_', '-'];
+    let trimmed = [name.trim_start_matches(separators), name.trim_end_matches(separators)];
+    trimmed.map(|rest| name.len() - rest.len())
+}
+
+fn member_advice(object: &Term, ty: &Ty<'_>, name: &str) -> String {
+    match ty {
+        Ty::String | Ty::List(_) if ["length", "len", "size", "count"].contains(&name) => {
+            format!("Use size({object}).")
+        }
+        Ty::List(_) => {
+            format!("Loop over it, as in {object}.exists(x, x{} == …).", Selection(name))
+        }
+        _ => format!("Use {object} itself."),
+    }
+}
