@@ -305,3 +305,25 @@ async fn warnings_are_part_of_the_plan_and_strict_never_exits_as_drift() {
     repository.run("plan -f . --strict").await.expect(65, "No changes");
     repository.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renaming_an_upstream_cannot_leave_behind_a_rule_from_outside_the_files() {
+    let repository = Repository::new().await;
+    let rule = json!({"effect": "deny", "resources": ["files"], "tools": ["query"]});
+    repository
+        .node
+        .api
+        .post("/v1/policies", &json!({"name": "Stop", "rules": [rule]}))
+        .await
+        .expect(201);
+
+    repository.edit("gateway.yaml", "  files:", "  store:");
+    repository.write(
+        "store.tools.yaml",
+        &format!("{OPERATIONS}  ping: {{route: GET /ping, scope: files.read}}\n"),
+    );
+    repository.edit("policies.yaml", "[files]", "[store]");
+    let apply = "apply -f gateway.yaml -f policies.yaml --yes";
+    repository.run(apply).await.expect(65, "not all of its rules");
+    repository.node.stop().await;
+}

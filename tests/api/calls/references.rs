@@ -101,7 +101,7 @@ async fn files_match_a_resource_by_id_then_name_then_identifier() {
     }
 
     let replaced = shop.api.post("/v1/configuration/plan", &files("Payments", PAY)).await;
-    assert!(replaced.expect(200)["warnings"].to_string().contains("no rule will name it"));
+    assert!(replaced.expect(200)["warnings"].to_string().contains("rules stop naming it"));
     shop.stop().await;
 }
 

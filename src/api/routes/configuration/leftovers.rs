@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_core::{
     State,
-    id::{ResourceId, Tenant},
-    policy::Effect,
+    id::{PolicyId, ResourceId, Tenant},
+    policy::{Effect, RuleRef},
     protected_resource::ProtectedResource,
 };
 use authrai_policy::Subject;
@@ -17,41 +17,65 @@ use authrai_wire::policy::finding::field_error;
 
 use super::{matching::managed_agents, planner::Planner};
 
+/// The most resources that are compared for one tool name.
+const NAMESAKES_MAX: usize = 32;
+
 pub(super) fn check(planner: &mut Planner, before: &State, after: &State) {
     check_copied_resources(planner, before, after);
     warn_about_abandoned_resources(planner, before, after);
     warn_about_unlisted_agents(planner, before, after);
 }
 
-/// Finds a new resource without rules that has the tools of an unlisted one with rules, as when a
+/// Finds a new resource that has the tools of an unlisted one, but not all its rules, as when a
 /// gateway's upstream is renamed.
 fn check_copied_resources(planner: &mut Planner, before: &State, after: &State) {
     let tenant = planner.tenant;
-    let named = named_by_rules(after, tenant);
+    let rules = rules_by_resource(after, tenant);
     let mut unlisted: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for old in named.iter().filter_map(|id| after.resources.get(id)) {
+    for old in rules.keys().filter_map(|id| after.resources.get(id)) {
         if planner.path_of(Subject::Resource(old.id)).is_none() {
-            unlisted.entry(tool_names(old)).or_default().push(old);
+            for tool in old.tools.iter().flatten() {
+                unlisted.entry(&tool.name).or_default().push((old, tool));
+            }
         }
     }
-    unlisted.remove(&BTreeSet::new());
 
     for new in after.resources.list(&tenant) {
-        if before.resources.contains(&new.id) || named.contains(&new.id) {
+        if before.resources.contains(&new.id) {
             continue;
         }
-        let similar = unlisted.get(&tool_names(new)).into_iter().flatten();
-        let Some(old) = similar.max_by_key(|old| is_copy(old, new)) else { continue };
 
+        let mut overlaps = BTreeMap::new();
+        for tool in new.tools.iter().flatten() {
+            for (old, namesake) in
+                unlisted.get(&tool.name).into_iter().flatten().take(NAMESAKES_MAX)
+            {
+                let overlap =
+                    overlaps.entry(old.id).or_insert(Overlap { old, names: 0, copies: 0 });
+                overlap.names += 1;
+                overlap.copies += usize::from(
+                    namesake.scope == tool.scope && namesake.signature == tool.signature,
+                );
+            }
+        }
+
+        let similar = overlaps.values().filter(|overlap| {
+            let has_its_rules =
+                rules.get(&new.id).is_some_and(|own| own.is_superset(&rules[&overlap.old.id]));
+            overlap.is_half(overlap.names) && !has_its_rules
+        });
+        let Some(overlap) = similar.max_by_key(|overlap| overlap.is_copy(new)) else { continue };
+
+        let old = overlap.old;
         let path = planner.path_of(Subject::Resource(new.id)).unwrap_or("resources").to_owned();
         let message = format!(
-            "{} has the same tools as {}, but none of its rules. If you renamed and moved that \
+            "{} shares its tools with {}, but not all of its rules. If you renamed and moved that \
              resource, add `id: {}` to this entry. If both are meant to exist, apply them together.",
             quoted(&new.name),
             quoted(&old.name),
             old.id,
         );
-        if is_copy(old, new) {
+        if overlap.is_copy(new) {
             planner.reject(field_error(format!("configuration.{path}.name"), &message));
         } else {
             planner.warn(path, message);
@@ -59,13 +83,25 @@ fn check_copied_resources(planner: &mut Planner, before: &State, after: &State) 
     }
 }
 
-fn tool_names(resource: &ProtectedResource) -> BTreeSet<&str> {
-    resource.tools.iter().flatten().map(|tool| tool.name.as_str()).collect()
+/// What a new resource has in common with an old one.
+struct Overlap<'a> {
+    old: &'a ProtectedResource,
+    /// The number of tools with the same name.
+    names: usize,
+    /// How many of those also have the same scope and signature.
+    copies: usize,
 }
 
-/// Whether both have identical tools at the same host. A second instance of a server gets other scopes.
-fn is_copy(old: &ProtectedResource, new: &ProtectedResource) -> bool {
-    old.key.split('/').nth(2) == new.key.split('/').nth(2) && old.tools == new.tools
+impl Overlap<'_> {
+    /// Whether `count` is at least half of the old resource's tools.
+    fn is_half(&self, count: usize) -> bool {
+        2 * count >= self.old.tools.as_ref().map_or(0, Vec::len)
+    }
+
+    /// Whether the host and the scopes are the same too. A second instance of a server gets other scopes.
+    fn is_copy(&self, new: &ProtectedResource) -> bool {
+        self.old.key.split('/').nth(2) == new.key.split('/').nth(2) && self.is_half(self.copies)
+    }
 }
 
 /// Warns if the plan creates an agent, while a restricting rule in the files names one that they omit.
@@ -102,13 +138,23 @@ fn warn_about_unlisted_agents(planner: &mut Planner, before: &State, after: &Sta
 /// and leave the old one registered and unprotected.
 fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: &State) {
     let tenant = planner.tenant;
-    let still_named = named_by_rules(after, tenant);
-    for id in named_by_rules(before, tenant).difference(&still_named) {
+    let rules = rules_by_resource(after, tenant);
+    let of_new_resources = rules.iter().filter(|(id, _)| !before.resources.contains(id));
+    let naming_new = policies_of(of_new_resources.flat_map(|(_, rules)| rules));
+
+    for (id, earlier) in &rules_by_resource(before, tenant) {
+        let remaining = policies_of(rules.get(id).into_iter().flatten());
+        let is_replaced =
+            policies_of(earlier).difference(&remaining).any(|policy| naming_new.contains(policy));
+        if !is_replaced && !remaining.is_empty() {
+            continue;
+        }
+
         let is_abandoned =
             planner.has_resources_section && planner.path_of(Subject::Resource(*id)).is_none();
         if let Some(resource) = after.resources.get(id).filter(|_| is_abandoned) {
             let message = format!(
-                "{} at {} stays registered, but no rule will name it any more. If you renamed and \
+                "{} at {} stays registered, but rules stop naming it. If you renamed and \
                  moved it, add `id: {id}` to its entry. Otherwise, delete it with --prune.",
                 quoted(&resource.name),
                 resource.identifier
@@ -118,8 +164,19 @@ fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: 
     }
 }
 
-fn named_by_rules(state: &State, tenant: Tenant) -> BTreeSet<ResourceId> {
-    let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
-    let rules = active.flat_map(|policy| policy.rules.iter());
-    rules.flat_map(|rule| rule.resources.iter().flatten().copied()).collect()
+/// Returns the active rules that name each resource.
+fn rules_by_resource(state: &State, tenant: Tenant) -> BTreeMap<ResourceId, BTreeSet<RuleRef>> {
+    let mut found: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
+        for (index, rule) in (0..=u16::MAX).zip(policy.rules.iter()) {
+            for id in rule.resources.iter().flatten() {
+                found.entry(*id).or_default().insert(RuleRef { policy: policy.id, rule: index });
+            }
+        }
+    }
+    found
+}
+
+fn policies_of<'a>(rules: impl IntoIterator<Item = &'a RuleRef>) -> BTreeSet<PolicyId> {
+    rules.into_iter().map(|rule| rule.policy).collect()
 }
