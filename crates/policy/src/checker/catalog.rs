@@ -98,7 +98,9 @@ impl<'a> Catalog<'a> {
                 return Ok(true);
             }
         }
-        Ok(target.contains('*'))
+
+        let was_registered = self.state.revoked_targets.revokes(self.tenant, target, 0);
+        Ok(was_registered || target.contains('*'))
     }
 
     fn knows(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
