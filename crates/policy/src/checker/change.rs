@@ -64,7 +64,7 @@ pub(super) fn check_within(
     renames::check(before, &resources, &mut checker, &mut report);
 
     checker.advise(&affected.in_changed_policies, &mut report);
-    rescoping::check(after, tenant, &resources, &mut report);
+    rescoping::check(before, &resources, &mut checker, &mut report);
     report.finish()
 }
 

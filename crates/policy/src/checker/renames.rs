@@ -1,10 +1,10 @@
-//! Finds the call rules that a tool leaves because it, or one of its arguments, is renamed.
+//! Finds the call rules that a tool leaves because it moves, or it or an argument is renamed.
 //!
 //! Such a rule still passes [`super::references`] if anything keeps the old name: another resource,
 //! another tool that its pattern matches, a hidden tool or an open schema. Only comparing the tools
 //! before and after the change shows the loss.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use authrai_core::{State, policy::Rule, protected_resource::Tool};
 
@@ -25,7 +25,7 @@ use super::{
 use crate::condition::{Matcher, Test};
 
 /// Reports the renames in `resources` that escape a rule. A rule whose tools or expressions are
-/// edited in the same change is taken to be written for the new names.
+/// edited in the same change may be meant that way, and so causes only a warning.
 pub fn check(
     before: &State,
     resources: &[ResourceChange<'_>],
@@ -43,14 +43,28 @@ pub fn check(
         tasks.filter(|task| task.rule.tools.is_some()).collect::<Vec<_>>()
     });
     let earlier: HashSet<_> = earlier.iter().map(|task| Names::in_rule(task.rule)).collect();
-    tasks.retain(|task| earlier.contains(&Names::in_rule(task.rule)) && !report.rejects(task.at));
+    tasks.retain(|task| !report.rejects(task.at));
+    for task in tasks.iter_mut().filter(|task| !earlier.contains(&Names::in_rule(task.rule))) {
+        task.duty = Duty::Written;
+    }
+
+    let mut arrivals: Arrivals<'_, '_> = HashMap::new();
+    for resource in resources {
+        for tool in resource.arrivals() {
+            arrivals.entry(&tool.name).or_default().push(resource);
+        }
+    }
 
     for resource in resources {
-        if (Renames { resource, outlines, budget, report }).check(&tasks).is_err() {
-            report.add(over_budget(resource));
+        let mut renames = Renames { resource, outlines, budget, report };
+        if renames.check(&tasks).and_then(|()| renames.check_moves(&tasks, &arrivals)).is_err() {
+            report.add(resource.over_budget());
         }
     }
 }
+
+/// For each tool name, the resources at which the change makes it callable.
+type Arrivals<'r, 'a> = HashMap<&'a str, Vec<&'r ResourceChange<'a>>>;
 
 /// The parts of a rule that name tools and arguments.
 #[derive(PartialEq, Eq, Hash)]
@@ -95,7 +109,40 @@ impl Renames<'_, '_> {
                 self.check_tool(task, succession)?;
             }
             for (old, new) in &redeclared {
-                self.check_arguments(task, old, new)?;
+                self.check_arguments(task, old, new, true)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the tools that move to a resource outside a rule, as when a service is split.
+    fn check_moves(
+        &mut self,
+        tasks: &[Task<'_>],
+        arrivals: &Arrivals<'_, '_>,
+    ) -> Result<(), OverBudget> {
+        let source = self.resource;
+        for tool in source.withdrawals() {
+            for destination in arrivals.get(tool.name.as_str()).into_iter().flatten() {
+                self.budget.spend(tasks.len() * VALUE_STEPS)?;
+                for task in tasks {
+                    let ids = task.rule.resources.as_deref().unwrap_or_default();
+                    let is_left = ids.contains(&source.id) && !ids.contains(&destination.id);
+                    if !is_left || !self.restricts(task.rule, tool)? {
+                        continue;
+                    }
+
+                    let message = format!(
+                        "The tool {:?} moves from {:?} to {:?}, which takes it out of {}. Add that \
+                         resource to the rule. If the tools are unrelated, withdraw the one before \
+                         you add the other.",
+                        tool.name,
+                        source.name(),
+                        destination.name(),
+                        task.describe(),
+                    );
+                    self.add(Level::Error, task, "tools".to_owned(), message);
+                }
             }
         }
         Ok(())
@@ -111,15 +158,20 @@ impl Renames<'_, '_> {
             return Ok(());
         }
 
+        let is_same_tool = *is_evident && successors.len() == 1;
+        let mut uncovered = Vec::new();
         for new in successors {
-            if self.follows(task.rule, old, new)? {
-                let is_same_tool = *is_evident && successors.len() == 1;
-                return if is_same_tool { self.check_arguments(task, old, new) } else { Ok(()) };
+            if !self.follows(task.rule, old, new)? {
+                uncovered.push(new);
+            } else if self.restricts(task.rule, new)? {
+                self.check_arguments(task, old, new, is_same_tool)?;
+            } else if *is_evident || old.hidden {
+                self.check_exception(task, old, new);
             }
         }
 
-        let new = successors[0];
-        let (level, alternative) = if *is_evident {
+        let Some(new) = uncovered.first() else { return Ok(()) };
+        let (level, alternative) = if *is_evident && uncovered.len() == successors.len() {
             (Level::Error, " If they are unrelated, withdraw the one before you add the other.")
         } else {
             (Level::Warning, "")
@@ -130,10 +182,32 @@ impl Renames<'_, '_> {
             new = new.name,
             old = old.name,
             resource = self.resource.name(),
-            rule = the_rule(task),
+            rule = task.describe(),
         );
         self.add(level, task, format!("{}.name", self.resource.field_of(&new.name)), message);
         Ok(())
+    }
+
+    /// Warns that a renamed tool falls under an exception that was not written for it.
+    fn check_exception(&mut self, task: &Task<'_>, old: &Tool, new: &Tool) {
+        if task.rule.except_tools.iter().flatten().any(|entry| *entry == new.name) {
+            return;
+        }
+
+        let message = format!(
+            "The tool {:?} of {:?} may be {:?} under a new name, but is exempt from {}. Narrow the \
+             exception or, if that is intended, name the tool in except_tools.",
+            new.name,
+            self.resource.name(),
+            old.name,
+            task.describe(),
+        );
+        self.add(
+            Level::Warning,
+            task,
+            format!("{}.name", self.resource.field_of(&new.name)),
+            message,
+        );
     }
 
     /// Whether the rule's `tools` match the tool.
@@ -174,6 +248,7 @@ impl Renames<'_, '_> {
         task: &Task<'_>,
         old: &Tool,
         new: &Tool,
+        is_same_tool: bool,
     ) -> Result<(), OverBudget> {
         if !self.restricts(task.rule, old)? || !self.restricts(task.rule, new)? {
             return Ok(());
@@ -186,11 +261,18 @@ impl Renames<'_, '_> {
                 [old, new].map(|tool| typing::check(outline, field == "cost", None, tool));
             self.budget.spend(before.extra_steps + after.extra_steps)?;
 
-            if let Some(fault) = new_fault(&before, &after)
+            let is_updated =
+                task.duty == Duty::Written && after.passed().count() >= before.passed().count();
+            if let Some(fault) = new_fault(&before, &after).filter(|_| !is_updated)
                 && successors::has_new_argument(old, new, self.budget)?
             {
                 let (level, fix) = if new.hidden {
                     (Level::Warning, "Update the rule before you unhide the tool.")
+                } else if !is_same_tool || finds_more(&before, &after) {
+                    (
+                        Level::Warning,
+                        "If it was renamed, make sure that the rule reads the new name.",
+                    )
                 } else {
                     let fix = "If it was renamed, update the rule in the same apply. Otherwise, \
                                apply the removal on its own first.";
@@ -213,7 +295,7 @@ impl Renames<'_, '_> {
             "The tool {:?} of {:?} loses what {} checks: {loss}",
             tool.name,
             self.resource.name(),
-            the_rule(task),
+            task.describe(),
         );
         self.add(
             level,
@@ -224,6 +306,7 @@ impl Renames<'_, '_> {
     }
 
     fn add(&mut self, level: Level, task: &Task<'_>, field: String, message: String) {
+        let level = if task.duty == Duty::Written { Level::Warning } else { level };
         let subject = Subject::Resource(self.resource.id);
         self.report.add(Finding {
             level,
@@ -239,37 +322,20 @@ impl Renames<'_, '_> {
 /// Returns a use of an argument that fit the tool before, and no longer does.
 fn new_fault<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t Fault<'a>> {
     let passed: BTreeSet<_> = before.passed().collect();
-    // The rule already knows the new name if it finds one that it did not find before.
-    if after.passed().any(|site| !passed.contains(&site)) {
-        return None;
-    }
-
     after.outcomes.iter().find_map(|(site, outcome)| match outcome {
         Outcome::Fault(fault) if passed.contains(site) => Some(fault),
         Outcome::Fault(_) | Outcome::Pass | Outcome::Undecided => None,
     })
 }
 
+/// Whether the rule reads something that the tool gains, which may be the new name.
+fn finds_more(before: &Typed<'_>, after: &Typed<'_>) -> bool {
+    let passed: BTreeSet<_> = before.passed().collect();
+    after.passed().any(|site| !passed.contains(&site))
+}
+
 /// Returns a tested argument that valid calls always had before, and can now lack.
 fn newly_optional<'t>(before: &Typed<'_>, after: &'t Typed<'_>) -> Option<&'t String> {
     let optional = after.tested.iter().filter(|(_, is_optional)| **is_optional);
     optional.map(|(path, _)| path).find(|path| before.tested.get(*path) == Some(&false))
-}
-
-fn the_rule(task: &Task<'_>) -> String {
-    let effect = task.rule.effect.as_str();
-    format!("the {effect} rule at {} of the policy {:?}", task.path(""), task.policy.name)
-}
-
-fn over_budget(resource: &ResourceChange<'_>) -> Finding {
-    let message = "The changed tools could not be compared with every rule, because there is too much \
-                   to compare at once. Change fewer tools at a time.";
-    Finding {
-        level: if resource.is_harmless() { Level::Warning } else { Level::Error },
-        subject: Subject::Resource(resource.id),
-        rule: None,
-        field: "tools".to_owned(),
-        position: None,
-        message: message.to_owned(),
-    }
 }

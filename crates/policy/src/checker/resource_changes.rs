@@ -10,6 +10,7 @@ use authrai_core::{
 };
 
 use super::{
+    Finding, Level, Subject,
     budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
     coverage::ToolPattern,
     outlines::mentions,
@@ -85,6 +86,18 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.name)
     }
 
+    /// Returns the tools that become callable.
+    pub fn arrivals(&self) -> impl Iterator<Item = &'a Tool> {
+        let absent = self.tools.iter().filter(|tool| tool.old.is_none_or(|old| old.hidden));
+        absent.filter_map(|tool| tool.new.filter(|new| !new.hidden))
+    }
+
+    /// Returns the tools that stop being callable.
+    pub fn withdrawals(&self) -> impl Iterator<Item = &'a Tool> {
+        let absent = self.tools.iter().filter(|tool| tool.new.is_none_or(|new| new.hidden));
+        absent.filter_map(|tool| tool.old.filter(|old| !old.hidden))
+    }
+
     /// Returns the path of a tool within the changed resource, such as `tools[2]`.
     pub fn field_of(&self, name: &str) -> String {
         let index = tools_of(self.new).position(|tool| tool.name == name);
@@ -96,6 +109,20 @@ impl<'a> ResourceChange<'a> {
         !self.has_new_name()
             && !self.changes_listing()
             && self.tools.iter().all(ToolChange::is_withheld)
+    }
+
+    /// Reports that the changed tools could not be checked. That never blocks hiding one.
+    pub fn over_budget(&self) -> Finding {
+        let message = "The changed tools could not be compared with every rule, because there is too much \
+                       to compare at once. Change fewer tools at a time.";
+        Finding {
+            level: if self.is_harmless() { Level::Warning } else { Level::Error },
+            subject: Subject::Resource(self.id),
+            rule: None,
+            field: "tools".to_owned(),
+            position: None,
+            message: message.to_owned(),
+        }
     }
 
     fn has_new_name(&self) -> bool {

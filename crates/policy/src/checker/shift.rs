@@ -1,6 +1,6 @@
 //! Works out whether a condition can stop holding when one variable changes.
 
-use crate::condition::{Form, Outline, Term, Test};
+use crate::condition::{Form, Loop, Outline, Term, Test, VariableType};
 
 /// What a change to one variable can do to a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +61,8 @@ impl Change<'_> {
                 let [test, yes, no] = terms.each_ref().map(|term| self.movement(term));
                 Movement::any([Movement::all([test, yes]), Movement::all([test.negated(), no])])
             }
+            // For a list with one item, `all` and `exists` are their test.
+            Form::Loop(each) if let Some(test) = self.test_of_items(each) => self.movement(test),
             // Anything else may turn a test either way, as in `ttl > (name == 'a' ? 60 : 600)`.
             _ => {
                 let mut operands = term.operands().into_iter().map(|term| self.movement(term));
@@ -70,9 +72,31 @@ impl Change<'_> {
         }
     }
 
+    /// Returns the test of a loop over the variable, unless the loop builds a list.
+    fn test_of_items<'t>(&self, each: &'t Loop) -> Option<&'t Term> {
+        let is_over_variable =
+            matches!(&each.range.form, Form::Variable(name, _) if name == self.variable);
+        each.filter.as_ref().filter(|_| is_over_variable && each.collects.is_none())
+    }
+
     fn is_read_opaquely(&self, term: &Term) -> bool {
-        matches!(&term.form, Form::Variable(name, _) if name == self.variable)
-            || term.operands().into_iter().any(|operand| self.is_read_opaquely(operand))
+        match &term.form {
+            Form::Variable(name, _) => name == self.variable,
+            Form::Loop(each) if let Some(test) = self.test_of_items(each) => {
+                self.is_read_opaquely(test)
+            }
+            // Replacing a list's item does not change its size.
+            Form::Apply(function, operands)
+                if function == "size"
+                    && matches!(
+                        operands[..],
+                        [Term { form: Form::Variable(_, VariableType::Strings), .. }]
+                    ) =>
+            {
+                false
+            }
+            _ => term.operands().into_iter().any(|operand| self.is_read_opaquely(operand)),
+        }
     }
 }
 

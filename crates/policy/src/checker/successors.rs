@@ -28,12 +28,7 @@ pub fn of_tools<'a>(
     budget: &mut Budget,
 ) -> Result<Vec<Succession<'a>>, OverBudget> {
     let (Some(before), Some(after)) = (change.old, change.new) else { return Ok(Vec::new()) };
-    let arrivals: Vec<_> = change
-        .tools
-        .iter()
-        .filter(|tool| tool.old.is_none_or(|old| old.hidden))
-        .filter_map(|tool| tool.new.filter(|new| !new.hidden))
-        .collect();
+    let arrivals: Vec<_> = change.arrivals().collect();
     if arrivals.is_empty() {
         return Ok(Vec::new());
     }
@@ -63,7 +58,8 @@ fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
     let mut either = Vec::new();
     for &tool in tools {
         let has_similar_name = is_part(&name, &letters(&tool.name));
-        let has_same_arguments = argument_names(old).eq(argument_names(tool));
+        let has_same_arguments =
+            has_telling_arguments(old) && argument_names(old).eq(argument_names(tool));
         if has_similar_name && has_same_arguments {
             both.push(tool);
         } else if has_similar_name || has_same_arguments {
@@ -71,6 +67,13 @@ fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
         }
     }
     if both.is_empty() { either } else { both }
+}
+
+/// Whether having the tool's arguments says anything. One that was hidden earlier needs more, or a lone
+/// `id` would cast doubt on every later addition.
+fn has_telling_arguments(tool: &Tool) -> bool {
+    let count = argument_names(tool).count();
+    if tool.hidden { count > 1 } else { count > 0 || tool.signature.is_none() }
 }
 
 fn argument_names(tool: &Tool) -> impl Iterator<Item = &str> {

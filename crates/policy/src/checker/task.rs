@@ -80,6 +80,12 @@ impl<'p> Task<'p> {
         format!("rules[{}]{dot}{field}", self.at.rule)
     }
 
+    /// Names the rule in a message about something else.
+    pub fn describe(&self) -> String {
+        let effect = self.rule.effect.as_str();
+        format!("the {effect} rule at {} of the policy {:?}", self.path(""), self.policy.name)
+    }
+
     /// Reports that the rule's references could not be checked. That fails closed, except that a
     /// denial without a condition must stay savable in an emergency.
     pub fn over_budget(&self) -> Finding {

@@ -225,25 +225,36 @@ fn another_attribute_that_leaves_a_rule_gets_a_warning() {
 }
 
 #[test]
-fn a_tool_whose_new_scope_takes_it_out_of_a_rule_gets_a_warning() {
+fn a_tool_cannot_leave_a_rule_for_another_scope_unnoticed() {
     let by_exception = json!({"tools": ["*"], "except_scopes": ["git.read"]});
-    for (rule, scope, leaves) in [
-        (&by_exception, "git.read", true),
-        (&by_exception, "git.admin", false),
-        (&json!({"effect": "require_approval", "scopes": ["git.write"]}), "git.admin", true),
-        (&json!({"effect": "require_approval", "scopes": ["git.*"]}), "git.admin", false),
+    let by_list = json!({"effect": "require_approval", "scopes": ["git.write"]});
+    let by_loop = json!({"condition": "request.scope.exists(s, s.endsWith('.write'))"});
+    for (rule, scope, expected) in [
+        (&by_exception, "git.read", Some(Level::Warning)),
+        (&by_exception, "git.admin", None),
+        (&by_list, "git.read", Some(Level::Warning)),
+        (&by_list, "git.admin", Some(Level::Error)),
+        (&by_loop, "git.admin", Some(Level::Error)),
+        (&json!({"condition": "'git.write' in request.scope"}), "git.admin", Some(Level::Error)),
+        (&json!({"condition": "request.scope.exists(s, s.endsWith('.admin'))"}), "git.admin", None),
+        (&json!({"condition": "size(request.scope) > 3"}), "git.admin", None),
+        (&json!({"scopes": ["git.*"]}), "git.admin", None),
     ] {
         let tenant = Tenant::new().with_rules(std::slice::from_ref(rule));
         let findings = tenant.check([edit_push(|tool| tool.scope = scope.into())]);
-        if leaves {
-            assert_eq!(
-                assert_first(&findings, Level::Warning, "takes it out").field,
-                "tools[1].scope"
-            );
-        } else {
-            assert_eq!(findings, [], "{rule}");
-        }
+
+        assert_eq!(levels(&findings), expected.as_slice(), "{rule}: {findings:#?}");
+        assert!(findings.iter().all(|finding| finding.field == "tools[1].scope"));
     }
+
+    let tenant = Tenant::new().with_rules(&[by_list]);
+    let own_rule = policy(2, &[json!({"scopes": ["*.admin"]})]);
+    let findings =
+        tenant.check([edit_push(|tool| tool.scope = "git.admin".into()), own_rule.into()]);
+    assert_eq!(levels(&findings), [Level::Note]);
+
+    let renamed = edit_push(|tool| *tool = Tool::new("push", "git.admin"));
+    assert_first(&tenant.check([renamed]), Level::Warning, "takes it out");
 }
 
 #[test]

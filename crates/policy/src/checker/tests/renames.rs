@@ -69,6 +69,23 @@ fn a_doubtful_rename_gets_a_warning() {
     let unlike = replace_push(vec![Tool::new("upload", "git.write")]);
     assert_first(&tenant.check([unlike]), Level::Warning, "under a new name");
 
+    let split = replace_push(vec![push_as("git_send"), push_as("upload")]);
+    let findings = mirrored(&json!({"tools": ["git_*"]})).check([split]);
+    assert_first(&findings, Level::Warning, r#"Add "upload""#);
+
+    let rewritten = tool("upload", "git.write", &json!({"properties": {"hard": {}}}));
+    let findings = mirrored(&on("*", FORCED)).check([replace_push(vec![rewritten])]);
+    assert_first(&findings, Level::Warning, "reads the new name");
+
+    let rules = Some(policy(1, &[json!({"tools": ["git_push", "refund"]})]).rules);
+    let other_edit = UpdatePolicy { rules, ..update_policy(1) };
+    let findings = tenant.check([replace_push(vec![push_as("upload")]), other_edit.into()]);
+    assert_first(&findings, Level::Warning, "under a new name");
+
+    let allowlist = mirrored(&json!({"tools": ["*"], "except_tools": ["*_log"]}));
+    let findings = allowlist.check([replace_push(vec![push_as("push_log")])]);
+    assert_first(&findings, Level::Warning, "is exempt from");
+
     // `gateway pin` hides both names, and someone later unhides the new one.
     let pin = replace_push(vec![hidden(push_as("git_push")), hidden(push_as("upload"))]);
     assert_eq!(tenant.check([pin.clone()]), []);
@@ -114,4 +131,14 @@ fn losing_a_default_that_a_rule_relies_on_gets_a_warning() {
     let optional = push_with(&json!({"properties": {"force": {}}}));
     assert_first(&tenant.check([replace_push(vec![optional])]), Level::Warning, "has() is false");
     assert_eq!(tenant.check([replace_push(vec![push_as("git_push")])]), []);
+}
+
+#[test]
+fn a_tool_cannot_move_to_a_resource_outside_its_rule() {
+    let split =
+        [replace_push(vec![]), resource(4, "Remotes", Some(vec![push_as("git_push")])).into()];
+
+    let scoped = mirrored(&json!({"tools": ["git_*"], "resources": [GIT]}));
+    assert_first(&scoped.check(split.clone()), Level::Error, r#"from "Git" to "Remotes""#);
+    assert_eq!(mirrored(&json!({"tools": ["git_*"]})).check(split), []);
 }
