@@ -89,3 +89,21 @@ test("without policies:write, a resource's tools can be hidden but not redefined
     { ...transfer, hidden: true },
   ]);
 });
+
+test("an edit that takes a tool out of a rule says so", async ({ page, api: root, visit }) => {
+  const { key, api } = await shop(root);
+  const bank = await api.post("/resources", BANK);
+  const rule = { effect: "deny", resources: [BANK.name], tools: ["*"], except_scopes: ["bank.read"] };
+  await api.post("/policies", { name: "Read only", rules: [rule] });
+  await visit(`/resources/${bank.id}`, { key });
+  await button(page, "Edit").click();
+
+  await page
+    .getByRole("dialog")
+    .getByRole("button", { name: /^transfer/ })
+    .click();
+  await page.getByRole("group", { name: "Tool 3" }).getByLabel("Required scope").first().click();
+  await page.getByRole("option", { name: "bank.read" }).click();
+  await button(page, "Save").click();
+  await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of the deny rule/s);
+});

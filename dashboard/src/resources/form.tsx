@@ -4,6 +4,7 @@ import { Alert, Checkbox, Group, MultiSelect, NumberInput, Select, Text, TextInp
 import { type UseFormReturnType, useForm } from "@mantine/form";
 import type { Schema } from "../api/client";
 import { useCan } from "../api/session";
+import { Warnings } from "../policies/warnings";
 import { fixed, More, type Pairs, PairsField } from "../ui/fields";
 import { ApiForm, changed, closeDialog, openDialog, orNull, notify } from "../ui/form";
 import { Picker } from "../ui/picker";
@@ -59,7 +60,10 @@ const bodyOf = (values: Values) => ({
 export const registerResource = (onDone: (resource: Resource) => void) =>
   openDialog("Register a resource", <ResourceForm onDone={onDone} />, { size: "lg" });
 
-function reportEdit(old: Resource, { identifier }: Resource) {
+function reportEdit(old: Resource, { identifier, warnings }: Schema<"UpdatedResource">) {
+  if (warnings?.length) {
+    openDialog("Saved. Check these rules", <Warnings warnings={warnings} namesPolicy />, { size: "lg" });
+  }
   notify(
     isMoved(old, identifier)
       ? "Resource moved. All earlier tokens, grants and approvals for both URLs are revoked."

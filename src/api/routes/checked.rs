@@ -8,6 +8,7 @@ use authrai_core::{
     Action, Decide, Permission, Permissions, Rejection, State,
     change_set::Draft,
     id::{PolicyId, Tenant},
+    limits::WARNINGS_MAX,
 };
 use authrai_http::{
     auth::Caller,
@@ -16,8 +17,8 @@ use authrai_http::{
     request::client::RateLimitKey,
 };
 use authrai_node::actors::{CommandError, Completed, RequestContext};
-use authrai_policy::Level;
-use authrai_wire::policy::finding;
+use authrai_policy::{Level, Subject};
+use authrai_wire::policy::{finding, warning::PolicyWarning};
 
 use crate::limits::CHECK_ATTEMPTS_MAX;
 
@@ -37,7 +38,7 @@ pub(super) struct CheckedWrite<'a, P> {
 
 /// What the check of a command found.
 enum Outcome {
-    Accepted,
+    Accepted(Vec<PolicyWarning>),
     /// The core will reject the command, and explain why.
     Inapplicable,
     Rejected(Problem),
@@ -64,6 +65,19 @@ impl<'a, P> CheckedWrite<'a, P> {
     where
         C: Decide + Clone + Into<Action>,
     {
+        let (completed, _) = self.propose_with_warnings(command).await?;
+        Ok(completed)
+    }
+
+    /// Like [`Self::propose`], and also returns the warnings. Some compare the states before and after
+    /// the write, so no later check would find them.
+    pub(super) async fn propose_with_warnings<C>(
+        self,
+        command: C,
+    ) -> ApiResult<(Completed<C::Reply>, Vec<PolicyWarning>)>
+    where
+        C: Decide + Clone + Into<Action>,
+    {
         let Self { caller, context, is_emergency, expected } = self;
         let app = &caller.app;
         let _turn = if is_emergency {
@@ -79,9 +93,9 @@ impl<'a, P> CheckedWrite<'a, P> {
 
             let (epoch, outcome) =
                 check(caller, command.clone().into(), expected, is_emergency).await?;
-            let checked_in = match outcome {
-                Outcome::Accepted => Some(epoch),
-                Outcome::Inapplicable => Some(NO_EPOCH),
+            let (checked_in, warnings) = match outcome {
+                Outcome::Accepted(warnings) => (Some(epoch), warnings),
+                Outcome::Inapplicable => (Some(NO_EPOCH), Vec::new()),
                 // This node may not have seen the write that makes the command valid.
                 Outcome::Rejected(_) if attempt == 0 => continue,
                 Outcome::Rejected(problem) => return Err(problem),
@@ -90,7 +104,7 @@ impl<'a, P> CheckedWrite<'a, P> {
             let context = RequestContext { checked_in, ..context.clone() };
             match app.requests.propose(context, command.clone()).await {
                 Err(CommandError::Refused(Rejection::Stale(()))) => {}
-                result => return Ok(result?),
+                result => return Ok((result?, warnings)),
             }
         }
 
@@ -133,7 +147,7 @@ fn judge(before: &State, tenant: Tenant, permissions: Permissions, action: &Acti
     }
 
     let agents = if let Action::UpdateAgent(update) = action { vec![update.id] } else { vec![] };
-    let findings = authrai_policy::check_change(before, &draft.state, tenant, &agents);
+    let mut findings = authrai_policy::check_change(before, &draft.state, tenant, &agents);
     let reader = finding::Reader {
         state: &draft.state,
         can_read_policies: permissions.contains(Permission::PoliciesRead)
@@ -144,6 +158,16 @@ fn judge(before: &State, tenant: Tenant, permissions: Permissions, action: &Acti
         .filter(|finding| finding.level == Level::Error)
         .map(|finding| reader.error_of_write(finding, action))
         .collect();
+    if !errors.is_empty() {
+        return Outcome::Rejected(Problem::invalid(errors));
+    }
 
-    if errors.is_empty() { Outcome::Accepted } else { Outcome::Rejected(Problem::invalid(errors)) }
+    // Warnings about a policy come last, since the policy itself shows them too.
+    findings.retain(|finding| finding.level == Level::Warning && reader.can_read_policies);
+    findings.sort_by_key(|finding| matches!(finding.subject, Subject::Policy(_)));
+    let warnings = findings.into_iter().filter_map(|finding| {
+        let policy = draft.state.policies.get(&finding.rule?.policy)?;
+        PolicyWarning::new(finding, Some(&policy.name))
+    });
+    Outcome::Accepted(warnings.take(WARNINGS_MAX).collect())
 }

@@ -17,6 +17,7 @@ use authrai_http::{
 use authrai_sys::mint;
 use authrai_wire::{
     Deleted,
+    policy::warning::UpdatedResource,
     resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
 };
 use axum::{
@@ -114,29 +115,32 @@ async fn get(
 ///
 /// Updates the fields that the request contains and returns the resource. Changes apply to new
 /// tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
-/// URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+/// URLs. Fails with 422 `validation_failed` if the change would break an active rule. If it may
+/// weaken one, the response includes `warnings`.
 ///
 /// Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
 /// only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
 #[utoipa::path(
     patch, path = "/v1/resources/{id}", tag = "Resources", operation_id = "updateResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
-    responses((status = 200, description = "The updated resource.", body = Resource)),
+    responses((status = 200, description = "The updated resource.", body = UpdatedResource)),
     security(("api_key" = ["resources:write"])),
 )]
 async fn update(
     caller: Caller<perm::ResourcesWrite>,
     Id(id): Id<ResourceId>,
     Json(body): Json<PatchResource>,
-) -> WriteResult<Resource> {
+) -> WriteResult<UpdatedResource> {
     caller.check_unread_responses()?;
     let update = body.into_update(id);
     if let Some(identifier) = &update.identifier {
         check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
     }
 
-    let completed = CheckedWrite::new(&caller).propose(update).await?;
-    Ok(Reply::ok(completed.map(|resource| resource.as_ref().into())))
+    let (completed, warnings) = CheckedWrite::new(&caller).propose_with_warnings(update).await?;
+    Ok(Reply::ok(
+        completed.map(|resource| UpdatedResource { resource: resource.as_ref().into(), warnings }),
+    ))
 }
 
 /// Delete a resource

@@ -192,3 +192,19 @@ async fn a_plan_warns_if_an_agent_without_an_id_is_renamed_out_of_a_rule() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn an_update_that_may_weaken_a_rule_returns_a_warning() {
+    let node = TestNode::start().await;
+    let resource = create(&node.api, "/v1/resources", &git()).await;
+    create(&node.api, "/v1/policies", &stay_off_main("git_commit", "branch_name")).await;
+
+    let mut old = commit_tool("branch_name");
+    old["hidden"] = true.into();
+    let tools = json!({"tools": [old, {"name": "record", "scope": "git.write"}]});
+    let updated = node.api.patch(&resource, &tools).await.expect(200);
+
+    assert_eq!(updated["warnings"][0]["policy_name"], "Branches", "{updated}");
+    assert!(text(&updated["warnings"][0], "message").contains("under a new name"), "{updated}");
+    node.stop().await;
+}

@@ -4,7 +4,7 @@ use authrai_policy::{Finding, Subject};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{agent::Agent, schema};
+use crate::{agent::Agent, resource::Resource, schema};
 
 /// A part of a rule that matches nothing known, or no longer matches an agent.
 #[derive(Debug, Serialize, ToSchema)]
@@ -48,6 +48,19 @@ pub struct UpdatedAgent {
     #[serde(flatten)]
     pub agent: Agent,
     /// Up to 20 rules that applied before the update and may no longer apply. Omitted if there are
+    /// none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub warnings: Vec<PolicyWarning>,
+}
+
+/// A resource after an update.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct UpdatedResource {
+    /// The standard resource fields.
+    #[serde(flatten)]
+    pub resource: Resource,
+    /// Up to 20 rules that may no longer apply as they did before the update. Omitted if there are
     /// none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]

@@ -7506,6 +7506,14 @@ export interface components {
             /** @description Secrets that the person has seen and that stay valid without them. */
             secrets_seen: components["schemas"]["SeenSecrets"];
         };
+        /** @description A resource after an update. */
+        UpdatedResource: components["schemas"]["Resource"] & {
+            /**
+             * @description Up to 20 rules that may no longer apply as they did before the update. Omitted if there are
+             *     none.
+             */
+            warnings?: components["schemas"]["PolicyWarning"][];
+        };
         /** @description The combined usage of both environments. */
         Usage: {
             /** @description The number of agents, excluding revoked ones. */
@@ -8501,6 +8509,7 @@ export type UpdateTrustedIssuerParams = components['schemas']['UpdateTrustedIssu
 export type UpdateWebhookParams = components['schemas']['UpdateWebhookParams'];
 export type UpdatedAgent = components['schemas']['UpdatedAgent'];
 export type UpdatedPerson = components['schemas']['UpdatedPerson'];
+export type UpdatedResource = components['schemas']['UpdatedResource'];
 export type Usage = components['schemas']['Usage'];
 export type ValidToken = components['schemas']['ValidToken'];
 export type Verdict = components['schemas']['Verdict'];

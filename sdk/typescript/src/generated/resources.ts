@@ -1419,12 +1419,13 @@ export class Resources extends Resource {
    *
    * Updates the fields that the request contains and returns the resource. Changes apply to new
    * tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
-   * URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+   * URLs. Fails with 422 `validation_failed` if the change would break an active rule. If it may
+   * weaken one, the response includes `warnings`.
    *
    * Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
    * only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
    */
-  update(id: string, params: m.UpdateResourceParams = {}, options?: RequestOptions): Promise<m.Resource> {
+  update(id: string, params: m.UpdateResourceParams = {}, options?: RequestOptions): Promise<m.UpdatedResource> {
     return this.api.call({ method: "PATCH", path: "/v1/resources/{id}", retry: "always", ids: [id], params }, options);
   }
 }

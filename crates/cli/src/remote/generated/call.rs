@@ -30,7 +30,8 @@ const REVOKES_KEYS: [&str; 4] =
     ["deleteApiKey", "updateApiKey", "rotateApiKey", "deleteOperatorKey"];
 
 /// Operations whose responses may include rule warnings.
-const WARNING_ABOUT_RULES: [&str; 4] = ["createPolicy", "updatePolicy", "getPolicy", "updateAgent"];
+const WARNING_ABOUT_RULES: [&str; 5] =
+    ["createPolicy", "updatePolicy", "getPolicy", "updateAgent", "updateResource"];
 
 /// The list sections of a configuration file, none of which is a field of a create request.
 const SECTIONS: [&str; 5] = ["agents", "resources", "policies", "webhooks", "trusted_issuers"];

@@ -6524,6 +6524,16 @@ class TokenDeniedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class UpdatedResource(Resource):
+    """A resource after an update."""
+
+    warnings: list[PolicyWarning] | None = None
+    """
+    Up to 20 rules that may no longer apply as they did before the update. Omitted if there are
+    none.
+    """
+
+
 class AgentRule(Model):
     """A rule and its position in a policy."""
 

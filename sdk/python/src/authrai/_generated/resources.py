@@ -1981,12 +1981,13 @@ class Resources(_Resource):
         """
         return self._api.list(Operation("GET", "/v1/resources", "always", timeout, params=params), m.ResourceList)
 
-    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateResourceParams]) -> m.Resource:
+    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateResourceParams]) -> m.UpdatedResource:
         """Update a resource.
 
         Updates the fields that the request contains and returns the resource. Changes apply to new
         tokens, except that a new `identifier` revokes all earlier tokens, grants and approvals for both
-        URLs. Fails with 422 `validation_failed` if the change would break an active rule.
+        URLs. Fails with 422 `validation_failed` if the change would break an active rule. If it may
+        weaken one, the response includes `warnings`.
 
         Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
         only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
@@ -2008,7 +2009,7 @@ class Resources(_Resource):
             tools: The tools that can be called. Replaces the existing tools. Null allows any tool.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.Resource)
+        return self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.UpdatedResource)
 
 
 class Search(_Resource):
