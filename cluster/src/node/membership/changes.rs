@@ -288,6 +288,9 @@ impl<M: Machine> Core<M> {
             ChangeResponse::Retry
         } else if is_member {
             self.evict(metrics, node).await
+        } else if known.member(node).is_some() {
+            // The node has just joined or left, and the metrics and the applied state disagree.
+            ChangeResponse::Retry
         } else if known.removed.contains(&node) {
             ChangeResponse::Done
         } else if known.admitted.contains_key(&node) {
