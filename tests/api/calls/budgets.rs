@@ -70,7 +70,8 @@ async fn a_missing_negative_fractional_or_overflowing_cost_denies_the_call() {
 
 #[tokio::test]
 async fn every_budget_is_charged_or_none() {
-    let two_calls = with(&budget(2), &json!({"name": "calls", "cost": null}));
+    let mut two_calls = with(&budget(2), &json!({"name": "calls"}));
+    two_calls.as_object_mut().expect("a rule").remove("cost");
     let shop = Shop::with(&[two_calls, budget(100), deny_if("call.arguments.cents == 13")]).await;
     for (cents, decision, spent) in [
         (101, "throttled", 0),

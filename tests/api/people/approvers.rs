@@ -69,7 +69,7 @@ fn signed(claims: &Value) -> (Value, String) {
 async fn nobody_can_approve_their_own_request() {
     let node = TestNode::start().await;
     let (root, none) = (&node.api, json!({}));
-    require(root, "refund", &Value::Null).await;
+    require(root, "refund", &none).await;
     let eve = Person::new(root, "Eve", &["admin"]).await.browser.caller("live");
     let (_, independent) = key_of(root).await;
     let agent = root.agent("asks").await;
