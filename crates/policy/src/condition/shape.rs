@@ -143,7 +143,8 @@ impl Shape {
             Self::List(most, Some(item)) => Some((*most, (**item).clone())),
             Self::Map(most, key, _) => Some((*most, Self::Text(*key))),
             Self::Dynamic(most, bytes) => {
-                let most = (*most).clamp(1, NOMINAL_LOOP_ITEMS);
+                // An inner loop has only its share of the bytes, and so fewer items.
+                let most = (*most).min(bytes / SCALAR_BYTES).clamp(1, NOMINAL_LOOP_ITEMS);
                 Some((most, Self::json(bytes.div_ceil(most))))
             }
             _ => None,

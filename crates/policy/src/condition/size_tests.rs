@@ -114,6 +114,10 @@ fn nested_loops_keep_their_own_items_and_share_the_limit() {
             ("$.to.all(to, ['@x', '@z'].exists(domain, to.endsWith(domain)))", Some(false)),
             ("$.rows.exists(row, row.exists(n, n == 3) && size(row) == 1)", Some(true)),
             ("$.to.exists(to, [1, 2].map(n, to) == ['b@y', 'b@y'])", Some(true)),
+            (
+                "$.rows.filter(r, size(r) > 1).exists(r, [1, 5].exists(n, r.exists(m, m == n)))",
+                Some(true),
+            ),
             ("$.many.exists(row, row.exists(n, n > 0))", None),
         ],
     );
