@@ -339,7 +339,7 @@ fn changed_variables(old: &Agent, new: &Agent) -> impl Iterator<Item = &'static 
 }
 
 /// Applies a test to a normalized target. As in evaluation, its URLs are normalized too.
-fn target_passes(test: &Test, target: &str) -> bool {
+pub fn target_passes(test: &Test, target: &str) -> bool {
     test.matchers.iter().any(|matcher| match matcher.mode {
         Mode::Equals => normalized(&matcher.text) == target,
         Mode::StartsWith if !matcher.text.contains('*') => {

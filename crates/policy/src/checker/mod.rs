@@ -11,6 +11,7 @@ mod budget;
 mod catalog;
 mod change;
 mod contradictions;
+mod counterpart;
 mod coverage;
 mod escapes;
 mod finding;

@@ -4,7 +4,7 @@
 //! another tool that its pattern matches, a hidden tool or an open schema. Only comparing the tools
 //! before and after the change shows the loss.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use authrai_core::{State, policy::Rule, protected_resource::Tool};
 
@@ -12,13 +12,14 @@ use super::{
     Checker, Finding, Level, Subject,
     arguments::TERM_STEPS,
     budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
+    counterpart,
     coverage::{ToolPattern, has_match},
     outlines::{Outlines, expressions},
     references::relevant_expressions,
     report::Report,
     resource_changes::ResourceChange,
     shift::{Change, Shift},
-    successors::{self, Succession},
+    successors::{self, Arrivals, Move, Succession},
     task::{Duty, Task},
     typing::{self, Fault, Outcome, Typed},
 };
@@ -48,13 +49,7 @@ pub fn check(
         task.duty = Duty::Written;
     }
 
-    let mut arrivals: Arrivals<'_, '_> = HashMap::new();
-    for resource in resources {
-        for tool in resource.arrivals() {
-            arrivals.entry(&tool.name).or_default().push(resource);
-        }
-    }
-
+    let arrivals = Arrivals::at(resources);
     for resource in resources {
         let mut renames = Renames { resource, outlines, budget, report };
         if renames.check(&tasks).and_then(|()| renames.check_moves(&tasks, &arrivals)).is_err() {
@@ -62,9 +57,6 @@ pub fn check(
         }
     }
 }
-
-/// For each tool name, the resources at which the change makes it callable.
-type Arrivals<'r, 'a> = HashMap<&'a str, Vec<&'r ResourceChange<'a>>>;
 
 /// The parts of a rule that name tools and arguments.
 #[derive(PartialEq, Eq, Hash)]
@@ -87,7 +79,7 @@ struct Renames<'r, 'a> {
     report: &'r mut Report,
 }
 
-impl Renames<'_, '_> {
+impl<'a> Renames<'_, 'a> {
     fn check(&mut self, tasks: &[Task<'_>]) -> Result<(), OverBudget> {
         let successions = successors::of_tools(self.resource, self.budget)?;
         let kept = self.resource.tools.iter().filter_map(|tool| tool.old.zip(tool.new));
@@ -97,10 +89,8 @@ impl Renames<'_, '_> {
         }
 
         self.budget.spend(tasks.len() * VALUE_STEPS)?;
-        let id = self.resource.id;
-        let tasks = tasks
-            .iter()
-            .filter(|task| task.rule.resources.as_ref().is_none_or(|ids| ids.contains(&id)));
+        let resource = self.resource;
+        let tasks = tasks.iter().filter(|task| resource.is_covered_by(task.rule));
         let texts = tasks.clone().flat_map(|task| relevant_expressions(task.rule));
         self.outlines.load(texts.map(|(_, text)| text), self.budget);
 
@@ -119,33 +109,49 @@ impl Renames<'_, '_> {
     fn check_moves(
         &mut self,
         tasks: &[Task<'_>],
-        arrivals: &Arrivals<'_, '_>,
+        arrivals: &Arrivals<'_, 'a>,
     ) -> Result<(), OverBudget> {
         let source = self.resource;
-        for tool in source.withdrawals() {
-            for destination in arrivals.get(tool.name.as_str()).into_iter().flatten() {
-                self.budget.spend(tasks.len() * VALUE_STEPS)?;
-                for task in tasks {
-                    let ids = task.rule.resources.as_deref().unwrap_or_default();
-                    let is_left = ids.contains(&source.id) && !ids.contains(&destination.id);
-                    if !is_left || !self.restricts(task.rule, tool)? {
-                        continue;
-                    }
-
-                    let message = format!(
-                        "The tool {:?} moves from {:?} to {:?}, which takes it out of {}. Add that \
-                         resource to the rule. If the tools are unrelated, withdraw the one before \
-                         you add the other.",
-                        tool.name,
-                        source.name(),
-                        destination.name(),
-                        task.describe(),
-                    );
-                    self.add(Level::Error, task, "tools".to_owned(), message);
+        for Move { destination, old, new } in arrivals.moves_from(source, self.budget)? {
+            self.budget.spend(tasks.len() * VALUE_STEPS)?;
+            for task in tasks.iter().filter(|task| source.is_covered_by(task.rule)) {
+                if !self.restricts(task.rule, old)?
+                    || self.has_counterpart(task.rule, tasks, destination, new)?
+                {
+                    continue;
                 }
+
+                let message = format!(
+                    "The tool {:?} moves from {:?} to {:?}, which takes it out of {}. Make the rule \
+                     cover it there. If the tools are unrelated, withdraw the one before you add \
+                     the other.",
+                    old.name,
+                    source.name(),
+                    destination.name(),
+                    task.describe(),
+                );
+                let level = if new.hidden { Level::Warning } else { Level::Error };
+                self.add(level, task, "tools".to_owned(), message);
             }
         }
         Ok(())
+    }
+
+    /// Whether `rule`, or a copy of it for other resources and tools, restricts `tool` at `destination`.
+    fn has_counterpart(
+        &mut self,
+        rule: &Rule,
+        tasks: &[Task<'_>],
+        destination: &ResourceChange<'_>,
+        tool: &Tool,
+    ) -> Result<bool, OverBudget> {
+        self.budget.spend(tasks.len() * VALUE_STEPS)?;
+        for other in tasks.iter().filter(|other| destination.is_covered_by(other.rule)) {
+            if self.restricts(other.rule, tool)? && counterpart::is_as_strict(other.rule, rule) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn check_tool(
@@ -153,28 +159,29 @@ impl Renames<'_, '_> {
         task: &Task<'_>,
         succession: &Succession<'_>,
     ) -> Result<(), OverBudget> {
-        let Succession { old, successors, is_evident } = succession;
+        let Succession { old, successors, are_similar } = succession;
+        let is_evident = succession.is_evident();
         if !self.restricts(task.rule, old)? {
             return Ok(());
         }
 
-        let is_same_tool = *is_evident && successors.len() == 1;
+        let is_same_tool = is_evident && successors.len() == 1;
         let mut uncovered = Vec::new();
         for new in successors {
             if !self.follows(task.rule, old, new)? {
                 uncovered.push(new);
             } else if self.restricts(task.rule, new)? {
                 self.check_arguments(task, old, new, is_same_tool)?;
-            } else if *is_evident || old.hidden {
+            } else if *are_similar || !old.hidden {
                 self.check_exception(task, old, new);
             }
         }
 
         let Some(new) = uncovered.first() else { return Ok(()) };
-        let (level, alternative) = if *is_evident && uncovered.len() == successors.len() {
+        let (level, alternative) = if is_evident && uncovered.len() == successors.len() {
             (Level::Error, " If they are unrelated, withdraw the one before you add the other.")
         } else {
-            (Level::Warning, "")
+            (Level::Warning, " If they are unrelated, delete the old tool first.")
         };
         let message = format!(
             "The tool {new:?} of {resource:?} may be {old:?} under a new name, but {rule} covers \

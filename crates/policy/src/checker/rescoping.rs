@@ -1,4 +1,5 @@
-//! Finds the rules that a tool leaves by moving to another scope.
+//! Finds the rules that a tool leaves by moving to another scope, and the token rules that it
+//! leaves by moving to another resource.
 //!
 //! That is usually the purpose of the move, and gets a warning. But a new scope that no rule
 //! mentions has no protection at all, however strict its name sounds, so moving there is an error.
@@ -13,21 +14,22 @@ use authrai_core::{
 use super::{
     Checker, Finding, Level, Subject,
     budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
+    counterpart,
     coverage::{ToolPattern, has_match},
-    outlines::{Outlines, mentions},
+    escapes::target_passes,
+    outlines::Outlines,
     report::Report,
     resource_changes::ResourceChange,
     shift::{Change, Shift},
-    successors,
+    successors::{self, Arrivals, Move},
     task::{Duty, Task},
 };
 use crate::{condition::Test, rule::target_patterns};
 
-const VARIABLE: &str = "request.scope";
-
-/// A tool whose scope changes, and possibly its name.
+/// A tool whose scope or resource changes, and possibly its name.
 struct Rescoped<'r, 'a> {
     resource: &'r ResourceChange<'a>,
+    destination: &'r ResourceChange<'a>,
     old: &'a Tool,
     new: &'a Tool,
 }
@@ -43,11 +45,12 @@ pub fn check(
         inventory.state.policies.list(&inventory.tenant).filter(|policy| policy.is_active);
     let tasks: Vec<_> = policies
         .flat_map(|policy| Task::all_of(policy, Duty::Stored))
-        .filter(|task| reads_scopes(task.rule))
+        .filter(|task| task.rule.tools.is_none() || task.rule.except_scopes.is_some())
         .collect();
 
+    let arrivals = Arrivals::at(resources);
     for resource in resources.iter().filter(|_| !tasks.is_empty()) {
-        let checked = rescoped(resource, budget).and_then(|tools| {
+        let checked = rescoped(resource, &arrivals, budget).and_then(|tools| {
             tools.iter().try_for_each(|tool| tool.check(before, &tasks, outlines, budget, report))
         });
         if checked.is_err() {
@@ -56,26 +59,37 @@ pub fn check(
     }
 }
 
-fn reads_scopes(rule: &Rule) -> bool {
-    rule.scopes.is_some() || rule.except_scopes.is_some() || mentions(rule, "scope")
-}
-
-fn scope_condition(rule: &Rule) -> Option<&str> {
-    rule.condition.as_deref().filter(|text| rule.tools.is_none() && text.contains("scope"))
+/// Returns a token rule's condition, if it may read the scopes or the target.
+fn access_condition(rule: &Rule) -> Option<&str> {
+    rule.condition.as_deref().filter(|text| {
+        rule.tools.is_none() && (text.contains("scope") || text.contains("target_service"))
+    })
 }
 
 fn rescoped<'r, 'a>(
     resource: &'r ResourceChange<'a>,
+    arrivals: &Arrivals<'r, 'a>,
     budget: &mut Budget,
 ) -> Result<Vec<Rescoped<'r, 'a>>, OverBudget> {
     let mut pairs: Vec<_> =
         resource.tools.iter().filter_map(|tool| tool.old.zip(tool.new)).collect();
     for succession in successors::of_tools(resource, budget)? {
+        if succession.old.hidden && !succession.are_similar {
+            continue;
+        }
         pairs.extend(succession.successors.iter().map(|new| (succession.old, *new)));
     }
 
     pairs.retain(|(old, new)| old.scope != new.scope);
-    Ok(pairs.into_iter().map(|(old, new)| Rescoped { resource, old, new }).collect())
+    let mut tools: Vec<_> = pairs
+        .into_iter()
+        .map(|(old, new)| Rescoped { resource, destination: resource, old, new })
+        .collect();
+
+    for Move { destination, old, new } in arrivals.moves_from(resource, budget)? {
+        tools.push(Rescoped { resource, destination, old, new });
+    }
+    Ok(tools)
 }
 
 impl Rescoped<'_, '_> {
@@ -88,12 +102,14 @@ impl Rescoped<'_, '_> {
         report: &mut Report,
     ) -> Result<(), OverBudget> {
         budget.spend(tasks.iter().map(|task| steps(task.rule)).sum())?;
-        outlines.load(tasks.iter().filter_map(|task| scope_condition(task.rule)), budget);
+        outlines.load(tasks.iter().filter_map(|task| access_condition(task.rule)), budget);
 
-        let tasks = tasks.iter().filter(|task| self.is_at_resource(task.rule));
-        let takers: Vec<_> = tasks.clone().filter(|task| self.enters(task.rule)).collect();
+        let takers: Vec<_> = tasks
+            .iter()
+            .filter(|task| applies_at(task.rule, self.destination) && self.enters(task.rule))
+            .collect();
         let is_unprotected = self.is_first_in_scope() && takers.is_empty();
-        for task in tasks {
+        for task in tasks.iter().filter(|task| applies_at(task.rule, self.resource)) {
             if task.rule.tools.is_some() {
                 if self.becomes_exempt(task.rule) {
                     let fix = "If that is intended, also name the tool in except_tools.";
@@ -117,7 +133,7 @@ impl Rescoped<'_, '_> {
                 } else {
                     Level::Warning
                 };
-                let fix = "Add the new scope to that rule, or deny it. If the tool needs no such \
+                let fix = "Make a rule like it cover the tool there. If the tool needs no such \
                            rule, remove the tool first, and add it again in a later change.";
                 report.add(self.finding(level, task, fix));
             }
@@ -128,33 +144,34 @@ impl Rescoped<'_, '_> {
     /// Whether the tool stays callable under its name, in a scope that no tool had before.
     fn is_first_in_scope(&self) -> bool {
         let mut earlier = self.resource.old.iter().flat_map(|old| old.tools.iter().flatten());
-        self.old.name == self.new.name
+        self.is_in_place()
             && !self.old.hidden
             && !self.new.hidden
             && earlier.all(|tool| tool.scope != self.new.scope)
     }
 
-    fn is_at_resource(&self, rule: &Rule) -> bool {
-        let targets = rule.target_services.as_deref().map(target_patterns);
-        rule.resources.as_ref().is_none_or(|ids| ids.contains(&self.resource.id))
-            && self.resource.new.is_some_and(|resource| {
-                any(targets.as_ref(), |pattern| pattern.overlaps(&resource.key))
-            })
+    /// Whether only the tool's scope changes.
+    fn is_in_place(&self) -> bool {
+        self.resource.id == self.destination.id && self.old.name == self.new.name
     }
 
-    /// Whether the rule was written for the new scope, as opposed to the old one.
+    /// Whether the rule was written for the new scope or resource, as opposed to the old one.
     fn enters(&self, rule: &Rule) -> bool {
         let scope = &self.new.scope;
+        if !applies_at(rule, self.resource) {
+            return rule.scopes.is_none() || has_match(&rule.scopes, scope);
+        }
+
         let mut lists = [&rule.scopes, &rule.except_scopes].into_iter();
         lists.any(|list| has_match(list, scope) && !has_match(list, &self.old.scope))
-            || scope_condition(rule)
+            || access_condition(rule)
                 .is_some_and(|text| text.split(['\'', '"']).any(|part| part == scope))
     }
 
-    /// A renamed tool is left to [`super::renames`].
+    /// A renamed or moved tool is left to [`super::renames`].
     fn becomes_exempt(&self, rule: &Rule) -> bool {
         let lowercase = self.new.name.to_ascii_lowercase();
-        self.old.name == self.new.name
+        self.is_in_place()
             && has_match(&rule.except_scopes, &self.new.scope)
             && !has_match(&rule.except_scopes, &self.old.scope)
             && !has_match(&rule.except_tools, &self.new.name)
@@ -173,59 +190,78 @@ impl Rescoped<'_, '_> {
         if !was_listed || matches!(rule.effect, Effect::Allow(_)) {
             return Ok(Shift::Holds);
         }
-        if !is_listed {
+        if !is_listed || !applies_at(rule, self.destination) {
             return Ok(Shift::Escapes);
         }
 
-        let Some(text) = scope_condition(rule) else { return Ok(Shift::Holds) };
-        let change = Change {
-            variable: VARIABLE,
-            old: &self.old.scope,
-            new: &self.new.scope,
-            holds: Test::holds_for,
-        };
-        Ok(change.shift(outlines.get(text, budget)?))
+        let Some(text) = access_condition(rule) else { return Ok(Shift::Holds) };
+        let outline = outlines.get(text, budget)?;
+        let changes = [
+            Change {
+                variable: "request.scope",
+                old: &self.old.scope,
+                new: &self.new.scope,
+                holds: Test::holds_for,
+            },
+            Change {
+                variable: "request.target_service",
+                old: self.resource.key(),
+                new: self.destination.key(),
+                holds: target_passes,
+            },
+        ];
+        let changes = changes.iter().filter(|change| change.old != change.new);
+        Ok(changes.map(|change| change.shift(outline)).max().unwrap_or(Shift::Holds))
     }
 
     fn finding(&self, level: Level, task: &Task<'_>, fix: &str) -> Finding {
-        let Self { resource, old, new } = self;
+        let Self { resource, destination, old, new } = self;
         let alias = if old.name == new.name {
             String::new()
         } else {
             format!(", if it is now {:?},", new.name)
         };
+        let route = if resource.id == destination.id {
+            format!("from the scope {:?} to {:?}", old.scope, new.scope)
+        } else {
+            format!("to the scope {:?} of {:?}", new.scope, destination.name())
+        };
+
         let message = format!(
-            "The tool {:?} of {:?}{alias} moves from the scope {:?} to {:?}, which takes it out of \
-             {}. {fix}",
+            "The tool {:?} of {:?}{alias} moves {route}, which takes it out of {}. {fix}",
             old.name,
             resource.name(),
-            old.scope,
-            new.scope,
             task.describe(),
         );
         Finding {
             level,
-            subject: Subject::Resource(resource.id),
+            subject: Subject::Resource(destination.id),
             rule: Some(task.at),
-            field: format!("{}.scope", resource.field_of(&new.name)),
+            field: format!("{}.scope", destination.field_of(&new.name)),
             position: None,
             message,
         }
     }
 }
 
-/// Whether `taker` is the rule `left` for other scopes, or a denial of the same requests.
+/// Whether the token rule `taker` replaces the rule that a tool has `left`.
 fn is_as_strict(taker: &Task<'_>, left: &Task<'_>) -> bool {
-    let Rule { effect, scopes, message, .. } = taker.rule.clone();
-    taker.policy.priority >= left.policy.priority
-        && (effect == left.rule.effect || effect == Effect::Deny(()))
-        && *taker.rule == Rule { effect, scopes, message, ..left.rule.clone() }
+    taker.rule.tools.is_none()
+        && access_condition(taker.rule).is_none()
+        && taker.policy.priority >= left.policy.priority
+        && counterpart::is_as_strict(taker.rule, left.rule)
+}
+
+fn applies_at(rule: &Rule, resource: &ResourceChange<'_>) -> bool {
+    let targets = rule.target_services.as_deref().map(target_patterns);
+    resource.is_covered_by(rule)
+        && any(targets.as_ref(), |pattern| pattern.overlaps(resource.key()))
 }
 
 /// Returns the cost of matching a tool against the rule's lists.
 fn steps(rule: &Rule) -> usize {
     let lists =
         [&rule.scopes, &rule.except_scopes, &rule.tools, &rule.except_tools, &rule.target_services];
-    let condition = scope_condition(rule).map_or(0, str::len);
+    let condition = access_condition(rule).map_or(0, str::len);
     condition + 4 * VALUE_STEPS * (1 + pattern_steps(lists.into_iter().flatten().flatten()))
 }

@@ -86,10 +86,21 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.name)
     }
 
-    /// Returns the tools that become callable.
+    /// Returns the resource's latest normalized URL.
+    pub fn key(&self) -> &'a str {
+        self.new.or(self.old).map_or("", |resource| &resource.key)
+    }
+
+    /// Whether the rule's `resources` include this one, or are omitted.
+    pub fn is_covered_by(&self, rule: &Rule) -> bool {
+        rule.resources.as_ref().is_none_or(|ids| ids.contains(&self.id))
+    }
+
+    /// Returns the tools that are added, even as hidden ones, and those that are unhidden.
     pub fn arrivals(&self) -> impl Iterator<Item = &'a Tool> {
-        let absent = self.tools.iter().filter(|tool| tool.old.is_none_or(|old| old.hidden));
-        absent.filter_map(|tool| tool.new.filter(|new| !new.hidden))
+        self.tools.iter().filter_map(|tool| {
+            tool.new.filter(|new| tool.old.is_none_or(|old| old.hidden && !new.hidden))
+        })
     }
 
     /// Returns the tools that stop being callable.

@@ -3,7 +3,7 @@
 use crate::condition::{Form, Loop, Outline, Term, Test, VariableType};
 
 /// What a change to one variable can do to a condition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shift {
     /// Whatever matched still matches.
     Holds,

@@ -1,6 +1,8 @@
 //! Recognizes renames. Tools and arguments have no IDs, so a rename is one name going and another
 //! one coming.
 
+use std::collections::HashMap;
+
 use authrai_core::protected_resource::{Property, Signature, Tool, Type};
 
 use super::{
@@ -17,9 +19,55 @@ pub struct Succession<'a> {
     pub old: &'a Tool,
     /// Never empty.
     pub successors: Vec<&'a Tool>,
-    /// Whether the same change withdraws the tool, and the successors also resemble it. Otherwise,
-    /// only one of the two holds.
-    pub is_evident: bool,
+    /// Whether the successors resemble the tool, rather than only arriving when it is gone.
+    pub are_similar: bool,
+}
+
+impl Succession<'_> {
+    /// Whether one change withdraws the tool and makes a similar one callable.
+    pub fn is_evident(&self) -> bool {
+        self.are_similar && !self.old.hidden && self.successors.iter().any(|new| !new.hidden)
+    }
+}
+
+/// A tool that one resource withdraws while another gains its name.
+pub struct Move<'r, 'a> {
+    pub destination: &'r ResourceChange<'a>,
+    pub old: &'a Tool,
+    pub new: &'a Tool,
+}
+
+/// The tools that arrive at any resource, by the [`letters`] of their names.
+pub struct Arrivals<'r, 'a>(HashMap<String, Vec<(&'r ResourceChange<'a>, &'a Tool)>>);
+
+impl<'r, 'a> Arrivals<'r, 'a> {
+    pub fn at(resources: &'r [ResourceChange<'a>]) -> Self {
+        let mut arrivals: HashMap<_, Vec<_>> = HashMap::new();
+        for resource in resources {
+            for tool in resource.arrivals() {
+                arrivals.entry(letters(&tool.name)).or_default().push((resource, tool));
+            }
+        }
+        Self(arrivals)
+    }
+
+    /// Returns the tools that move from `source` to another resource.
+    pub fn moves_from(
+        &self,
+        source: &ResourceChange<'a>,
+        budget: &mut Budget,
+    ) -> Result<Vec<Move<'r, 'a>>, OverBudget> {
+        let mut moves = Vec::new();
+        for old in source.withdrawals() {
+            for &(destination, new) in self.0.get(&letters(&old.name)).into_iter().flatten() {
+                budget.spend(NAME_STEPS)?;
+                if destination.id != source.id {
+                    moves.push(Move { destination, old, new });
+                }
+            }
+        }
+        Ok(moves)
+    }
 }
 
 /// Returns the tools that the change may rename.
@@ -33,6 +81,7 @@ pub fn of_tools<'a>(
         return Ok(Vec::new());
     }
 
+    let callable: Vec<_> = arrivals.iter().copied().filter(|tool| !tool.hidden).collect();
     let mut successions = Vec::new();
     for old in before.tools.iter().flatten() {
         budget.spend(after.tools.as_ref().map_or(0, Vec::len))?;
@@ -41,11 +90,21 @@ pub fn of_tools<'a>(
         }
 
         budget.spend(arrivals.len() * (NAME_STEPS + argument_names(old).count()))?;
-        let similar = most_similar(old, &arrivals);
+        let similar = most_similar(old, if old.hidden { &callable } else { &arrivals });
         if !similar.is_empty() {
-            successions.push(Succession { old, successors: similar, is_evident: !old.hidden });
-        } else if !old.hidden {
-            successions.push(Succession { old, successors: arrivals.clone(), is_evident: false });
+            successions.push(Succession { old, successors: similar, are_similar: true });
+            continue;
+        }
+
+        // `gateway pin` keeps only the name of a removed tool.
+        let is_removed = after.tool(&old.name).is_none_or(|kept| kept.signature.is_none());
+        let successors = match (old.hidden, is_removed) {
+            (false, true) => arrivals.clone(),
+            (false, false) | (true, true) => callable.clone(),
+            (true, false) => continue,
+        };
+        if !successors.is_empty() {
+            successions.push(Succession { old, successors, are_similar: false });
         }
     }
     Ok(successions)

@@ -88,8 +88,15 @@ fn a_doubtful_rename_gets_a_warning() {
 
     // `gateway pin` hides both names, and someone later unhides the new one.
     let pin = replace_push(vec![hidden(push_as("git_push")), hidden(push_as("upload"))]);
-    assert_eq!(tenant.check([pin.clone()]), []);
-    let unhide = replace_push(vec![hidden(push_as("git_push")), push_as("upload")]);
+    assert_first(&tenant.check([pin]), Level::Warning, "under a new name");
+
+    let removed = hidden(Tool::new("git_push", "git.write"));
+    let unlike = replace_push(vec![removed.clone(), hidden(Tool::new("upload", "git.read"))]);
+    let findings = mirrored(&json!({"scopes": ["git.write"]})).check([unlike]);
+    assert_first(&findings, Level::Warning, "takes it out");
+
+    let pin = replace_push(vec![removed.clone(), hidden(push_as("upload"))]);
+    let unhide = replace_push(vec![removed, push_as("upload")]);
     assert_first(&tenant.with([pin]).check([unhide]), Level::Warning, "under a new name");
 }
 
@@ -140,5 +147,14 @@ fn a_tool_cannot_move_to_a_resource_outside_its_rule() {
 
     let scoped = mirrored(&json!({"tools": ["git_*"], "resources": [GIT]}));
     assert_first(&scoped.check(split.clone()), Level::Error, r#"from "Git" to "Remotes""#);
+    let copy = policy(2, &[json!({"tools": ["git_push"], "resources": [4]})]);
+    assert_eq!(scoped.check(split.clone().into_iter().chain([copy.into()])), []);
+
+    for rule in [
+        json!({"scopes": ["git.write"], "resources": [GIT]}),
+        json!({"condition": "request.target_service == 'https://r1.example'"}),
+    ] {
+        assert_first(&mirrored(&rule).check(split.clone()), Level::Warning, r#"of "Remotes""#);
+    }
     assert_eq!(mirrored(&json!({"tools": ["git_*"]})).check(split), []);
 }
