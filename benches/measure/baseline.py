@@ -1,9 +1,10 @@
-"""The cost of issuing and verifying a token, compared with an older binary."""
+"""The cost of issuing and verifying a token and of deciding a call, compared with an older binary."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+import calls
 import instructions
 import wrk
 from figures import Row, Spread, Unit, compared
@@ -30,6 +31,9 @@ class _Side:
         tenant = Tenant(node, session.client, agents=AGENTS)
         tenant.fill(TOKENS)
         self.issuances, self.verifications = tenant.plain_requests(), tenant.verifications(TOKENS)
+        self.calls = calls.Callers(session, node, [calls.APPROVAL_RULE])
+        # Fails unless the calls are admitted.
+        self.calls.rate(CONNECTIONS, SECONDS)
 
     def run(self, requests: wrk.RequestFile) -> tuple[float, float]:
         """Returns the rate, and the CPU time per request in microseconds."""
@@ -60,6 +64,7 @@ def compare(session: Session) -> list[Row]:
     sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
     rows = _alternate("Verify", sides, lambda side: side.verifications)
     rows += _alternate("Issue", sides, lambda side: side.issuances)
+    rows += _alternate("Calls with a condition", sides, lambda side: side.calls.requests)
     for side in sides:
         side.node.stop()
     counts = [instructions.count(session, session.node(f"counted-{name}", it)) for name, it in programs.items()]

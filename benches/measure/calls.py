@@ -9,6 +9,7 @@ from contextlib import closing
 from functools import partial
 from http.client import HTTPConnection
 from threading import Event
+from uuid import uuid4
 
 import issue
 import retention
@@ -23,8 +24,9 @@ from tenant import AGENTS, SCOPE, TARGET, Tenant, resource_name
 from wrk import RequestFile
 
 TIMES = 5
+APPROVAL_RULE = {"effect": "require_approval", "tools": ["refund"], "condition": "call.arguments.cents > 10000"}
 RULES = [
-    {"effect": "require_approval", "tools": ["refund"], "condition": "call.arguments.cents > 10000"},
+    APPROVAL_RULE,
     {
         "effect": "throttle",
         "name": "daily-refunds",
@@ -43,6 +45,11 @@ COSTLIEST_RULES = [
 ]
 #: The longest string that one of those rules searches, beside values that fill the rest of a 1 MiB request.
 MAXIMAL_ARGUMENTS = {"cents": 1, "reason": "a" * 110_000, "rows": [{"n": 0}] * 20_000, "padding": "x" * 770_000}
+#: Heavy calls run on threads of their own. The shorter string just fails to count as heavy.
+HEAVY_ARGUMENTS = {
+    "1 MiB": MAXIMAL_ARGUMENTS,
+    "650-byte": {"cents": 1, "reason": "a" * 650},
+}
 #: The number of such calls that one caller keeps in flight.
 HEAVY_CONNECTIONS = 8
 #: The number of clients that make calls at a constant rate.
@@ -68,45 +75,47 @@ class Callers:
         }
         self._heavy_token, *tokens = self._tenant.tokens(AGENTS)
         requests = (wrk.post("/v1/calls", self._body, token) for token in tokens)
-        self._requests = RequestFile.write(node.directory / "calls", requests)
+        self.requests = RequestFile.write(node.directory / "calls", requests)
 
     def rate(self, connections: int, seconds: int, pause_ms: int = 0) -> float:
         """Returns the calls per second. Fails unless each was admitted anew, since denials and retries get 200 too."""
         before = self._admitted()
-        load = wrk.load(self._port, self._requests, connections=connections, seconds=seconds, pause_ms=pause_ms)
+        load = wrk.load(self._port, self.requests, connections=connections, seconds=seconds, pause_ms=pause_ms)
         if (admitted := self._admitted() - before) < load.requests:
             raise RuntimeError(f"only {admitted} of {load.requests} calls were admitted")
         return load.rate
 
-    def rate_beside_heavy_caller(self, connections: int, seconds: int) -> float:
-        """Like `rate`, while another agent of the organization sends maximal arguments."""
+    def rate_beside_heavy_caller(self, arguments: object, connections: int, seconds: int) -> float:
+        """Like `rate`, while another agent of the organization sends `arguments`."""
         done = Event()
         with ThreadPoolExecutor(HEAVY_CONNECTIONS) as threads:
-            floods = [threads.submit(self._send_maximal_calls, done) for _ in range(HEAVY_CONNECTIONS)]
+            floods = [threads.submit(self._flood, arguments, done) for _ in range(HEAVY_CONNECTIONS)]
             try:
                 rate = self.rate(connections, seconds)
             finally:
                 done.set()
 
         if not sum(flood.result() for flood in floods):
-            raise RuntimeError("no call with maximal arguments used up its steps")
+            raise RuntimeError("no call of the heavy caller was evaluated")
         return rate
 
-    def _send_maximal_calls(self, done: Event) -> int:
-        """Sends calls until `done`, and returns how many used up their steps. The node may shed others with a 429."""
-        body = json.dumps({**self._body, "arguments": MAXIMAL_ARGUMENTS}, separators=(",", ":")).encode()
+    def _flood(self, arguments: object, done: Event) -> int:
+        """Sends calls until `done`, and returns how many were evaluated. The node may shed others with a 429."""
+        body = json.dumps({**self._body, "arguments": arguments}, separators=(",", ":")).encode()
+        placeholder = wrk.UNIQUE.encode()
         headers = {"Authorization": f"Bearer {self._heavy_token}", "Content-Type": "application/json"}
 
-        exhausted = 0
+        evaluated = 0
         while not done.is_set():
             with closing(HTTPConnection("127.0.0.1", self._port, timeout=120)) as connection:
                 try:
-                    connection.request("POST", "/v1/calls", body, headers)
-                    exhausted += b"steps for all rules of one call" in connection.getresponse().read()
+                    connection.request("POST", "/v1/calls", body.replace(placeholder, uuid4().hex.encode()), headers)
+                    response = connection.getresponse().read()
+                    evaluated += b"steps for all rules of one call" in response or b'"allowed"' in response
                 except ConnectionError:
                     # A node that sheds a request does not read its body.
                     continue
-        return exhausted
+        return evaluated
 
     def _admitted(self) -> int:
         return int(self._tenant.api.call("GET", "/v1/billing")["usage"]["tokens_this_month"])
@@ -136,15 +145,20 @@ def beside_heavy_caller(session: Session) -> list[Row]:
     node.start()
     callers = Callers(session, node, [*RULES, *COSTLIEST_RULES])
 
-    beside, alone = repeat(
-        TIMES,
-        partial(callers.rate_beside_heavy_caller, issue.CONNECTIONS, issue.SECONDS),
-        partial(callers.rate, issue.CONNECTIONS, issue.SECONDS),
-    )
-    node.stop()
+    rows = []
+    for size, arguments in HEAVY_ARGUMENTS.items():
+        for connections in (4, issue.CONNECTIONS):
+            beside, alone = repeat(
+                TIMES,
+                partial(callers.rate_beside_heavy_caller, arguments, connections, issue.SECONDS),
+                partial(callers.rate, connections, issue.SECONDS),
+            )
+            sides = Spread(beside, Unit.PER_SECOND), Spread(alone, Unit.PER_SECOND)
+            what = f"Calls under the costliest rules, {connections} clients, beside {size} calls vs. alone"
+            rows.append(compared(what, sides, ("≥", 0.5)))
 
-    sides = Spread(beside, Unit.PER_SECOND), Spread(alone, Unit.PER_SECOND)
-    return [compared("Calls under the costliest rules, beside 1 MiB calls vs. alone", sides, ("≥", 0.5))]
+    node.stop()
+    return rows
 
 
 def memory(session: Session) -> list[Row]:

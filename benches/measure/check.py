@@ -22,12 +22,14 @@ def times(session: Session) -> list[Row]:
     """Times the whole command, from reading the files to printing the report."""
     resources = _write(session, "resources", [_resource(index) for index in range(RESOURCES)])
     policies = _write(session, "policies", [_policy(index) for index in range(RESOURCES)])
+    broad_policies = _write(session, "policies", [_broad_policy(index) for index in range(RESOURCES)], "broad")
     tests = _write(session, "tests", [_test(index) for index in range(TESTS)])
 
-    without_tests, with_tests = repeat(
+    without_tests, with_tests, broad = repeat(
         RUNS,
         partial(_seconds, session.binary, [resources, policies], 0),
         partial(_seconds, session.binary, [resources, policies, tests], TESTS),
+        partial(_seconds, session.binary, [resources, broad_policies], 0),
     )
 
     rules = RESOURCES * RULES_PER_RESOURCE
@@ -35,11 +37,12 @@ def times(session: Session) -> list[Row]:
     return [
         limited(what, Spread(without_tests, Unit.SECONDS), 1),
         limited(f"{what}, and run {TESTS:,} tests", Spread(with_tests, Unit.SECONDS), 1),
+        limited(f"{what}, each rule covering every tool", Spread(broad, Unit.SECONDS), 1),
     ]
 
 
-def _write(session: Session, section: str, entries: list[dict[str, object]]) -> Path:
-    file = session.directory / f"check-{section}.json"
+def _write(session: Session, section: str, entries: list[dict[str, object]], name: str = "check") -> Path:
+    file = session.directory / f"{name}-{section}.json"
     file.write_text(json.dumps({section: entries}))
     return file
 
@@ -79,11 +82,17 @@ def _policy(index: int) -> dict[str, object]:
             "effect": "require_approval",
             "resources": [f"Store {index}"],
             "tools": [f"refund_{rule}"],
-            "condition": f"call.arguments.cents > {10_000 + index}",
+            "condition": f"call.arguments.cents > {10_000 + index * RULES_PER_RESOURCE + rule}",
         }
         for rule in range(RULES_PER_RESOURCE)
     ]
     return {"name": f"Refunds {index}", "rules": rules}
+
+
+def _broad_policy(index: int) -> dict[str, object]:
+    limits = range(index * RULES_PER_RESOURCE, (index + 1) * RULES_PER_RESOURCE)
+    rules = [{"effect": "deny", "tools": ["*"], "condition": f"call.arguments.cents > {limit}"} for limit in limits]
+    return {"name": f"Limits {index}", "rules": rules}
 
 
 def _test(index: int) -> dict[str, object]:
