@@ -78,8 +78,10 @@ impl Source {
             let text = self.text.lines().nth((line as usize).saturating_sub(1)).unwrap_or_default();
 
             let error = error.without_snippet().to_string();
-            let message = pitfalls::fix_for(text, &error).unwrap_or(&error);
-            invalid(&format!("{name}:{line}: {message}"))
+            match pitfalls::fix_for(text, &error) {
+                Some(fix) => invalid(&format!("{name}:{line}: {fix} ({error})")),
+                None => invalid(&format!("{name}:{line}: {error}")),
+            }
         })
     }
 
