@@ -100,8 +100,8 @@ function lean<Value extends object>(value: Value, order: object): Value {
 function tidy(rule: Rule): Rule {
   const approvers = lean(rule.approvers ?? {}, RULE.approvers as object);
   // A call rule has no default for `per`.
-  const per = rule.per === "agent" && !rule.tools ? null : rule.per;
-  return lean({ ...rule, per, approvers: Object.keys(approvers).length ? approvers : null }, RULE);
+  const per = rule.per === "agent" && !rule.tools ? undefined : rule.per;
+  return lean({ ...rule, per, approvers: Object.keys(approvers).length ? approvers : undefined }, RULE);
 }
 
 /** Returns a canonical string, equal for two rules only if they mean the same thing. */

@@ -117,7 +117,9 @@ const APPROVERS = [
 function Approval({ rule, set, error }: Fields) {
   const approvers = rule.approvers ?? {};
   const choose = (who: string | null) =>
-    set({ approvers: who === "subject" ? { subject: true } : { ...approvers, subject: null, count: Number(who) } });
+    set({
+      approvers: who === "subject" ? { subject: true } : { ...approvers, subject: undefined, count: Number(who) },
+    });
   return (
     <Pairs>
       <Select
