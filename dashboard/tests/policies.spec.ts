@@ -47,6 +47,8 @@ test("What would this new rule have changed? The editor replays both form and YA
   await page.getByRole("radiogroup", { name: "View" }).getByText("YAML").click();
   const yaml = page.getByRole("textbox", { name: "The policy as YAML" });
   await expect(yaml).toContainText("condition: request.ttl > 600");
+  await yaml.fill("{name: Short sorting, rules: [{effect: allow, scopes: }]}");
+  await expect(page.getByText("has no value").first()).toBeVisible();
   await yaml.fill("{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}");
   await expect(replay).toContainText(/1 of \d+ requests would have been denied/);
   await page.getByRole("button", { name: "Create policy" }).click();

@@ -77,6 +77,10 @@ export function shapeErrors(value: unknown, shape: Shape, field = ""): FieldErro
   return Object.entries(members).flatMap(([name, member]) => {
     const inner = field ? `${field}.${name}` : name;
     if (!known.includes(name)) return [{ field: inner, message: `is unknown; the fields are ${known.join(", ")}` }];
+    // An empty key in a rule would count as omitted, and so match everything.
+    if (member === null && field.startsWith("rules[") && Object.hasOwn(value as object, name)) {
+      return [{ field: inner, message: "has no value; give it one, or remove the key" }];
+    }
     if (member === null) return REQUIRED.includes(name) ? [{ field: inner, message: "is missing" }] : [];
     return shapeErrors(member, shape[name] as Shape, inner);
   });
