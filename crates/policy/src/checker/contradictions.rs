@@ -7,7 +7,7 @@ use crate::condition::{Form, Literal, Mode, Term};
 /// The variables that can have several values at once.
 const COLLECTIONS: [&str; 4] = ["request.scope", "person.groups", "person.roles", "agent.metadata"];
 
-/// Returns a warning if two neighboring operands of `term` decide it for every request.
+/// Returns a warning if two adjacent operands make `term` always true or always false.
 pub fn check(term: &Term) -> Option<String> {
     let (operands, are_negated, advice) = match &term.form {
         Form::And(operands) => (operands, false, "never true. Join the comparisons with ||"),

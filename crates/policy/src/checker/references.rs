@@ -1,4 +1,4 @@
-//! Checks one rule against the resources. Every error about a rule comes from here.
+//! Checks one rule against the resources.
 
 use authrai_core::{policy::Rule, protected_resource::ProtectedResource, token::ANY_TARGET};
 

@@ -6,7 +6,7 @@ use super::node::{DeclaredDefault, Kind, Node};
 
 static DYN: Node = Node::new(Kind::Dyn);
 
-/// Stands for everything within a value that has unlisted defaults.
+/// Describes any member or item of a value that has unlisted defaults.
 static UNKNOWN: Node = Node {
     name: String::new(),
     kind: Kind::Dyn,
