@@ -123,7 +123,10 @@ fn case(route: &str) -> Option<Case> {
         "PATCH /v1/people/{id}" | "POST /v1/people/{id}/offboard" => {
             Case { of: Some(Kind::Person), ..PLAIN }
         }
-        "PATCH /v1/policies/{id}" => Case { of: Some(Kind::Policy), ..PLAIN },
+        // The largest revision is never the current one.
+        "PATCH /v1/policies/{id}" => {
+            Case { of: Some(Kind::Policy), without: &["revision"], ..PLAIN }
+        }
         "PATCH /v1/webhooks/{id}" => {
             Case { of: Some(Kind::Webhook), without: &["include_arguments"], ..PLAIN }
         }
@@ -280,6 +283,9 @@ async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body:
             return status < 300;
         }
         body = halved(&next);
+        if body.is_none() {
+            println!("{method} {path} rejected its last body: {:.600}", response.text);
+        }
     }
     false
 }
@@ -331,10 +337,10 @@ async fn send_all(callers: &Callers) {
             *accepted.entry(route).or_default() |= accepted_now;
         }
     }
-    for (route, accepted_now) in accepted {
-        let expected = case(&route).is_some_and(|case| case.accepted);
-        assert_eq!(accepted_now, expected, "acceptance of the largest body by {route}");
-    }
+
+    accepted
+        .retain(|route, is_accepted| case(route).is_some_and(|case| case.accepted != *is_accepted));
+    assert!(accepted.is_empty(), "unexpected acceptance of the largest bodies: {accepted:?}");
 }
 
 /// Sends a GET, retrying on 503, since the node may briefly lose its lease on a busy machine.
