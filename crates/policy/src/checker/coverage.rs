@@ -135,6 +135,20 @@ impl<'a> Coverage<'a> {
         let entries = rule.tools.iter().flatten().zip(&mut self.entries);
         for (pattern, (entry, found)) in patterns.iter().zip(entries) {
             let tools = &listing.tools;
+            if pattern.glob.matches_all() {
+                budget.spend(2 * VALUE_STEPS + tools.len() * pattern.steps)?;
+                let positions = 0..tools.len();
+                picks.extend(positions.map(|position| Pick {
+                    position,
+                    is_named: false,
+                    is_exempt: false,
+                }));
+                if !tools.is_empty() {
+                    *found = EntryMatch::Something;
+                }
+                continue;
+            }
+
             let start = tools.partition_point(|listed| listed.lowercase < pattern.prefix);
             let count = tools[start..].partition_point(|listed| {
                 listed.lowercase.starts_with(&pattern.prefix)
@@ -142,9 +156,8 @@ impl<'a> Coverage<'a> {
             });
             budget.spend(2 * VALUE_STEPS + count * pattern.steps)?;
 
-            let matches_all = pattern.glob.matches_all();
             for (position, listed) in tools.iter().enumerate().skip(start).take(count) {
-                if !matches_all && !pattern.matches(&listed.lowercase) {
+                if !pattern.matches(&listed.lowercase) {
                     continue;
                 }
                 picks.push(Pick { position, is_named: pattern.is_name, is_exempt: false });

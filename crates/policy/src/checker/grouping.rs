@@ -7,7 +7,7 @@ use authrai_core::protected_resource::{ProtectedResource, Tool};
 use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
     coverage::Coverage,
-    inventory::{Inventory, ROOT},
+    inventory::{Inventory, ListedTool, ROOT},
     wording::letters,
 };
 use crate::condition::Matcher;
@@ -82,7 +82,7 @@ pub fn group<'a>(
     let steps_per_tool = 1 + matchers.map(Matcher::steps).sum::<usize>();
 
     let mut partition = Partition::default();
-    let mut groups = BTreeMap::new();
+    let mut groups: Vec<Option<Group<'a>>> = Vec::new();
     for selection in coverage.listed.iter().filter(|selection| !selection.picks.is_empty()) {
         let listing = &selection.listing;
         let index = inventory.arguments(listing, budget)?;
@@ -103,9 +103,9 @@ pub fn group<'a>(
 
         budget.spend(selection.picks.len() * steps_per_tool)?;
         for pick in &selection.picks {
-            let tool = listing.tools[pick.position].tool;
+            let ListedTool { tool, is_hidden, .. } = listing.tools[pick.position];
             let mut part = parts[pick.position].unwrap_or_default();
-            let role = if tool.hidden {
+            let role = if is_hidden {
                 part = partition.split(part, Distinction::IsHidden);
                 Role::Hidden
             } else if pick.is_exempt {
@@ -122,11 +122,14 @@ pub fn group<'a>(
                 }
             }
 
-            let group = groups.entry(part).or_insert_with(|| Group { role, members: Vec::new() });
+            if groups.len() <= part {
+                groups.resize_with(part + 1, || None);
+            }
+            let group = groups[part].get_or_insert_with(|| Group { role, members: Vec::new() });
             group.members.push(Member { resource: listing.resource, tool });
         }
     }
-    Ok(groups.into_values().collect())
+    Ok(groups.into_iter().flatten().collect())
 }
 
 /// Returns the folded names of all the members that an expression reads or tests.

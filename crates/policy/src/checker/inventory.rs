@@ -39,6 +39,8 @@ pub struct Listing<'a> {
 
 pub struct ListedTool<'a> {
     pub lowercase: String,
+    /// A copy of the tool's flag. Reading it from every tool, for every rule, misses the CPU's caches.
+    pub is_hidden: bool,
     pub tool: &'a Tool,
 }
 
@@ -98,7 +100,11 @@ impl<'a> Inventory<'a> {
         budget.spend(tools.len() * INDEX_STEPS)?;
         let mut tools: Vec<_> = tools
             .iter()
-            .map(|tool| ListedTool { lowercase: tool.name.to_ascii_lowercase(), tool })
+            .map(|tool| ListedTool {
+                lowercase: tool.name.to_ascii_lowercase(),
+                is_hidden: tool.hidden,
+                tool,
+            })
             .collect();
         tools.sort_by(|left, right| left.lowercase.cmp(&right.lowercase));
 
