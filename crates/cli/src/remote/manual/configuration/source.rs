@@ -6,6 +6,7 @@ use std::{
 };
 
 use authrai_sys::untrusted;
+use authrai_token::json::Strict;
 use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -68,6 +69,11 @@ impl Source {
     /// # Errors
     /// If the file is malformed, or has a YAML tag.
     pub fn documents(&self) -> Result<Vec<Value>, Failure> {
+        // Large files are usually generated JSON, which its own parser reads much faster.
+        if let Ok(Strict(document @ Value::Object(_))) = serde_json::from_str(&self.text) {
+            return Ok(vec![document]);
+        }
+
         let name = name_of(&self.path);
         if let Some(line) = pitfalls::line_of_tag(&self.text) {
             return Err(invalid(&format!("{name}:{line}: {QUOTE_NEGATION}")));
