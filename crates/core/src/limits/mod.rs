@@ -328,6 +328,9 @@ pub const DELEGATION_DEPTH_DEFAULT: u8 = 3;
 /// Maximum derived tokens counted in a revocation response. Also caps the token contexts examined
 /// when counting an agent's revoked tokens.
 pub const DERIVED_COUNTED_MAX: usize = 1_000;
+/// Maximum tokens checked for a revoked target when counting an agent's revoked tokens. After any
+/// resource is created, every earlier token is a candidate, and one command can revoke many agents.
+pub const TOKEN_TARGETS_CHECKED_MAX: usize = 64;
 
 /// Maximum keys per agent, in addition to its Ed25519 key.
 pub const AGENT_KEYS_MAX: usize = 4;

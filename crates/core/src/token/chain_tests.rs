@@ -304,7 +304,7 @@ fn count_examines_a_limited_number_of_contexts_once_each() {
         (1..5).for_each(|n| issue(&mut world, parent + n, 5, 6, Some(parent)));
     }
     world.events(ALICE, RevokeAgent(agent(4)).into());
-    let ended = |most| world.state.count_ended(ALICE_TENANT, Some(agent(5)), S0, most);
+    let ended = |most| world.state.count_ended(ALICE_TENANT, Some(agent(5)), S0, most, most);
     assert_eq!([2, 3].map(ended), [(8, false), (12, true)]);
 }
 

@@ -74,7 +74,7 @@ impl State {
         let lists = &self.tokens.lists;
         let listed =
             agent.map_or_else(|| lists.live_of_tenant(tenant), |it| lists.live_of_agent(it));
-        let (ended, is_exact) = self.count_ended(tenant, agent, now, most);
+        let (ended, is_exact) = self.count_ended(tenant, agent, now, most, most);
         // The lists can skip to an offset directly, but the result is only correct if no listed
         // token was revoked through its context.
         let skipped = if ended == 0 && is_exact { span.offset } else { 0 };
@@ -91,33 +91,40 @@ impl State {
     }
 
     /// Counts the agent's tokens that a revocation at `now` would invalidate. If they have more
-    /// than [`limits::DERIVED_COUNTED_MAX`] distinct contexts, the count may include tokens already
-    /// revoked through their context.
+    /// than [`limits::DERIVED_COUNTED_MAX`] distinct contexts, or more than
+    /// [`limits::TOKEN_TARGETS_CHECKED_MAX`] of them predate a target's revocation, the count may
+    /// include tokens that are already revoked.
     pub(crate) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
-        let most = limits::DERIVED_COUNTED_MAX;
-        let (ended, _) = self.count_ended(agent.tenant, Some(agent.id), now, most);
+        let (ended, _) = self.count_ended(
+            agent.tenant,
+            Some(agent.id),
+            now,
+            limits::DERIVED_COUNTED_MAX,
+            limits::TOKEN_TARGETS_CHECKED_MAX,
+        );
         self.tokens.lists.live_of_agent(agent.id).saturating_sub(ended)
     }
 
     /// Counts listed tokens that were invalidated through their context or target, and returns
-    /// whether the count is exact (at most `most` of each are examined). Reads only data that snapshots contain.
+    /// whether the count is exact. Reads only data that snapshots contain.
     pub(super) fn count_ended(
         &self,
         tenant: Tenant,
         agent: Option<AgentId>,
         now: Seconds,
-        most: usize,
+        most_contexts: usize,
+        most_targets: usize,
     ) -> (u64, bool) {
         let mut dependencies = self.tokens.lists.dependencies(tenant, agent);
         let mut ended = 0;
-        for (dependency, tokens) in dependencies.by_ref().take(most) {
+        for (dependency, tokens) in dependencies.by_ref().take(most_contexts) {
             if self.has_dependency_ended(dependency, now) {
                 ended += tokens;
             }
         }
 
         let mut earlier = self.listed_before_target_revocation(tenant, agent);
-        for token in earlier.by_ref().take(most).filter_map(|id| self.tokens.get(&id)) {
+        for token in earlier.by_ref().take(most_targets).filter_map(|id| self.tokens.get(&id)) {
             let is_counted = Dependency::of(token.context.as_deref())
                 .is_some_and(|dependency| self.has_dependency_ended(&dependency, now));
             ended += u64::from(!is_counted && self.is_target_revoked(token));

@@ -358,6 +358,7 @@ pub struct AgentRevoked {
     /// The number of active tokens revoked with the agent. If its tokens derive from more than
     /// 1,000 parent tokens and grants, this may include some that were already invalidated through
     /// those.
+    /// The same applies if more than 64 predate the creation, move or deletion of a resource.
     pub tokens_invalidated: u64,
 }
 
@@ -381,6 +382,7 @@ pub struct TokensRevoked {
     pub revoked_at: schema::Timestamp,
     /// The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
     /// grants, this may include some that were already invalidated through those.
+    /// The same applies if more than 64 predate the creation, move or deletion of a resource.
     pub tokens_invalidated: u64,
 }
 
