@@ -21,6 +21,7 @@ mod sign;
 pub mod signature;
 pub mod target;
 pub mod tlog;
+pub mod verbatim;
 pub mod visible;
 
 pub use claims::{Actor, Claims, ContextClaims, Entropy, PersonClaims, SubjectId};
