@@ -99,7 +99,7 @@ fn on_calls(number: usize) -> RuleDraft {
 }
 
 fn arguments(json: &str) -> Arc<Visible> {
-    let call = ToolCall::new("refund".into(), json.parse().expect("JSON"), None);
+    let call = ToolCall::new("refund".into(), json, None);
     call.expect("valid arguments").visible
 }
 

@@ -56,7 +56,7 @@ test("a reviewer sees the headline and every argument, and the feed says who app
   await page.context().clearCookies();
   await visit("/", { key });
   await expect(region(page, "Activity")).toContainText(
-    "Cursor (unverified), for Dana, called refund (cents 4900, order 8) at Payments, approved by Sam",
+    "Cursor (unverified), for Dana, was allowed to call refund (cents 4900, order 8) at Payments, approved by Sam",
   );
 });
 
@@ -84,8 +84,8 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   const events = region(page, "Events").getByRole("listitem");
   await expect(events).toHaveText([
     /clerk was denied refund/,
-    /called refund \(cents\s20000, order\s"8, cents 1"\)/,
-    /called refund/,
+    /was allowed to call refund \(cents\s20000, order\s"8, cents 1"\)/,
+    /was allowed to call refund/,
   ]);
   await events.first().getByRole("link", { name: "Details" }).click();
   const cause = region(page, "Why it was denied");

@@ -180,7 +180,10 @@ async fn a_reviewer_sees_the_headline_and_the_log_tells_who_approved_the_call() 
         assert_eq!(shop.call("refund", arguments, &["--approval-id", &id]).await.0, exit);
     }
     let log = shop.admin.get(&["audit", "list", "--tool", "refund"]).await;
-    assert_has(&log, "support-bot called refund (cents 14900, order 8) at Payments, approved by ");
+    assert_has(
+        &log,
+        "support-bot was allowed to call refund (cents 14900, order 8) at Payments, approved by ",
+    );
     assert!(!log.contains("late") && !log.contains("token.issued"), "{log}");
     shop.node.stop().await;
 }

@@ -84,7 +84,7 @@ async fn more_scopes_than_the_screen_shows_are_not_approved_with_one_letter() {
     for request in [&many, &many, &json!({}), &json!({}), &json!({})] {
         ids.push(node.api.approval(request).await);
     }
-    let shown = watch(&user, "a\napprove all\na\nd Not on a Friday\n").await;
+    let shown = watch(&user, "a\napprove all\na: Checked\nd Not on a Friday\n").await;
     assert!(shown.contains(" payments.*\nThis may not fit on the screen"), "{shown}");
     let mut found = Vec::new();
     for id in ids {
@@ -92,6 +92,7 @@ async fn more_scopes_than_the_screen_shows_are_not_approved_with_one_letter() {
     }
     let statuses: Vec<_> = found.iter().map(|approval| text(approval, "status")).collect();
     assert_eq!(statuses, ["pending", "approved", "approved", "denied", "pending"]);
+    assert_eq!(found[2]["reviews"][0]["comment"], "Checked");
     assert_eq!(found[3]["reason"], "Not on a Friday");
     node.stop().await;
 }

@@ -22,7 +22,7 @@ const FILE: &str = "identity";
 /// The format version of a whole data directory, and of a backup. It is the identity's version
 /// byte, which startup reads first. Bump it with every change that would cause older data to be
 /// misread.
-pub(crate) const FORMAT: u8 = 14;
+pub(crate) const FORMAT: u8 = 15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {

@@ -17,7 +17,7 @@ use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
 use serde_json::Value;
 use url::Url;
 
-use super::{Exit, Failure, output::unreadable, pasted};
+use super::{Exit, Failure, output::unreadable, pasted, verbatim};
 
 /// The connect timeout.
 const CONNECT_MAX: Duration = Duration::from_secs(20);
@@ -199,8 +199,11 @@ fn innermost(error: &reqwest::Error) -> String {
 pub async fn json_of(url: &str, response: Response) -> Result<Value, Failure> {
     let (status, headers) = (response.status(), response.headers().clone());
     let body = response.bytes().await.map_err(|error| no_response(url, &error))?;
-    let why = match serde_json::from_slice(&body) {
-        Ok(document) if !status.is_redirection() => return Ok(document),
+    let why = match serde_json::from_slice::<Value>(&body) {
+        Ok(mut document) if !status.is_redirection() => {
+            verbatim::keep_calls(&mut document, &String::from_utf8_lossy(&body));
+            return Ok(document);
+        }
         Err(error) if status.is_success() => {
             FetchError::of_body(&headers, json::why_not_json(&body, &error))
         }

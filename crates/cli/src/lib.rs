@@ -18,5 +18,6 @@ pub mod remote;
 pub mod styled;
 pub mod times;
 pub mod usage;
+mod verbatim;
 
 pub use exit::{Exit, Failure};

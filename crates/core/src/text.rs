@@ -82,6 +82,11 @@ pub(super) fn reason(text: Option<&str>) -> Result<(), Rejection> {
     text.map_or(Ok(()), |text| lines("reason", text, limits::DESCRIPTION_MAX_CHARS))
 }
 
+/// Validates an approver's comment, which has the limits of a [`reason`].
+pub(super) fn comment(text: Option<&str>) -> Result<(), Rejection> {
+    text.map_or(Ok(()), |text| lines("comment", text, limits::DESCRIPTION_MAX_CHARS))
+}
+
 /// Validates a token's target: 1 to [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
 pub(super) fn target_service(text: &str) -> Result<(), Rejection> {
     filled("target_service", text, limits::TARGET_SERVICE_MAX_CHARS)

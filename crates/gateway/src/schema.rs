@@ -7,7 +7,8 @@
 
 use authrai_sys::untrusted;
 use authrai_token::{
-    call::{folds_to, normalize_arguments},
+    arguments::Arguments,
+    call::folds_to,
     json::{self, Limits},
 };
 use jsonschema::{Draft, PatternOptions, Validator};
@@ -35,9 +36,9 @@ pub struct Schema {
     explained: Limits,
 }
 
-/// Rejects arguments that two parsers could read differently, and canonicalizes their numbers.
+/// Rejects arguments that two parsers could read differently.
 pub fn normalize(arguments: &mut Value) -> Result<(), Rejection> {
-    let checked = normalize_arguments(arguments).map(drop);
+    let checked = Arguments::parse(&arguments.to_string()).map(drop);
     checked.map_err(|error| Rejection::invalid_arguments(format!("{error}.")))
 }
 

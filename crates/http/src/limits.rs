@@ -16,7 +16,7 @@ capacities! {
     /// the same size.
     REQUEST_BYTES { total: 128 * MIB, per_key: 32 * MIB }
     /// The part of [`REQUEST_BYTES`] that calls hold, keyed by person or agent.
-    CALL_BYTES { total: 4 * REQUEST_BYTES.total, per_key: REQUEST_BYTES.per_key / 4 }
+    CALL_BYTES { total: 4 * REQUEST_BYTES.total, per_key: 10 * MIB }
     /// Memory for unsent responses to authenticated requests.
     RESPONSE_BYTES { total: 256 * MIB, per_key: 32 * MIB }
     /// Memory for unsent responses to unauthenticated requests.
@@ -29,6 +29,10 @@ capacities! {
     /// In-flight requests forwarded by a non-voter. Unauthenticated requests have a separate limit
     /// of the same size.
     FORWARDED { total: 512, per_key: 128 }
+    /// In-flight calls forwarded by a non-voter that knows their tokens. Each call of a batch counts.
+    FORWARDED_CALLS { total: 1_024, per_key: 512 }
+    /// The same calls, keyed by person or agent.
+    FORWARDED_CALLER_CALLS { total: 4 * FORWARDED_CALLS.total, per_key: 128 }
     /// In-flight urgent requests forwarded by a non-voter, keyed by API key, person or subnet.
     /// Excess requests wait.
     URGENT_FORWARDED { total: 256, per_key: 64 }
@@ -54,7 +58,10 @@ capacities! {
     PAGE_THREADS { total: 4, per_key: 2 }
 }
 
+const _: () = assert!(CALL_BYTES.per_key > authrai_node::limits::CALL_BODY_MAX_BYTES);
+
 /// How much of an oversized body is read and discarded, so that the client can read the response.
+/// Twice the route's limit applies if that is more.
 pub const BODY_DRAIN_MAX_BYTES: usize = 8 * authrai_node::limits::BODY_MAX_BYTES;
 /// Timeout for receiving a request body.
 pub const BODY_TIMEOUT_S: u64 = 15;
@@ -180,6 +187,12 @@ pub const SETTLE_TRIES_MAX: usize = 4;
 /// bounds on cluster time may be far apart.
 pub const SETTLE_WAIT_MAX_MS: u64 = 1_500;
 
+/// Maximum calls per batch.
+pub const CALL_BATCH_MAX: usize = 100;
+/// Maximum size of a batch of calls.
+pub const CALL_BATCH_MAX_BYTES: usize = 256 * 1024;
+/// Maximum size of a call in a batch, without its token.
+pub const BATCHED_CALL_MAX_BYTES: usize = 16 * 1024;
 /// How many callers' worth of calls an environment can send per second.
 pub const CALLER_RATE_SHARES: u32 = 4;
 /// Shortest `attempt_id` of a call. All of an environment's callers share one namespace.

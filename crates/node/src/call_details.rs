@@ -6,6 +6,7 @@ use authrai_core::{
     call::Call,
     protected_resource::{Tool, argument_at},
 };
+use authrai_token::verbatim::Verbatim;
 use serde_json::Value;
 
 /// A numeric argument, formatted with its unit.
@@ -21,7 +22,8 @@ pub struct Amount {
 pub struct Assumed {
     /// `items[].count` means that at least one item omits `count`.
     pub path: String,
-    pub value: Value,
+    /// The default, as compact JSON.
+    pub value: String,
 }
 
 /// A call's arguments, as the tool's current declaration explains them.
@@ -39,42 +41,54 @@ impl CallDetails {
         let resource = state.resources.at(approval.tenant, &approval.target_service);
         match resource.and_then(|resource| resource.tool(&call.tool)) {
             Some(tool) if tool.signature.is_some() || !tool.units.is_empty() => {
-                Self::new(tool, &parse_arguments(call))
+                Self::new(tool, call)
             }
             Some(_) | None => Self::default(),
         }
     }
 
-    pub(crate) fn new(tool: &Tool, arguments: &Value) -> Self {
+    pub(crate) fn new(tool: &Tool, call: &Call) -> Self {
         let mut details = Self::default();
-        for default in
-            tool.signature.iter().flat_map(|signature| signature.assumed_defaults(arguments))
+        if let Some(signature) = &tool.signature
+            && let Some(json) = &call.arguments
+            && let Ok(arguments) = serde_json::from_str::<Value>(json)
         {
-            if let Ok(value) = serde_json::from_str(default.value) {
-                details.assumed.push(Assumed { path: default.path, value });
+            for default in signature.assumed_defaults(&arguments) {
+                details
+                    .assumed
+                    .push(Assumed { path: default.path, value: default.value.to_owned() });
             }
+        }
+        if tool.units.is_empty() {
+            return details;
         }
 
+        let arguments = parse_arguments(call);
+        let mut amounts = Vec::new();
         for (path, unit) in &tool.units {
-            let value = argument_at(arguments, path).or_else(|| details.assumed_at(path));
-            if let Some(Value::Number(number)) = value {
-                let text = unit.format(number);
-                details.amounts.push(Amount { path: path.clone(), text });
+            let default = details.assumed_at(path);
+            let value = argument_at(&arguments, path).or(default.as_ref());
+            if let Some(Verbatim::Number(literal)) = value {
+                amounts.push(Amount { path: path.clone(), text: unit.format(literal) });
             }
         }
-        details
+        Self { amounts, ..details }
     }
 
     /// Returns the value that is assumed at `path`, which may be part of an assumed object.
-    pub(crate) fn assumed_at(&self, path: &str) -> Option<&Value> {
-        self.assumed.iter().find_map(|assumed| match path.strip_prefix(&assumed.path)? {
-            "" => Some(&assumed.value),
-            rest => argument_at(&assumed.value, rest.strip_prefix('.')?),
+    pub(crate) fn assumed_at(&self, path: &str) -> Option<Verbatim<'_>> {
+        self.assumed.iter().find_map(|assumed| {
+            let rest = path.strip_prefix(&assumed.path)?;
+            let value = Verbatim::parse(&assumed.value)?;
+            if rest.is_empty() {
+                return Some(value);
+            }
+            argument_at(&value, rest.strip_prefix('.')?).cloned()
         })
     }
 }
 
 /// Returns the arguments that an approval stores for `call`, or `null` if it has none.
-pub(crate) fn parse_arguments(call: &Call) -> Value {
-    call.arguments.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+pub fn parse_arguments(call: &Call) -> Verbatim<'_> {
+    call.arguments.as_deref().and_then(Verbatim::parse).unwrap_or(Verbatim::Null)
 }

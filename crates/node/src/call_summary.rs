@@ -10,9 +10,8 @@ use authrai_core::{
     protected_resource::{PATH_SEPARATOR, ProtectedResource, TemplatePart, Tool, argument_at},
 };
 use authrai_sys::untrusted::{escaped, line, quoted, word};
-use authrai_token::target::normalized;
+use authrai_token::{target::normalized, verbatim::Verbatim};
 use serde::de::IgnoredAny;
-use serde_json::Value;
 
 use crate::{
     call_details::{CallDetails, parse_arguments},
@@ -82,7 +81,7 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
     if let Some(tool) = tool
         && let Some(template) = tool.summary_parts()
     {
-        let details = CallDetails::new(tool, &arguments);
+        let details = CallDetails::new(tool, call);
         for part in template {
             parts.push(match part {
                 TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
@@ -109,9 +108,9 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
 }
 
 /// Formats an argument with its unit, if it has one.
-fn argument(tool: &Tool, path: &str, argument: &Value) -> String {
+fn argument(tool: &Tool, path: &str, argument: &Verbatim<'_>) -> String {
     match (tool.units.get(path), argument) {
-        (Some(unit), Value::Number(amount)) => truncated(&line(&unit.format(amount))),
+        (Some(unit), Verbatim::Number(amount)) => truncated(&line(&unit.format(amount))),
         (Some(_), _) => format!("{} (not a number)", value(argument)),
         (None, _) => value(argument),
     }
@@ -119,22 +118,23 @@ fn argument(tool: &Tool, path: &str, argument: &Value) -> String {
 
 fn missing(tool: &Tool, path: &str, details: &CallDetails) -> SummaryPart {
     SummaryPartKind::Missing.with(match details.assumed_at(path) {
-        Some(default) => format!("({}, assumed)", argument(tool, path, default)),
+        Some(default) => format!("({}, assumed)", argument(tool, path, &default)),
         None => format!("(no {})", line(path)),
     })
 }
 
 /// Counts the members of `object` that are not `shown`, including those of partly shown members.
-fn count_others(object: &Value, shown: &[&str]) -> usize {
+fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
     let mut count = 0;
-    for (name, member) in object.as_object().into_iter().flatten() {
-        if !name.contains(PATH_SEPARATOR) && shown.contains(&name.as_str()) {
+    for (name, member) in object.members() {
+        let name: &str = name;
+        if !name.contains(PATH_SEPARATOR) && shown.contains(&name) {
             continue;
         }
 
         let nested = shown.iter().filter_map(|path| path.split_once(PATH_SEPARATOR));
         let inner: Vec<_> =
-            nested.filter(|(first, _)| first == name).map(|(_, rest)| rest).collect();
+            nested.filter(|(first, _)| *first == name).map(|(_, rest)| rest).collect();
         count += if inner.is_empty() { 1 } else { count_others(member, &inner) };
     }
     count
@@ -164,11 +164,17 @@ pub fn string_argument(text: &str) -> String {
     if is_ambiguous { quoted(text) } else { word(text) }
 }
 
-fn value(argument: &Value) -> String {
-    truncated(&match argument.as_str() {
-        Some(text) => string_argument(&start(text)),
-        None => line(&start(&argument.to_string())),
-    })
+fn value(argument: &Verbatim<'_>) -> String {
+    if let Verbatim::String(text) = argument {
+        return truncated(&string_argument(&start(text)));
+    }
+
+    let json = argument.to_string();
+    if matches!(argument, Verbatim::Number(_)) && json.len() > CALL_SUMMARY_VALUE_MAX_CHARS {
+        // Zeros could push the exponent out of sight, and pass off 1.000…e9 as 1.
+        return format!("a number of {} characters", json.len());
+    }
+    truncated(&line(&start(&json)))
 }
 
 /// Escaping is slow and never shortens a string, so this drops what would be cut anyway.
@@ -186,7 +192,7 @@ fn truncated(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use authrai_core::protected_resource::Signature;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -283,5 +289,13 @@ mod tests {
             let expected = format!(" at the unregistered resource [{shown}]");
             assert_eq!(joined(place(None, target)), expected);
         }
+    }
+
+    #[test]
+    fn a_number_is_neither_rounded_nor_cut_before_its_exponent() {
+        let shown = |json: &str| value(&Verbatim::parse(json).unwrap());
+
+        assert_eq!(shown("18446744073709551617"), "18446744073709551617");
+        assert_eq!(shown(&format!("1.{}e9", "0".repeat(70))), "a number of 74 characters");
     }
 }

@@ -9,7 +9,7 @@ use authrai_core::{
     agent::{Agent, AgentStatus},
     id::{AgentId, OrgId, Tenant},
 };
-use authrai_token::{call::normalize_arguments, visible::Visible};
+use authrai_token::{arguments::Arguments, visible::Visible};
 use serde_json::Value;
 
 use super::{CallInput, PolicyInput, RequestOrigin};
@@ -42,9 +42,9 @@ pub fn agent() -> Agent {
     }
 }
 
-/// Returns a call's normalized and parsed arguments.
-pub fn visible(mut arguments: Value) -> Arc<Visible> {
-    normalize_arguments(&mut arguments).expect("valid arguments");
+/// Returns a call's validated and parsed arguments.
+pub fn visible(arguments: Value) -> Arc<Visible> {
+    Arguments::parse(&arguments.to_string()).expect("valid arguments");
     Arc::new(Visible::Whole(arguments))
 }
 

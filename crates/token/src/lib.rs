@@ -6,6 +6,7 @@
 //! 7519, RFC 8037, RFC 9068), unless it is an [`OpaqueToken`]. This crate is stateless so that SDKs
 //! can reuse it.
 
+pub mod arguments;
 pub mod call;
 mod claims;
 #[cfg(any(test, feature = "testing"))]

@@ -30,20 +30,14 @@ pub enum Visible {
 }
 
 impl Visible {
-    /// Keeps `arguments` if they are small, and otherwise their serialization `json`.
-    pub fn of(arguments: Value, json: &Arc<str>) -> Self {
-        let values = count_values(&arguments);
-        if values <= PARSED_VALUES_MAX && json.len() <= PARSED_MAX_BYTES {
+    /// Parses `json`, which has this many `values`, if it is small.
+    pub(crate) fn of(json: &Arc<str>, values: usize) -> Self {
+        if values <= PARSED_VALUES_MAX
+            && json.len() <= PARSED_MAX_BYTES
+            && let Ok(arguments) = serde_json::from_str(json)
+        {
             return Self::Whole(arguments);
         }
         Self::Unparsed { json: Arc::clone(json), values }
-    }
-}
-
-fn count_values(value: &Value) -> usize {
-    1 + match value {
-        Value::Array(items) => items.iter().map(count_values).sum(),
-        Value::Object(members) => members.values().map(count_values).sum(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
     }
 }

@@ -11,7 +11,7 @@ use authrai_core::{
     limits,
 };
 use authrai_http::{
-    extract::{FromQuery, Parameters, request_body},
+    extract::{FromQuery, Parameters},
     objects::names::Names,
 };
 use authrai_node::{audit::Order, call_details::CallDetails, call_summary};
@@ -24,7 +24,6 @@ use super::{
     AN_AGENT_ID,
     audit::filter::one_tool,
     call_details::{Amount, AssumedArgument},
-    description,
     evaluation_error::EvaluationError,
     policy::approvers::Approvers,
     schema, target_of, time,
@@ -168,6 +167,9 @@ pub struct Review {
     pub name: Option<String>,
     /// When the reviewer approved.
     pub at: schema::Timestamp,
+    /// The reviewer's comment, or null.
+    #[schema(required)]
+    pub comment: Option<String>,
 }
 
 /// A rule that requires an approval.
@@ -376,6 +378,7 @@ impl Approval {
             by: id(review.by),
             name: name_of(state, review.by),
             at: time(review.at),
+            comment: review.comment.clone(),
         });
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
@@ -404,14 +407,6 @@ impl Approval {
             created_at: time(approval.created_at),
             expires_at: time(approval.expires_at),
         }
-    }
-}
-
-request_body! {
-    /// Parameters for denying a request.
-    pub struct DenyApproval {
-        /// Why the request is denied. Shown to the agent, in the approval and in the audit log.
-        optional reason: String as schema::Description = description,
     }
 }
 

@@ -22,7 +22,7 @@ use authrai_http::{
 };
 use authrai_token::call::ToolCall;
 use serde::Serialize;
-use serde_json::{Value, value::RawValue};
+use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
@@ -39,7 +39,7 @@ request_body! {
         /// The name of the tool.
         required tool: String as schema::ToolName = rules::string,
         /// The arguments exactly as the tool will receive them.
-        required arguments: Value as schema::Arguments = Ok,
+        required_verbatim arguments: String as schema::Arguments = rules::source_text,
         /// The resource that runs the tool. The token must be for this resource.
         required target_service: String as schema::TargetService = target_service,
         /// The scopes that the call needs, without `*`. If the resource lists the tool, the tool's
@@ -80,7 +80,7 @@ pub struct CallBody {
 impl FromFields for CallBody {
     fn read(fields: &mut Fields) -> Option<Self> {
         let body = DecideCall::read(fields)?;
-        let call = ToolCall::new(body.tool, body.arguments, body.call_id);
+        let call = ToolCall::new(body.tool, &body.arguments, body.call_id);
         Some(Self {
             call: call.map_err(|error| fields.add_error(&error.field, error.message)).ok()?,
             target_service: body.target_service,

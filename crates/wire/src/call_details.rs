@@ -35,6 +35,6 @@ pub struct AssumedArgument {
 
 impl From<call_details::Assumed> for AssumedArgument {
     fn from(assumed: call_details::Assumed) -> Self {
-        Self { path: assumed.path, value: assumed.value.to_string() }
+        Self { path: assumed.path, value: assumed.value }
     }
 }

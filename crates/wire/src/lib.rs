@@ -21,6 +21,7 @@ pub mod organization;
 pub mod person;
 pub mod policy;
 pub mod resource;
+pub mod review;
 pub mod search;
 pub mod token;
 pub mod trust;

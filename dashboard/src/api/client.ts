@@ -8,6 +8,7 @@ import type { components, paths } from "../schema";
 import { word } from "../ui/format";
 import { fetchAndSync } from "./clock";
 import { paced } from "./pacer";
+import { keepArguments, stringify } from "./verbatim";
 
 export type Schema<Name extends keyof components["schemas"]> = components["schemas"][Name];
 export type Api = Client<paths>;
@@ -55,7 +56,7 @@ function deadlineOf({ method, url }: Request): AbortSignal | undefined {
   return AbortSignal.timeout(TIMEOUT_MS[pathname === "/readyz" ? "readiness" : method === "GET" ? "read" : "write"]);
 }
 
-const options = { baseUrl: location.origin, headers };
+const options = { baseUrl: location.origin, headers, bodySerializer: (body: unknown) => stringify(body) };
 const fetchNow = (request: Request) => fetchAndSync(request, deadlineOf(request));
 const api = createClient<paths>({ ...options, fetch: (request) => paced(() => fetchNow(request)) });
 /** Skips the pacer. Only for urgent requests, such as revocations, which have their own, higher rate limit. */
@@ -86,8 +87,14 @@ const session: Middleware = {
     request.headers.set("AuthRAI-Environment", pinned.environment ?? "live");
   },
 };
-api.use(session);
-urgentApi.use(session);
+const exactArguments: Middleware = {
+  async onResponse({ response, schemaPath }) {
+    if (!response.ok || !schemaPath.startsWith("/v1/approvals")) return undefined;
+    return new Response(keepArguments(await response.text()), response);
+  },
+};
+api.use(session, exactArguments);
+urgentApi.use(session, exactArguments);
 
 /** Sends a request, and returns the body of a successful response. */
 export async function send<Result>(action: Action<Result>): Promise<Result> {

@@ -117,6 +117,14 @@ export function Card({ approval, hasLeft = false, recent, menu, children }: Prop
       <Requested of={approval} title={isOpen ? offer : "What it requested"} />
       <Text c="dimmed" component="div" className="grounds">
         <Requirements of={approval} />
+        {approval.reviews.map(
+          ({ by, name, comment }) =>
+            comment && (
+              <div key={by}>
+                <Name id={by} name={name} /> commented: “<bdi>{visible(comment)}</bdi>”
+              </div>
+            ),
+        )}
         {approval.evaluation_error && (
           <div>
             <b>A rule applies only because it could not be evaluated:</b> {approval.evaluation_error.detail}.

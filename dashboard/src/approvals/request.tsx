@@ -5,6 +5,7 @@ import { Code, Text } from "@mantine/core";
 import { Fragment, type ReactNode } from "react";
 import { useName } from "../api/names";
 import type { Schema } from "../api/client";
+import { stringify } from "../api/verbatim";
 import { ArgumentList, type Arguments, InOrder } from "../ui/arguments";
 import { duration } from "../ui/format";
 import { Name, qualifierOf, Target } from "../ui/name";
@@ -69,7 +70,7 @@ function Call({ detail: { type: _, ...members } }: { detail: Arguments }) {
   const all = (members.arguments ?? members) as Arguments;
   return (
     <div className="action">
-      {Object.keys(all).length ? <ArgumentList of={all} /> : <span className="dimmed">No arguments</span>}
+      {stringify(all) !== "{}" ? <ArgumentList of={all} /> : <span className="dimmed">No arguments</span>}
     </div>
   );
 }

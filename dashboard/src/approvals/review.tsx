@@ -15,9 +15,9 @@ import { type Approval, Requester } from "./request";
 const STEADY_MS = 700;
 
 export const approval =
-  (id: string): Action<Approval> =>
+  (id: string, comment = ""): Action<Approval> =>
   (api) =>
-    api.POST("/v1/approvals/{id}/approve", { params: { path: { id } } });
+    api.POST("/v1/approvals/{id}/approve", { params: { path: { id } }, body: comment ? { comment } : undefined });
 
 /**
  * Tracks whether an element has stayed in place for a moment. Incoming requests shift the queue, and a click meant for
@@ -115,10 +115,25 @@ export function ReviewButtons({ of, isOpen, onDecision }: Props) {
   const button = useRef<HTMLButtonElement>(null);
   const { isSteady, measure } = useSteady(button);
   const change = useChange<Approval>();
+  const [comment, setComment] = useState("");
   const canApprove = isOpen && !blocker && !change.isPending;
   const off = (isOff: boolean) => (isOff ? { "aria-disabled": true, "data-disabled": true } : {});
   return (
     <>
+      {canDeny && (
+        <details>
+          <summary className="dimmed">Add a comment</summary>
+          <Textarea
+            aria-label="Comment"
+            description="It is saved if you approve. The audit log records it permanently, so do not include personal data."
+            value={comment}
+            readOnly={!canApprove}
+            onChange={(event) => setComment(event.currentTarget.value)}
+            // The queue would take a typed "a" for its shortcut.
+            onKeyDown={(event) => event.stopPropagation()}
+          />
+        </details>
+      )}
       {canDeny && (
         <SimpleGrid cols={2} spacing="xs">
           <Button
@@ -136,7 +151,9 @@ export function ReviewButtons({ of, isOpen, onDecision }: Props) {
             aria-keyshortcuts="a"
             {...off(!canApprove)}
             aria-disabled={!canApprove || !isSteady}
-            onClick={() => canApprove && measure() && change.mutate(approval(of.id), { onSuccess: onDecision })}
+            onClick={() =>
+              canApprove && measure() && change.mutate(approval(of.id, comment.trim()), { onSuccess: onDecision })
+            }
           >
             Approve
           </Button>

@@ -4,6 +4,7 @@ import { events } from "virtual:sentences";
 import { Fragment, type ReactNode } from "react";
 import { cache } from "../api/cache";
 import type { Schema } from "../api/client";
+import { verbatim } from "../api/verbatim";
 import { ArgumentPairs, type Arguments } from "../ui/arguments";
 import { Untrusted } from "../ui/untrusted";
 import { number, words } from "../ui/format";
@@ -50,7 +51,7 @@ function plain(value: unknown, path: string): ReactNode {
 export function argumentsOf({ data }: AuditEvent): Arguments {
   const { arguments: all = {}, encoded_arguments = [] } = data as Partial<Schema<"CallAllowedEvent">["data"]>;
   const decoded = (name: string, value: unknown) =>
-    encoded_arguments.includes(name) ? JSON.parse(String(value)) : value;
+    encoded_arguments.includes(name) ? verbatim(String(value)) : value;
   return Object.fromEntries(Object.entries(all).map(([name, value]) => [name, decoded(name, value)]));
 }
 

@@ -7,7 +7,7 @@ import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { ActionMenu, confirm, Guarantee, showSecret } from "../ui/actions";
 import { shortened } from "../ui/copy";
-import { isJson, JsonField, More, parsed } from "../ui/fields";
+import { asWritten, isJson, JsonField, More } from "../ui/fields";
 import { ApiForm, openDialog, orNull } from "../ui/form";
 import { count } from "../ui/format";
 import { Name, Target } from "../ui/name";
@@ -111,7 +111,7 @@ function IssueForm({ agentId = "" }: { agentId?: string }) {
               intent: orNull(intent),
               may_act: may_act || null,
               single_use: single_use || null,
-              authorization_details: parsed(authorization_details),
+              authorization_details: asWritten(authorization_details),
             },
           })
         }

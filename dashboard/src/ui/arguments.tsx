@@ -1,6 +1,7 @@
 // A call's arguments. The agent controls all of this text, so distinct values never look alike.
 
 import { Fragment } from "react";
+import { membersOf, stringify } from "../api/verbatim";
 import "./arguments.css";
 import { count } from "./format";
 import { Untrusted, visible } from "./untrusted";
@@ -19,17 +20,18 @@ function isValidJson(text: string): boolean {
   }
 }
 
-/** Returns a value unquoted, unless it could be mistaken for a different value. */
-function literal(value: unknown): string {
+/** Returns a JSON value unquoted, unless it could be mistaken for a different value. */
+function literal(json: string): string {
+  const value: unknown = JSON.parse(json);
   const isPlain = typeof value === "string" && /^(?!\s)[^"\\]+(?<!\s)$/.test(value) && !isValidJson(value);
-  return isPlain ? value : JSON.stringify(value);
+  return isPlain ? value : json;
 }
 
 /** Forces left-to-right order, so a right-to-left character cannot reorder the digits of an amount. */
 export const InOrder = ({ text }: { text: string }) => <bdo dir="ltr">{visible(text)}</bdo>;
 
-function Argument({ name, value }: { name: string; value: unknown }) {
-  const text = literal(value);
+function Argument({ name, json }: { name: string; json: string }) {
+  const text = literal(json);
   const isLong = text.length > INLINE_MAX;
   return (
     <div>
@@ -37,7 +39,7 @@ function Argument({ name, value }: { name: string; value: unknown }) {
         <InOrder text={name} />
       </dt>
       {isLong ? (
-        <LongValue text={text} length={[...(typeof value === "string" ? value : text)].length} />
+        <LongValue text={text} length={[...(json.startsWith('"') ? JSON.parse(json) : text)].length} />
       ) : (
         <dd>
           <b>
@@ -66,8 +68,8 @@ function LongValue({ text, length }: { text: string; length: number }) {
 /** Lists every argument in full. */
 export const ArgumentList = ({ of }: { of: Arguments }) => (
   <dl className="facts arguments">
-    {Object.entries(of).map(([name, value]) => (
-      <Argument key={name} name={literal(name)} value={value} />
+    {membersOf(of).map(([name, json]) => (
+      <Argument key={name} name={literal(name)} json={json} />
     ))}
   </dl>
 );
@@ -80,7 +82,7 @@ export const ArgumentPairs = ({ of }: { of: Arguments }) =>
       <Untrusted text={/^[\w.-]+$/.test(name) ? name : JSON.stringify(name)} most={40} />
       &nbsp;
       <span className="name">
-        <Untrusted text={JSON.stringify(value)} most={60} />
+        <Untrusted text={stringify(value)} most={60} />
       </span>
     </Fragment>
   ));

@@ -5,6 +5,7 @@ import { useTimeout } from "@mantine/hooks";
 import { notifications } from "@mantine/notifications";
 import { IconCheck, IconCopy } from "@tabler/icons-react";
 import { useState } from "react";
+import { stringify } from "../api/verbatim";
 import { visible } from "./untrusted";
 
 /** Copies text and returns whether it succeeded. The clipboard API is only available on HTTPS and localhost. */
@@ -55,4 +56,4 @@ export function Snippet({ code, label, isFocused }: { code: string; label: strin
   );
 }
 
-export const Json = ({ value }: { value: unknown }) => <Snippet code={JSON.stringify(value, null, 2)} label="JSON" />;
+export const Json = ({ value }: { value: unknown }) => <Snippet code={stringify(value, 2)} label="JSON" />;

@@ -100,7 +100,7 @@ def test_a_call_needs_a_valid_token_for_this_service_and_scope(authrai: DevNode,
 
 
 INVALID = {
-    "arguments.n must be between": {"n": 2**53},
+    "arguments.n must have at most 100 characters": {"n": 10**100},
     "only by case": {"to": 1, "To": 2},
     "Out of range float": {"n": float("nan")},
     "1 MiB|1048576": {"text": "x" * 2**20},

@@ -103,7 +103,6 @@ class Private(BaseModel):
 
 UNSEEN = {
     "object": object(),
-    "imprecise": 2**53,
     "not a number": float("nan"),
     "secret": SecretStr("DE01"),
     "nested secret": [Account.model_validate({"iban": "DE01"})],
@@ -282,7 +281,7 @@ def test_a_denial_has_the_reviewers_reason_and_no_advice(agent: Agent, authrai: 
     authrai.deny(pending.value.approval_id, "Schon zurückgezahlt")
     with pytest.raises(Denied) as denied, call:
         guarded(5)
-    assert denied.value.message == 'A reviewer denied this request: "Schon zurückgezahlt".'
+    assert denied.value.message == 'A reviewer denied this request: "Schon zurückgezahlt"'
 
 
 def test_a_waiting_call_fails_if_its_budget_is_spent_meanwhile(authrai: DevNode, relay: Relay) -> None:

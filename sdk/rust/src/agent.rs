@@ -275,6 +275,11 @@ impl TokenRequest {
         self.with("authorization_details", details.to_string())
     }
 
+    /// Like [`Self::details`], but takes JSON text, which keeps its member order and number literals.
+    pub fn details_text(self, details: &str) -> Self {
+        self.with("authorization_details", details)
+    }
+
     /// Requests a single-use token, for [`Verifier::consume`](crate::Verifier::consume).
     pub fn single_use(self) -> Self {
         self.with("single_use", "true")

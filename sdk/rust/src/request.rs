@@ -44,7 +44,12 @@ impl Request {
 
     /// Sets the body.
     pub fn json(self, body: &Value) -> Self {
-        Self { json: Some(body.to_string().into()), ..self }
+        self.json_text(body.to_string())
+    }
+
+    /// Sets the body to JSON text, which keeps its member order and number literals.
+    pub fn json_text(self, body: String) -> Self {
+        Self { json: Some(body.into()), ..self }
     }
 
     /// Authenticates with an API key or operator key. A POST then carries the same

@@ -38,8 +38,10 @@ function portable(this: Record<string, unknown>, name: string, value: unknown): 
   const kind = kindOf(value);
   if (["Object", "Array", "String", "Boolean", "Null", "Undefined"].includes(kind)) return value;
   const isNumber = kind === "Number" || kind === "BigInt";
-  // The node rejects every integer that this conversion would round.
-  if (isNumber && Number.isFinite(Number(value))) return Number(value);
+  if (isNumber && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER) return Number(value);
+  if (isNumber && Number.isFinite(Number(value))) {
+    throw invalid(`"${name}" is beyond 2^53 - 1, where JavaScript rounds numbers. Use a string.`);
+  }
   throw invalid(`"${name}" is ${isNumber ? Number(value) : `a ${kind}`}, which JSON cannot represent.`);
 }
 

@@ -170,6 +170,10 @@ test("details keep numbers as numbers, and hide no argument", () => {
 });
 
 test("details that no token can have are rejected with their field", async () => {
-  const consuming = verifier.consume(token, "a.read", toolDetails("pay", { cents: 2 ** 53 }));
+  const consuming = verifier.consume(token, "a.read", toolDetails("pay", { Cents: 1, cents: 2 }));
   await assert.rejects(consuming, { reason: "invalid_details", message: /arguments\.cents/ });
+});
+
+test("a number that JavaScript may round is never sent for a decision", () => {
+  for (const id of [2 ** 53, 2n ** 53n + 1n]) assert.throws(() => toolDetails("get", { id }), InvalidRequest);
 });

@@ -53,7 +53,7 @@ pub(super) struct TestCall {
 impl TestCall {
     fn new(tool: String, arguments: Option<Value>) -> ApiResult<Self> {
         let arguments = arguments.unwrap_or_else(|| json!({}));
-        let parsed = ToolCall::new(tool, arguments.clone(), None)
+        let parsed = ToolCall::new(tool, &arguments.to_string(), None)
             .map_err(|error| Problem::invalid_field(error.field, error.message))?;
         Ok(Self { parsed, arguments })
     }

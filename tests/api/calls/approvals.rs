@@ -174,3 +174,20 @@ async fn nobody_behind_the_callers_token_or_its_ancestors_can_review_its_call() 
     decided("allowed", shop.caller.refund(2).await);
     shop.stop().await;
 }
+
+#[tokio::test]
+async fn an_approvers_comment_is_stored_with_the_review_and_audited() {
+    let shop = Shop::with(&[approval_above(0)]).await;
+    let pending = shop.caller.refund(1).await;
+    let path = format!("/v1/approvals/{}/approve", text(&pending, "approval_id"));
+
+    let too_long = shop.reviewer.post(&path, &json!({"comment": "x".repeat(1_001)})).await;
+    too_long.expect_problem(422, "validation_failed");
+
+    for comment in ["Checked", "Too late"] {
+        let approval = shop.reviewer.post(&path, &json!({"comment": comment})).await.expect(200);
+        assert_eq!(approval["reviews"][0]["comment"], "Checked");
+    }
+    assert_eq!(shop.api.newest("approval.approved").await["data"]["comment"], "Checked");
+    shop.stop().await;
+}

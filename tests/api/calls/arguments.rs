@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use authrai_core::limits::REVIEWED_ARGUMENTS_MAX_BYTES;
-use authrai_node::limits::BODY_MAX_BYTES;
+use authrai_node::limits::{BODY_MAX_BYTES, CALL_BODY_MAX_BYTES};
 use serde_json::{Value, json};
 
-use super::shop::{Shop, assert_mentions, invalid};
+use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::text,
     tool_caller::{PAY, approval_above, budget, decided, in_tenant},
@@ -29,10 +29,10 @@ async fn an_invalid_call_names_the_field_and_the_limit_and_spends_nothing() {
     let many = beside_cents(&format!(r#""a":[{}{{}}]"#, "{},".repeat(33_000)));
     for (arguments, field, limit) in [
         ("[1]".to_owned(), "arguments", "must be an object"),
-        (beside_cents(r#""ids":[1,9007199254740992]"#), "arguments.ids[1]", "9007199254740991"),
-        (beside_cents(r#""n":-1e300"#), "arguments.n", "-9007199254740991"),
+        (beside_cents(r#""ids":[1,0.123456789012345678]"#), "arguments.ids[1]", "17 significant"),
+        (beside_cents(r#""n":1e-400"#), "arguments.n", "is a fraction"),
         (beside_cents(r#""n":1e999"#), "arguments.n", "range"),
-        (beside_cents(r#""Cents":99999"#), "arguments.cents", "only by case"),
+        (beside_cents(r#""Cents":99999"#), "arguments.Cents", "only by case"),
         (beside_cents(r#""cent\u017f":99999"#), r"arguments.cent\u{17f}", "only by case"),
         (nested(24), &*format!("arguments.a{}", "[0]".repeat(23)), "24 levels"),
         (many, "arguments", "262144"),
@@ -51,7 +51,7 @@ async fn an_invalid_call_names_the_field_and_the_limit_and_spends_nothing() {
         assert_mentions(&problem, "detail", "in arguments");
         assert_mentions(&problem, "detail", rule);
     }
-    let as_details = shop.token_for("refund", &json!({"cents": 1, "n": 1_u64 << 53})).await;
+    let as_details = shop.token_for("refund", &json!({"cents": 1, "N": 1, "n": 1})).await;
     invalid(&as_details, "authorization_details[0].arguments.n");
 
     assert_eq!((shop.spent().await, shop.api.count("call.denied").await), (0, 0));
@@ -60,17 +60,17 @@ async fn an_invalid_call_names_the_field_and_the_limit_and_spends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_can_take_a_mebibyte_and_is_still_charged_and_audited() {
+async fn the_largest_request_is_still_charged_and_audited() {
     let shop = Shop::with(&[budget(100)]).await;
     shop.register(&json!([{"name": "refund", "scope": "refund", "audit_arguments": ["cents"]}]))
         .await;
     let around = shop.caller.body("refund", &json!({})).to_string().len() - "{}".len();
-    let (largest, more) =
-        (padded(7, BODY_MAX_BYTES - around), padded(7, BODY_MAX_BYTES - around + 1));
+    let largest = padded(7, CALL_BODY_MAX_BYTES - around);
+    let more = padded(7, CALL_BODY_MAX_BYTES - around + 1);
     decided("allowed", shop.caller.call("refund", &largest).await);
     assert_eq!(shop.api.newest("call.allowed").await["data"]["arguments"], json!({"cents": 7}));
     let too_large = shop.caller.send(&shop.caller.body("refund", &more)).await;
-    assert_mentions(&too_large.expect_problem(413, "body_too_large"), "detail", "1048576 bytes");
+    assert_mentions(&too_large.expect_problem(413, "body_too_large"), "detail", "8650752 bytes");
 
     let arguments = padded(3, BODY_MAX_BYTES - 1_000);
     let issued = shop.token_for("refund", &arguments).await.expect(201);
@@ -129,11 +129,28 @@ async fn every_spelling_of_the_arguments_is_one_call() {
     let shop = Shop::with(&[approval_above(10), budget(100)]).await;
     let pending = shop.caller.send_verbatim(r#"{"rate": 0.50, "cents": 1e2}"#).await.expect(200);
     let held = shop.caller.held(&pending).await.text;
-    assert!(held.contains(r#"{"cents":100,"rate":0.5}"#), "{held}");
+    assert!(held.contains(r#"{"rate":0.50,"cents":1e2}"#), "{held}");
     shop.approve(&pending).await;
     let again = shop.caller.send_verbatim(r#"{"\u0063ents":100.0,"rate":5e-1}"#).await;
     decided("allowed", again.expect(200));
     assert_eq!(shop.spent().await, 100);
+    shop.stop().await;
+}
+
+#[tokio::test]
+async fn a_large_integer_is_shown_and_approved_by_its_digits_but_never_read_by_a_rule() {
+    let shop = Shop::with(&[approval_above(0)]).await;
+    let sent = r#"{"id":18446744073709551617,"cents":1,"sort":{"z":1,"a":1.50}}"#;
+    let pending = shop.caller.send_verbatim(sent).await.expect(200);
+    let shown = shop.api.get(&format!("/v1/approvals/{}", text(&pending, "approval_id"))).await;
+    assert!(shown.text.contains(sent), "{}", shown.text);
+
+    shop.approve(&pending).await;
+    decided("pending", shop.caller.send_verbatim(&sent.replace("617", "618")).await.expect(200));
+    decided("allowed", shop.caller.send_verbatim(sent).await.expect(200));
+
+    shop.set_rules(&[deny_if("call.arguments.id == 7")]).await;
+    assert_mentions(&shop.caller.send_verbatim(sent).await.expect(200), "message", "beyond 2^53");
     shop.stop().await;
 }
 

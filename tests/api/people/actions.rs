@@ -162,7 +162,7 @@ async fn a_token_for_one_action_is_valid_for_nothing_else() {
     issue(json!({"authorization_details": unknown}))
         .await
         .expect_problem(422, "invalid_authorization_details");
-    issue(json!({"authorization_details": [{"type": "refund", "arguments": {"eur": 1e99}}]}))
+    issue(json!({"authorization_details": [{"type": "refund", "arguments": {"a": 1, "A": 1}}]}))
         .await
         .expect_problem(422, "validation_failed");
     for details in [&unknown.to_string(), "{", r#"[{"type":"refund","a":1,"a":2}]"#] {

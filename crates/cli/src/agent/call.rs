@@ -6,6 +6,7 @@ use authrai_protocol::limits::DETAILS_JSON;
 use authrai_sys::{secrets, untrusted};
 use authrai_token::json;
 use clap::{Arg, ArgMatches, Command};
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::flags::{connect, connection, resource, resource_flag, scope, scope_flag, text};
@@ -14,6 +15,7 @@ use crate::{
     output::{print, unreadable},
     pasted,
     remote::{self, Access, tenant},
+    verbatim,
 };
 
 const NOTES: &str = "\
@@ -73,7 +75,9 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     body["target_service"] = resource(flags).await?.into();
     tenant::complete(flags, &mut body).await?;
 
-    let request = Request::post("/v1/calls", &body).access_token(&token);
+    let request = Request::new(Method::POST, "/v1/calls")
+        .json_text(verbatim::expanded(&body).to_string())
+        .access_token(&token);
     let response = transport.call(request).await?;
     let outcome = outcome(&response);
     match text(flags, "format") {
@@ -124,8 +128,10 @@ fn arguments(given: &str) -> Result<Value, Failure> {
         Some(path) => std::fs::read(path).map_err(|error| unreadable(&path, &error))?,
         None => given.into(),
     };
-    json::parse(&bytes, DETAILS_JSON)
-        .map_err(|why| Failure::new(Exit::Usage, format!("--arguments is not valid JSON: {why}")))
+    json::parse(&bytes, DETAILS_JSON).map_err(|why| {
+        Failure::new(Exit::Usage, format!("--arguments is not valid JSON: {why}"))
+    })?;
+    Ok(verbatim::wrap(&String::from_utf8_lossy(&bytes)))
 }
 
 fn outcome(response: &Value) -> Result<(), Failure> {

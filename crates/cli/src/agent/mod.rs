@@ -179,10 +179,10 @@ async fn ask(
         request = request.may_act(helper);
     }
     if let Some(details) = text(flags, "authorization-details") {
-        let details = json::parse(details.as_bytes(), DETAILS_JSON).map_err(|why| {
+        json::parse(details.as_bytes(), DETAILS_JSON).map_err(|why| {
             Failure::new(Exit::Usage, format!("--authorization-details is not valid JSON: {why}"))
         })?;
-        request = request.details(&details);
+        request = request.details_text(details);
     }
     if flags.get_flag("single-use") {
         request = request.single_use();

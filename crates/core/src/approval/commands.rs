@@ -11,14 +11,28 @@ use crate::{
 };
 
 /// Adds a review to a token request or a call, which is approved once every requirement is met.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Approve(pub ApprovalId);
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Approve {
+    pub id: ApprovalId,
+    /// Up to 1,000 characters. A review that changes nothing keeps the original comment.
+    pub comment: Option<String>,
+}
+
+impl Approve {
+    /// Creates a review without a comment.
+    pub const fn new(id: ApprovalId) -> Self {
+        Self { id, comment: None }
+    }
+}
 
 impl Decide for Approve {
     type Reply = Arc<Approval>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let (old, by) = find(state, caller, self.0)?;
+        let (old, by) = find(state, caller, self.id)?;
+        let comment = self.comment.as_deref();
+        text::comment(comment)?;
+
         match old.status_at(at) {
             ApprovalStatus::Pending => {}
             ApprovalStatus::Approved if state.are_requirements_met(old, at) => {
@@ -33,7 +47,7 @@ impl Decide for Approve {
             }
         }
 
-        let Some(reviews) = with_review_by(state, at, old, caller, by)? else {
+        let Some(reviews) = with_review_by(state, at, old, caller, by, comment)? else {
             return Ok(Decision::unchanged(Arc::clone(old)));
         };
         if !state.is_approval_context_same(old) || !state.source_holds(old, at) {

@@ -21,10 +21,10 @@ events! {
             "approval.requested" about resource(approval), request(approval, from);
         /// A review was added, but a requirement is still open.
         Reviewed(approval: Arc<Approval>) =
-            "approval.reviewed" about resource(approval), data(approval);
+            "approval.reviewed" about resource(approval), review(approval);
         /// The request was approved.
         Approved(approval: Arc<Approval>) =
-            "approval.approved" about resource(approval), data(approval);
+            "approval.approved" about resource(approval), review(approval);
         /// The request was denied.
         Denied(approval: Arc<Approval>) =
             "approval.denied" about resource(approval), denial(approval);
@@ -89,6 +89,14 @@ fn requirement(progress: &Progress<'_>) -> Value {
     })
 }
 
+fn review(approval: &Approval) -> Data {
+    let mut data = data(approval);
+    if let Some(comment) = approval.reviews.last().and_then(|newest| newest.comment.as_deref()) {
+        data.insert("comment".into(), comment.into());
+    }
+    data
+}
+
 fn denial(approval: &Approval) -> Data {
     let mut data = data(approval);
     data.insert("reason".into(), json!(approval.reason));
@@ -108,8 +116,9 @@ impl ApprovalEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Requested(approval, _) | Self::Joined(approval) => Size::new("scope", approval),
-            Self::Denied(approval) | Self::Reviewed(approval) | Self::Approved(approval) => {
-                Size::uncounted("reason", approval)
+            Self::Denied(approval) => Size::uncounted("reason", approval),
+            Self::Reviewed(approval) | Self::Approved(approval) => {
+                Size::uncounted("comment", approval)
             }
             Self::Consumed(_) | Self::Canceled(_) | Self::Expired(_) | Self::Forgotten(_) => None,
         }

@@ -43,6 +43,7 @@ pub struct Review {
     /// access.
     pub sponsors: Vec<Sponsor>,
     pub at: Millis,
+    pub comment: Option<String>,
 }
 
 /// Identifies who the agent is acting for. An approval is bound to it.

@@ -64,6 +64,7 @@ pub(super) fn with_review_by(
     approval: &Approval,
     caller: Caller<'_>,
     by: Party,
+    comment: Option<&str>,
 ) -> Result<Option<Vec<Review>>, Rejection> {
     let mut reviews = state.valid_reviews(approval, at);
     let progress = approval.progress_with(&reviews);
@@ -102,6 +103,7 @@ pub(super) fn with_review_by(
         epoch: session.map_or(0, |session| session.epoch),
         sponsors: session.map(|session| session.sponsors.clone()).unwrap_or_default(),
         at,
+        comment: comment.map(str::to_owned),
     });
     Ok(Some(reviews))
 }

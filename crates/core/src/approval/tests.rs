@@ -49,7 +49,7 @@ fn ask(world: &World, n: u128, token: IssueToken) -> DenyToken {
 }
 
 fn approve(person: u128) -> Command {
-    by_person(person, Approve(apr(1)))
+    by_person(person, Approve::new(apr(1)))
 }
 
 fn by_key(n: u128, action: impl Into<Action>) -> Command {
@@ -112,7 +112,7 @@ fn nobody_is_on_both_sides_of_a_request_or_counts_twice() {
             world.accepts(command);
         }
         let request = Action::from(ask(&world, 1, world.service_token(2, 1)));
-        let approval = || Action::from(Approve(apr(1)));
+        let approval = || Action::from(Approve::new(apr(1)));
         for (asks, approves) in [
             (by_person(2, request.clone()), double(approval())),
             (double(request.clone()), approve(2)),
@@ -146,7 +146,10 @@ fn root_key_is_its_only_secret_holder_and_a_rule_can_trust_local_people() {
         let request = |n| ask(&world, n, world.service_token(2, 1));
         let (first, joining) = (by_key(1, request(1)), by_person(2, request(2)));
         world.accepts(&first);
-        assert_eq!([1, 9].map(|n| is_allowed(&world, &by_key(n, Approve(apr(1))))), [false, true]);
+        assert_eq!(
+            [1, 9].map(|n| is_allowed(&world, &by_key(n, Approve::new(apr(1))))),
+            [false, true]
+        );
         assert_eq!(world.accepts(&joining), ["-"]);
         assert_eq!([2, 9].map(|n| is_allowed(&world, &approve(n))), [false, allow_local]);
     }
@@ -190,7 +193,7 @@ fn a_reviewer_is_in_a_group_of_the_rule_and_is_not_the_subject() {
     world.join(6, &["approver", "finance"]);
     world.events(Actor::Agent(agent(1)), ask(&world, 1, world.asserted_token(2, 4)).into());
     assert_eq!([2, 4, 5, 6].map(|n| is_allowed(&world, &approve(n))), [false, false, true, true]);
-    assert!(!is_allowed(&world, &by_key(1, Approve(apr(1)))));
+    assert!(!is_allowed(&world, &by_key(1, Approve::new(apr(1)))));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use authrai_token::call::folds_to;
+use authrai_token::arguments::{canonical_number, folds_to};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
@@ -18,8 +18,8 @@ stored_tags! {
         1 => Text = "text",
         /// An integer, a boolean or null, as itself.
         2 => Literal = "literal",
-        /// A fraction, an array or an object, as a string of JSON. Events have only integers, so
-        /// that every verifier computes the same hash.
+        /// Any other number, an array or an object, as a string of JSON. Events have only integers
+        /// below 2^53, so that every verifier computes the same hash.
         3 => Encoded = "encoded",
         /// The start of a string, or of another value's JSON, followed by `…`.
         4 => Truncated = "truncated",
@@ -37,7 +37,7 @@ pub struct AuditedArgument {
 }
 
 impl AuditedArgument {
-    /// Picks the arguments at these `paths` from a JSON object in RFC 8785 form. Case is ignored,
+    /// Picks the arguments at these `paths` from a compact JSON object. Case is ignored,
     /// as some tools ignore it, so that no spelling keeps an argument out of the audit log.
     pub(super) fn pick(arguments: &str, paths: &[String]) -> Vec<Self> {
         let paths: Vec<_> = paths.iter().map(String::as_str).collect();
@@ -75,6 +75,10 @@ impl AuditedArgument {
     }
 
     fn new(name: &str, json: &str) -> Self {
+        let is_number = json.starts_with(|first: char| first == '-' || first.is_ascii_digit());
+        let canonical = is_number.then(|| canonical_number(json));
+        let json = canonical.as_deref().unwrap_or(json);
+
         let (mut form, mut text) = match serde_json::from_str(json) {
             Ok(text) => (ArgumentForm::Text, text),
             Err(_) if literal(json).is_some() => (ArgumentForm::Literal, json.to_owned()),
@@ -160,5 +164,17 @@ mod tests {
     fn an_argument_in_another_case_is_recorded_as_it_was_spelled() {
         let picked = AuditedArgument::pick(r#"{"CENTſ":5}"#, &["cents".into(), "Cents".into()]);
         assert_eq!(picked, [AuditedArgument::new("CENTſ", "5")]);
+    }
+
+    #[test]
+    fn a_whole_number_is_an_integer_and_a_large_one_keeps_its_digits() {
+        for (json, recorded) in [
+            ("5.0", json!(5)),
+            ("1e2", json!(100)),
+            ("-0", json!(0)),
+            ("18446744073709551617", json!("18446744073709551617")),
+        ] {
+            assert_eq!(AuditedArgument::new("n", json).value(), recorded, "{json}");
+        }
     }
 }

@@ -22,9 +22,9 @@ pub struct Call {
     pub digest: Hash,
     /// Random bytes that hide the digest in events.
     pub salt: [u8; 16],
-    /// The length of the arguments in RFC 8785 form.
+    /// The length of the arguments as compact JSON.
     pub bytes: u64,
-    /// The arguments in RFC 8785 form. The log has them only if a reviewer must see them.
+    /// [`ToolCall::arguments`]. The log has them only if a reviewer must see them.
     pub arguments: Option<Arc<str>>,
     /// The arguments that events show.
     pub audited: Vec<AuditedArgument>,

@@ -226,7 +226,7 @@ impl Node {
 
     #[track_caller]
     fn approve(&mut self, id: ApprovalId) {
-        assert_eq!(self.world.accepts(&by_person(2, Approve(id))), ["approval.approved"]);
+        assert_eq!(self.world.accepts(&by_person(2, Approve::new(id))), ["approval.approved"]);
     }
 
     fn names(&self) -> Vec<&'static str> {
@@ -278,7 +278,7 @@ fn with_tool(tool: &'static str, call_id: Option<&'static str>) -> impl Fn(&mut 
     move |request| {
         let (arguments, call_id) =
             (json!({ "cents": 5, "iban": "private" }), call_id.map(Into::into));
-        let call = authrai_token::call::ToolCall::new(tool.into(), arguments, call_id);
+        let call = authrai_token::call::ToolCall::new(tool.into(), &arguments.to_string(), call_id);
         request.call = Arc::new(Call::new(call.expect("valid"), [0; 16]));
     }
 }

@@ -194,6 +194,8 @@ shapes! {
     }
     /// An approval canceled by a revocation.
     ApprovalCanceled about AN_APPROVAL { approval_id: Text, status: Text }
+    /// An approval after a review, with the reviewer's `comment` if there is one.
+    ApprovalReviewed about AN_APPROVAL extends Approval { comment: Optional(&Text) }
     /// A token request denied by an approver.
     ApprovalDenied about AN_APPROVAL extends Approval { reason: TEXT_OR_NULL }
 

@@ -69,7 +69,7 @@ event_types! {
                 [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]"),
             ocsf(Logon, Low, "was denied a token for {agent_id}", Failure);
         "call.allowed": CallAllowed,
-            sentence(called, Good, caller!("called [{data.tool:code}|a tool]\
+            sentence(called, Good, caller!("was allowed to call [{data.tool:code}|a tool]\
                 [ ({data.arguments:pairs})] at {data.target_service}[, approved by {data.approved_by}]")),
             ocsf(Other("Call"), Informational, "was allowed to call {tool} at {target_service}");
         "call.denied": CallDenied,
@@ -110,13 +110,13 @@ event_types! {
                 [ ({data.arguments:pairs})] at {data.target_service}\
                 [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]")),
             ocsf(Create, Informational, "requested the approval {approval_id} for {agent_id}");
-        "approval.reviewed": Approval,
+        "approval.reviewed": ApprovalReviewed,
             sentence(waiting, Waiting, "{actor} reviewed [{data.tool:code}|{data.scope:code}|a token] for {agent_id}, \
-                which still needs [{data.waiting_for}|another approver]"),
+                which still needs [{data.waiting_for}|another approver][: {data.comment:quote}]"),
             ocsf(Other("Review"), Informational, "reviewed the request {approval_id} of {agent_id}");
-        "approval.approved": Approval,
+        "approval.approved": ApprovalReviewed,
             sentence(approved, Good, "{actor} approved [{data.tool:code}|{data.scope:code}|a token][ ({data.arguments:pairs})] \
-                at {data.target_service} for {agent_id}"),
+                at {data.target_service} for {agent_id}[: {data.comment:quote}]"),
             ocsf(Other("Approve"), Low, "approved the request {approval_id} of {agent_id}");
         "approval.denied": ApprovalDenied,
             sentence(denied, Bad, "{actor} denied {agent_id} [{data.tool:code}|{data.scope:code}|a token][ ({data.arguments:pairs})] \

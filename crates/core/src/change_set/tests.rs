@@ -346,8 +346,8 @@ fn a_root_key_is_recorded_for_containment_but_does_not_affect_independence() {
         assert_eq!(holders.includes(Party::ApiKey(key(by))), is_known, "agent {of}, key {by}");
     }
     ask(&mut world, asks, source());
-    assert!(world.rejection(&command(asks, Approve(apr(1)).into())).is_some());
-    assert_eq!(world.events(reviews, Approve(apr(1)).into()), ["approval.approved"]);
+    assert!(world.rejection(&command(asks, Approve::new(apr(1)).into())).is_some());
+    assert_eq!(world.events(reviews, Approve::new(apr(1)).into()), ["approval.approved"]);
 }
 
 #[test]

@@ -178,7 +178,7 @@ pub const REVIEWERS_MAX: u8 = 3;
 pub const APPROVAL_RULES_MAX: usize = 10;
 /// Maximum reviews that an approval stores: enough for every rule to have its own reviewers.
 pub const REVIEWS_MAX: usize = APPROVAL_RULES_MAX * REVIEWERS_MAX as usize;
-/// Maximum size of the arguments that an approval stores, in RFC 8785 form.
+/// Maximum size of the arguments that an approval stores, as compact JSON.
 pub const REVIEWED_ARGUMENTS_MAX_BYTES: u64 = 64 * 1024;
 /// Maximum arguments that a call's events record.
 pub const AUDITED_ARGUMENTS_MAX: usize = 8;

@@ -183,17 +183,23 @@ fn an_approval_needs_another_key_and_is_collected_once() {
     let not = |status| Rejection::ApprovalWrongStatus(status);
     let early = Action::IssueToken(collect(&world, 10, id));
     world.rejects("pending", ALICE, early, not(ApprovalStatus::Pending));
-    assert!(matches!(world.run_as(ALICE, Approve(id).into()), Err(Rejection::Forbidden(_))));
+    assert!(matches!(world.run_as(ALICE, Approve::new(id).into()), Err(Rejection::Forbidden(_))));
     // A key that makes the same request cannot approve it either.
     let same = deny(&world, 2, PolicyDecision::RequireApproval(rule_ref(1, 0).into()));
     let (outcome, events) = world.run_as(APPROVER, Action::DenyToken(same)).expect("joined");
     assert!(matches!(outcome, Outcome::ApprovalPending(known) if known.id == id));
     assert_eq!(events, ["-"]);
-    assert!(matches!(world.run_as(APPROVER, Approve(id).into()), Err(Rejection::Forbidden(_))));
+    assert!(matches!(
+        world.run_as(APPROVER, Approve::new(id).into()),
+        Err(Rejection::Forbidden(_))
+    ));
 
     let (mut world, id) = with_pending_approval();
-    assert_eq!(world.events(APPROVER, Approve(id).into()), ["approval.approved"]);
-    assert_eq!(world.run_as(APPROVER, Approve(id).into()).map(|(_, events)| events), Ok(vec![]));
+    assert_eq!(world.events(APPROVER, Approve::new(id).into()), ["approval.approved"]);
+    assert_eq!(
+        world.run_as(APPROVER, Approve::new(id).into()).map(|(_, events)| events),
+        Ok(vec![])
+    );
     let different = collect(&world, 11, id).with(|it| it.intent = Some("else".into()));
     let evaluation = world.evaluate(1, Vec::new(), ALLOW);
     let not_required = IssueToken { evaluation, ..collect(&world, 12, id) };
@@ -258,7 +264,7 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
     expired.rejects(
         "expired",
         APPROVER,
-        Approve(id).into(),
+        Approve::new(id).into(),
         Rejection::ApprovalWrongStatus(ApprovalStatus::Expired),
     );
     let is_due = |at| expired.state.approvals.due(at).next().is_some();
@@ -270,7 +276,7 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
     assert_eq!(forgotten.state.approvals, Approvals::default());
 
     let mut denied = world.clone();
-    denied.events(APPROVER, Approve(id).into());
+    denied.events(APPROVER, Approve::new(id).into());
     assert_eq!(
         denied.events(APPROVER, DenyApproval { id, reason: None }.into()),
         ["approval.denied"]
@@ -279,7 +285,7 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
     denied.rejects("denied", ALICE, collected, Rejection::ApprovalDenied(None));
 
     let mut changed = world;
-    changed.events(APPROVER, Approve(id).into());
+    changed.events(APPROVER, Approve::new(id).into());
     let other = Rule { signed: Some(false), ..approval_rule() };
     let rules = Some(CheckedRules { rules: vec![other].into(), steps: 1 });
     let update = UpdatePolicy { rules, ..update_policy(1) };
@@ -319,20 +325,20 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
     for change in agent_changes() {
         let (mut pending, id) = with_pending_approval();
         pending.events(ALICE, change.clone());
-        pending.rejects("the agent changed", APPROVER, Approve(id).into(), stale.clone());
+        pending.rejects("the agent changed", APPROVER, Approve::new(id).into(), stale.clone());
         let same = deny(&pending, 2, PolicyDecision::RequireApproval(rule_ref(1, 0).into()))
             .with(|it| it.signed = Some(signed_with_present_key(&pending)));
         let (outcome, _) = pending.run_as(ALICE, Action::DenyToken(same)).expect("a new approval");
         let Outcome::ApprovalPending(new) = outcome else { panic!("{outcome:?}") };
         assert_ne!(new.id, id, "the old approval is for the agent before its change: {change:?}");
-        assert_eq!(pending.events(APPROVER, Approve(new.id).into()), ["approval.approved"]);
+        assert_eq!(pending.events(APPROVER, Approve::new(new.id).into()), ["approval.approved"]);
         assert_eq!(
             pending.events(APPROVER, DenyApproval { id, reason: None }.into()),
             ["approval.denied"]
         );
 
         let (mut approved, id) = with_pending_approval();
-        approved.events(APPROVER, Approve(id).into());
+        approved.events(APPROVER, Approve::new(id).into());
         approved.events(ALICE, change.clone());
         let signed = Some(signed_with_present_key(&approved));
         let collected = collect(&approved, 10, id).with(|it| it.signed = signed);
@@ -347,7 +353,7 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
     let pause =
         |paused| Action::UpdateAgent(UpdateAgent { paused: Some(paused), ..update_agent(1) });
     paused.events(ALICE, pause(true));
-    paused.events(APPROVER, Approve(id).into());
+    paused.events(APPROVER, Approve::new(id).into());
     paused.events(ALICE, pause(false));
     let collected = Action::IssueToken(collect(&paused, 10, id));
     assert_eq!(paused.events(ALICE, collected), ["approval.consumed", "token.issued"]);

@@ -1,6 +1,6 @@
 //! Paths to arguments, such as `body.amount`, as `units`, `summary` and `audit_arguments` use them.
 
-use serde_json::Value;
+use authrai_token::verbatim::Verbatim;
 
 use super::{Signature, Type};
 use crate::limits;
@@ -10,7 +10,7 @@ use crate::limits;
 pub const PATH_SEPARATOR: char = '.';
 
 /// Returns the argument at `path`, if the call has it.
-pub fn argument_at<'a>(arguments: &'a Value, path: &str) -> Option<&'a Value> {
+pub fn argument_at<'a, 'j>(arguments: &'a Verbatim<'j>, path: &str) -> Option<&'a Verbatim<'j>> {
     path.split(PATH_SEPARATOR).try_fold(arguments, |parent, name| parent.get(name))
 }
 

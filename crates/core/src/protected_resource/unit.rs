@@ -3,7 +3,6 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Number;
 
 use crate::limits;
 
@@ -25,16 +24,11 @@ pub struct Unit {
 pub struct UnitError;
 
 impl Unit {
-    /// Formats an amount, such as `-1,234.50 EUR`. It only moves the decimal point, and never rounds.
-    pub fn format(&self, amount: &Number) -> String {
-        // Unlike a `Number`, a float is displayed without an exponent.
-        let plain = match amount.as_f64() {
-            Some(float) if amount.is_f64() => float.to_string(),
-            _ => amount.to_string(),
-        };
-        let sign = if plain.starts_with('-') { "-" } else { "" };
-        let digits = plain.trim_start_matches('-');
-        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    /// Formats a JSON number as an amount, such as `-1,234.50 EUR`. It only moves the decimal point,
+    /// and never rounds.
+    pub fn format(&self, literal: &str) -> String {
+        let sign = if literal.starts_with('-') { "-" } else { "" };
+        let (whole, fraction) = split_at_point(literal.trim_start_matches('-'));
 
         let decimals = usize::from(self.decimals);
         let padded = format!("{whole:0>width$}", width = decimals + 1);
@@ -65,6 +59,21 @@ impl FromStr for Unit {
             && !label.contains(char::is_control);
         if is_label { Ok(Self { label: label.to_owned(), decimals }) } else { Err(UnitError) }
     }
+}
+
+/// Applies an unsigned number's exponent, and returns its digits before and after the decimal point,
+/// without leading and trailing zeros.
+fn split_at_point(literal: &str) -> (String, String) {
+    let (mantissa, exponent) = literal.split_once(['e', 'E']).unwrap_or((literal, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    // Among valid arguments, only a zero can have an exponent that does not fit.
+    let exponent: i16 = exponent.parse().unwrap_or(0);
+
+    let padding = "0".repeat(exponent.unsigned_abs().into());
+    let digits = format!("{padding}{whole}{fraction}{padding}");
+    let point = (padding.len() + whole.len()).saturating_add_signed(exponent.into());
+    let (whole, fraction) = digits.split_at(point);
+    (whole.trim_start_matches('0').to_owned(), fraction.trim_end_matches('0').to_owned())
 }
 
 fn with_commas(digits: &str) -> String {
@@ -108,11 +117,15 @@ mod tests {
             ("EUR/100", "123456789", "1,234,567.89 EUR"),
             ("EUR/100", "1.5", "0.015 EUR"),
             ("GB", "100000", "100,000 GB"),
+            ("EUR/100", "14900.0", "149.00 EUR"),
+            ("EUR/100", "0.0149E+6", "149.00 EUR"),
+            ("EUR/100", "18446744073709551617", "184,467,440,737,095,516.17 EUR"),
+            ("GB", "0e99999999999", "0 GB"),
             ("GB", "1e-7", "0.0000001 GB"),
             ("ETH/1000000000000000000", "9007199254740991", "0.009007199254740991 ETH"),
         ] {
             let parsed: Unit = unit.parse().unwrap();
-            assert_eq!(parsed.format(&amount.parse().unwrap()), expected);
+            assert_eq!(parsed.format(amount), expected);
             assert_eq!(parsed.to_string(), unit);
         }
     }

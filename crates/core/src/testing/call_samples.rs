@@ -9,8 +9,9 @@ use super::{client_samples::res, people_samples::*, samples::*, world::*};
 use crate::{call::*, policy::*, protected_resource::Tool, token::*, *};
 
 /// Returns a call of the tool `refund`, as a node receives it.
-pub fn refund(arguments: Value, salt: u8) -> Call {
-    let call = ToolCall::new("refund".into(), arguments, None).expect("valid arguments");
+pub fn refund(arguments: impl Into<Value>, salt: u8) -> Call {
+    let json = arguments.into().to_string();
+    let call = ToolCall::new("refund".into(), &json, None).expect("valid arguments");
     Call::new(call, [salt; 16])
 }
 
@@ -19,7 +20,7 @@ pub fn logged_refund(arguments: Value, salt: u8) -> Option<Arc<Call>> {
     Some(Arc::new(refund(arguments, salt).for_log(&[], true)))
 }
 
-/// Returns arguments that are `bytes` long in RFC 8785 form.
+/// Returns arguments that are `bytes` long as compact JSON.
 pub fn arguments_of(bytes: u64) -> Value {
     json!({ "a": "x".repeat(bytes as usize - r#"{"a":""}"#.len()) })
 }

@@ -325,7 +325,7 @@ fn commands(world: &World) -> Vec<Command> {
         (ALICE, apply_policies([PolicyCommand::Create(new_policy(9, rules()))])),
         (ALICE, planned(world, vec![Change::CreateAgent(new_agent(9))])),
         (ALICE, contain(1..2)),
-        (approver, Approve(apr(1)).into()),
+        (approver, Approve::new(apr(1)).into()),
         (approver, DenyApproval { id: apr(1), reason: None }.into()),
         (NODE, Tick.into()),
         (ALICE, Action::CreateWebhook(new_webhook(9))),

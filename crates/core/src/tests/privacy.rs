@@ -77,7 +77,7 @@ fn lives() -> Vec<Step> {
                 DenyToken { request, ..deny_token(1, 1, evaluation) }.into(),
             )
         },
-        |_| command(ALICE, Approve(apr(1)).into()),
+        |_| command(ALICE, Approve::new(apr(1)).into()),
         |_| by_person(2, EndSession(ses(2))),
         |_| command(ALICE, RevokePersonTokens(usr(1)).into()),
         |_| by_provider(EndScimUser { id: scim(1), deletes: false }),

@@ -123,9 +123,9 @@ pub async fn read<T: FromFields>(
     let work = move || {
         let value = parse(&bytes, most)?;
         if let Some(notes) = notes {
-            let _ = notes.body.set(digest(&value, is_signed));
+            let _ = notes.body.set(digest(&value, &bytes, is_signed));
         }
-        fields::read(value).map_err(Problem::invalid)
+        fields::read_with_source(value, Some(bytes)).map_err(Problem::invalid)
     };
     match large {
         None => work(),
@@ -134,6 +134,16 @@ pub async fn read<T: FromFields>(
         }
         Some(large) => Box::pin(large.work.run(large.client.into(), work)).await?,
     }
+}
+
+/// Parses a JSON object on the current thread.
+///
+/// # Errors
+///
+/// A 400 for malformed JSON, or a 422 for too many values or invalid fields.
+pub fn from_slice<T: FromFields>(bytes: &[u8], most: Limits) -> Result<T, Problem> {
+    let value = parse(bytes, most)?;
+    fields::read_with_source(value, Some(bytes.to_vec())).map_err(Problem::invalid)
 }
 
 fn parse(bytes: &[u8], most: Limits) -> Result<Value, Problem> {
@@ -191,16 +201,25 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
 pub fn body_max_bytes(path: &str) -> usize {
     if path.starts_with("/v1/configuration/") || path.starts_with("/v1/resources") {
         authrai_node::limits::CONFIGURATION_MAX_BYTES
+    } else if path == "/v1/calls" {
+        authrai_node::limits::CALL_BODY_MAX_BYTES
+    } else if path == "/v1/calls/batch" {
+        limits::CALL_BATCH_MAX_BYTES
     } else {
         authrai_node::limits::BODY_MAX_BYTES
     }
+}
+
+/// Returns how much to read of a body that exceeds `most` bytes.
+fn drain_max_bytes(most: usize) -> usize {
+    limits::BODY_DRAIN_MAX_BYTES.max(2 * most)
 }
 
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     let most = body_max_bytes(parts.uri.path());
-    if declared > limits::BODY_DRAIN_MAX_BYTES {
+    if declared > drain_max_bytes(most) {
         return Err(too_large(most));
     }
     in_time(collect(body, declared, most, &parts.extensions)).await?
@@ -242,7 +261,7 @@ async fn collect(
                 counted += step;
             }
             whole.extend_from_slice(&data);
-        } else if received > limits::BODY_DRAIN_MAX_BYTES {
+        } else if received > drain_max_bytes(most) {
             break;
         }
     }
@@ -324,6 +343,22 @@ mod tests {
         ] {
             assert_eq!(code(json, body).await, expected);
         }
+    }
+
+    #[test]
+    fn a_verbatim_field_gets_its_source_text() {
+        struct Source(String);
+
+        impl FromFields for Source {
+            fn read(fields: &mut Fields) -> Option<Self> {
+                fields.required_verbatim("a", rules::source_text).map(Self)
+            }
+        }
+
+        let json = r#"{"z": 1.50, "a": 18446744073709551617}"#;
+        let body = format!(r#" {{ "\u0061" : {json} }} "#);
+        let Source(read) = from_slice(body.as_bytes(), limits::SHORT_BODY_JSON).unwrap();
+        assert_eq!(read, json);
     }
 
     #[tokio::test(start_paused = true)]

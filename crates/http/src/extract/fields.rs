@@ -5,9 +5,11 @@
 //! serde, and the validators built on it, stop at the first type error. `deserr` reports all
 //! errors, but we would still have to write the rules and messages, which are most of this code.
 
+use std::collections::BTreeMap;
+
 use authrai_core::limits;
 use authrai_sys::spelling::nearest;
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
 
 use crate::problem::FieldError;
 
@@ -37,6 +39,8 @@ impl<A: FromFields, B: FromFields> FromFields for (A, B) {
 /// | `omittable` | `Option<T>` | yes | no |
 /// | `changeable` | `Option<T>` | yes, keeps the value | no |
 /// | `clearable` | `Option<Option<T>>` | yes | yes, clears the value |
+///
+/// With `required_verbatim` and `optional_verbatim`, the rule also gets the field's source text.
 #[macro_export]
 macro_rules! request_body {
     ($(#[$meta:meta])* pub struct $name:ident { $($fields:tt)+ }) => {
@@ -60,6 +64,12 @@ macro_rules! request_body {
     };
     (@type optional $type:ty, $schema:ty, $($rest:tt)+) => {
         request_body!(@add [Option<$type>, (value_type = Option<$schema>)] $($rest)+);
+    };
+    (@type required_verbatim $($rest:tt)+) => {
+        request_body!(@type required $($rest)+);
+    };
+    (@type optional_verbatim $($rest:tt)+) => {
+        request_body!(@type optional $($rest)+);
     };
     (@type omittable $($rest:tt)+) => {
         request_body!(@type changeable $($rest)+);
@@ -124,6 +134,8 @@ pub type Checked<T> = Result<T, FieldErrors>;
 pub struct Fields {
     /// Sorted by name. Requests have few fields, so a `Vec` beats a map.
     unread: Vec<(String, Value)>,
+    /// The JSON that the object was parsed from, if it is known.
+    source: Option<Vec<u8>>,
     faults: FieldErrors,
     /// The field names read so far, when called from [`names_of`].
     names: Option<Vec<String>>,
@@ -136,7 +148,14 @@ const SUGGESTIONS_MAX: usize = 5;
 
 /// Reads a whole body.
 pub fn read<T: FromFields>(body: Value) -> Result<T, Vec<FieldError>> {
-    read_inner(body).map_err(|faults| {
+    read_with_source(body, None)
+}
+
+pub(super) fn read_with_source<T: FromFields>(
+    body: Value,
+    source: Option<Vec<u8>>,
+) -> Result<T, Vec<FieldError>> {
+    read_inner(body, source).map_err(|faults| {
         let named = |(field, message): (String, String)| FieldError {
             field: if field.is_empty() { "body".into() } else { field },
             message,
@@ -147,7 +166,12 @@ pub fn read<T: FromFields>(body: Value) -> Result<T, Vec<FieldError>> {
 
 /// Accepts an object with the fields of `T`.
 pub fn object<T: FromFields>(value: Value) -> Checked<T> {
-    read_inner(value).map_err(|FieldErrors(faults)| {
+    object_with_source(value, None)
+}
+
+/// Accepts an [`object`] whose verbatim fields come from `source`, the JSON of `value`.
+pub fn object_with_source<T: FromFields>(value: Value, source: Option<&str>) -> Checked<T> {
+    read_inner(value, source.map(Vec::from)).map_err(|FieldErrors(faults)| {
         FieldErrors(faults.into_iter().map(|(place, message)| (nested(&place), message)).collect())
     })
 }
@@ -156,11 +180,11 @@ fn nested(place: &str) -> String {
     if place.is_empty() || place.starts_with('[') { place.into() } else { format!(".{place}") }
 }
 
-fn read_inner<T: FromFields>(value: Value) -> Checked<T> {
+fn read_inner<T: FromFields>(value: Value, source: Option<Vec<u8>>) -> Checked<T> {
     let Value::Object(unread) = value else {
         return Err(format!("must be a JSON object; got {}", a_kind(&value)).into());
     };
-    let mut fields = Fields { unread: unread.into_iter().collect(), ..Fields::default() };
+    let mut fields = Fields { unread: unread.into_iter().collect(), source, ..Fields::default() };
     let read = T::read(&mut fields);
     if !fields.unread.is_empty() {
         fields.report_unread(&names_of::<T>());
@@ -248,6 +272,26 @@ impl Fields {
         }
     }
 
+    /// Reads a required field whose member order and number literals matter.
+    pub fn required_verbatim<T>(
+        &mut self,
+        name: &str,
+        rule: impl FnOnce(Value, &str) -> Checked<T>,
+    ) -> Option<T> {
+        let value = self.required(name, Ok)?;
+        self.check_verbatim(name, value, rule)
+    }
+
+    /// Reads an optional field whose member order and number literals matter.
+    pub fn optional_verbatim<T>(
+        &mut self,
+        name: &str,
+        rule: impl FnOnce(Value, &str) -> Checked<T>,
+    ) -> Option<T> {
+        let value = self.optional(name, Ok)?;
+        self.check_verbatim(name, value, rule)
+    }
+
     /// Reads a field whose absence must be deliberate. A null is more likely an unset variable, or a
     /// YAML key whose items are commented out.
     pub fn omittable<T>(
@@ -300,6 +344,28 @@ impl Fields {
     /// Whether no errors have been recorded.
     pub fn has_no_errors(&self) -> bool {
         self.faults.0.is_empty()
+    }
+
+    /// Scans the source again, so only requests that have the field pay for it.
+    fn source_of(&self, name: &str) -> Option<&str> {
+        let mut members: BTreeMap<String, &RawValue> =
+            serde_json::from_slice(self.source.as_deref()?).ok()?;
+        members.remove(name).map(RawValue::get)
+    }
+
+    fn check_verbatim<T>(
+        &mut self,
+        name: &str,
+        value: Value,
+        rule: impl FnOnce(Value, &str) -> Checked<T>,
+    ) -> Option<T> {
+        let checked = if let Some(json) = self.source_of(name) {
+            rule(value, json)
+        } else {
+            let json = value.to_string();
+            rule(value, &json)
+        };
+        checked.map_err(|faults| self.faults.add(name, faults)).ok()
     }
 
     fn check<T>(

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use authrai_core::{Hash, limits};
 use authrai_node::actors::IdempotentRequest;
 use authrai_sys::secrets::ReplayKey;
+use authrai_token::json::is_in_exact_range;
 use axum::http::{HeaderMap, HeaderName, Method, request::Parts};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -84,11 +85,20 @@ fn record(id: &[u8], path: &str, name: &[u8]) -> Hash {
 }
 
 /// Hashes the canonical JSON of a body, so member order does not matter, along with whether the
-/// agent signed the request.
-pub fn digest(body: &Value, is_signed: bool) -> Hash {
-    let canonical = serde_json_canonicalizer::to_vec(body);
-    let canonical = canonical.unwrap_or_else(|_| body.to_string().into_bytes());
-    Sha256::new().chain_update([is_signed.into()]).chain_update(canonical).finalize().into()
+/// agent signed the request. If that form would round a number, hashes the body's `source` instead.
+pub fn digest(body: &Value, source: &[u8], is_signed: bool) -> Hash {
+    let canonical = serde_json_canonicalizer::to_vec(body).ok().filter(|_| is_exact(body));
+    let json = canonical.as_deref().unwrap_or(source);
+    Sha256::new().chain_update([is_signed.into()]).chain_update(json).finalize().into()
+}
+
+fn is_exact(value: &Value) -> bool {
+    match value {
+        Value::Number(number) => is_in_exact_range(number),
+        Value::Array(items) => items.iter().all(is_exact),
+        Value::Object(members) => members.values().all(is_exact),
+        Value::Null | Value::Bool(_) | Value::String(_) => true,
+    }
 }
 
 #[cfg(test)]
@@ -150,12 +160,14 @@ mod tests {
 
     #[test]
     fn digest_ignores_only_member_order() {
-        let digest =
-            |body: &[u8], is_signed| digest(&serde_json::from_slice(body).unwrap(), is_signed);
+        let digest = |body: &[u8], is_signed| {
+            digest(&serde_json::from_slice(body).unwrap(), body, is_signed)
+        };
         let first = digest(br#"{"a":1,"b":[1,2]}"#, false);
         assert_eq!(first, digest(br#" { "b" : [1, 2], "a" : 1 } "#, false));
         assert_ne!(first, digest(br#"{"a":1,"b":[2,1]}"#, false));
         assert_ne!(first, digest(br#"{"a":1,"b":[1,2]}"#, true));
         assert_ne!(first, digest(b"{}", false));
+        assert_ne!(digest(b"[9007199254740992]", false), digest(b"[9007199254740993]", false));
     }
 }

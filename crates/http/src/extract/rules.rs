@@ -163,6 +163,11 @@ pub fn array<T>(
     }
 }
 
+/// Accepts any value of a verbatim field, and returns its JSON.
+pub fn source_text(_: Value, json: &str) -> Checked<String> {
+    Ok(json.to_owned())
+}
+
 /// Accepts an [`array()`] without duplicates.
 pub fn set<T: Ord>(
     count: RangeInclusive<usize>,

@@ -163,7 +163,7 @@ pub fn throttle_message(state: &State, by: &Throttled) -> String {
 }
 
 fn amount(amount: u64, unit: Option<&Unit>) -> String {
-    unit.map_or_else(|| amount.to_string(), |unit| unit.format(&amount.into()))
+    unit.map_or_else(|| amount.to_string(), |unit| unit.format(&amount.to_string()))
 }
 
 /// Explains why the resource rules out a call of a hidden tool.

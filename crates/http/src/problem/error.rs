@@ -362,7 +362,7 @@ fn approval_not(status: ApprovalStatus) -> Problem {
 /// Tells the caller that a reviewer denied the request, and why.
 pub fn reviewer_message(reason: Option<&str>) -> String {
     match reason.map(str::trim).filter(|it| !it.is_empty()) {
-        Some(reason) => format!("A reviewer denied this request: \"{reason}\"."),
+        Some(reason) => format!("A reviewer denied this request: \"{reason}\""),
         None => "A reviewer denied this request.".to_owned(),
     }
 }

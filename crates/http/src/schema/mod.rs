@@ -260,8 +260,9 @@ schemas! {
         .examples([json!([{"type": "refund", "arguments": {"order": 8, "cents": 4900}}])]);
     /// The name of a tool.
     ToolName = tool_name();
-    /// A call's arguments: any I-JSON object (RFC 7493). Numbers must be below 2^53, and the names
-    /// in an object must differ by more than case.
+    /// A call's arguments: any JSON object. Member order and number literals are kept. The names in
+    /// an object must differ by more than case. Numbers other than plain integers have at most 17
+    /// significant digits, and a rule that reads a number beyond 2^53 - 1 cannot be evaluated.
     Arguments(Box<RawValue>) = any_object().examples([json!({"order": 8, "cents": 4900})]);
     /// Identifies one of several calls with equal arguments.
     CallId = text(call::CALL_ID_MAX_BYTES, "toolu_01A09q90qw90lq917835lq9").min_length(Some(1));

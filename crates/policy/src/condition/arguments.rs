@@ -136,7 +136,11 @@ impl<'a> Object<'a> {
     }
 }
 
-fn default_of<'a>(property: Property<'a>, meter: &mut Meter) -> Result<Option<Value<'a>>, Cause> {
+/// Returns the declared default, if there is one.
+pub fn default_of<'a>(
+    property: Property<'a>,
+    meter: &mut Meter,
+) -> Result<Option<Value<'a>>, Cause> {
     let Some(default) = property.default() else { return Ok(None) };
     let text = default.json().ok_or(Cause::UnknownDefault)?;
     meter.charge(DEFAULT_STEPS + text.len() as u64 / DEFAULT_BYTES_PER_STEP)?;

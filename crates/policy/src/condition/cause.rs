@@ -14,6 +14,10 @@ pub enum Cause {
     UnknownDefault,
     Null,
     ContainsNull,
+    /// The rule would be stricter if a `null` stood for the argument's default.
+    NullForDefault,
+    /// A value is, or contains, a number beyond 2^53.
+    LargeNumber,
     Spelling,
     /// `call.tool` is compared with a name that differs only by case.
     ToolCase,
@@ -55,13 +59,13 @@ impl Cause {
     pub(super) const fn kind(self) -> Kind {
         match self {
             Self::Missing | Self::UnknownDefault => Kind::Missing,
-            Self::Null | Self::ContainsNull => Kind::Null,
+            Self::Null | Self::ContainsNull | Self::NullForDefault => Kind::Null,
             Self::Spelling | Self::ToolCase => Kind::Spelling,
             Self::Expected { .. }
             | Self::Operand(_)
             | Self::Operands(..)
             | Self::DifferentNames => Kind::WrongType,
-            Self::NoResult | Self::CostOutOfRange => Kind::InvalidValue,
+            Self::NoResult | Self::CostOutOfRange | Self::LargeNumber => Kind::InvalidValue,
             Self::ConditionLimit | Self::CallLimit => Kind::Limit,
             Self::Wildcard | Self::CoversList => Kind::Wildcard,
             Self::UnknownGroups(_) => Kind::UnknownGroups,
@@ -82,6 +86,14 @@ impl Cause {
             ),
             Self::Null => format!("{subject} is null, {NULL_TESTS}"),
             Self::ContainsNull => format!("{subject} contains a null, {NULL_TESTS}"),
+            Self::NullForDefault => format!(
+                "{subject} is null, which the tool may replace with its default; omit it or send a \
+                 value"
+            ),
+            Self::LargeNumber => format!(
+                "{subject} has a number beyond 2^53 - 1, which rules cannot read because servers \
+                 may round it"
+            ),
             Self::Spelling => format!(
                 "{subject} is ambiguous, because the call has a name that differs only by case, \
                  `_` or `-`"

@@ -80,3 +80,33 @@ fn the_longest_paths_leave_room_for_the_cause() {
     assert!(failure.detail.len() <= limits::EVALUATION_ERROR_MAX_BYTES, "{}", failure.detail);
     assert!(failure.detail.ends_with("to an integer and a string"), "{}", failure.detail);
 }
+
+#[test]
+fn only_the_presence_of_a_number_beyond_2_to_the_53_can_be_tested() {
+    let cost = try_compile(Stage::Cost, "$.n / 1000000").expect("a cost");
+    let presence = compile("has($.n) && 'n' in $ && $.n != null && size($.l) == 2 && $.l[0] == 1");
+
+    for number in [json!(1_u64 << 53), json!(-(1_i64 << 53)), json!(u64::MAX), json!(1e300)] {
+        let arguments = json!({"n": number, "l": [1, number], "o": {"n": number}});
+        assert_eq!(cost_of(&cost, arguments.clone()).expect_err("large").kind, Kind::InvalidValue);
+
+        let arguments = visible(arguments);
+        assert_eq!(evaluate(&presence, &arguments), Ok(true));
+        for text in [
+            "$.n > 5",
+            "string($.n) == ''",
+            "double($.l[1]) < 0.0",
+            "2 in $.l",
+            "2 in $.l + [3]",
+            "$.l == [1, 2]",
+            "$.o == $.o",
+            "$.l.exists(n, n == 2)",
+        ] {
+            let failure = evaluate(&compile(text), &arguments).expect_err(text);
+            assert!(failure.detail.contains("beyond 2^53 - 1"), "{text}: {}", failure.detail);
+        }
+    }
+
+    let largest = visible(json!({"n": (1_u64 << 53) - 1}));
+    assert_eq!(evaluate(&compile("$.n == 9007199254740991"), &largest), Ok(true));
+}

@@ -102,6 +102,7 @@ fn exported(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
             meter.charge(text.len() as u64)?;
             Ok(Value::from(&**text))
         }
+        Operand::LargeNumber => Err(Cause::LargeNumber),
         Operand::Null | Operand::List(_) | Operand::Object(_) | Operand::Metadata(_) => {
             Err(Cause::Operand(operand.type_name()))
         }

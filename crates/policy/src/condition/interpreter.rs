@@ -3,6 +3,8 @@
 //! As in CEL, `&&`, `||`, `all` and `exists` absorb an error if its value could not have changed
 //! their result. Every other operation fails if an operand does.
 
+use authrai_core::limits;
+
 use super::{
     arguments,
     cause::Cause,
@@ -10,7 +12,7 @@ use super::{
     operators::{self, BUILT_ITEM_STEPS},
     program::{Access, Body, Guarded, Loop, Node},
     session::Session,
-    value::{List, Value},
+    value::{List, Object, Value},
 };
 use crate::PolicyInput;
 
@@ -22,19 +24,54 @@ pub struct Interpreter<'a, 's> {
     session: &'s mut Session,
     /// The current item of each running loop, innermost last.
     items: Vec<Value<'a>>,
+    /// The first member that was `null` although it has a default.
+    ambiguous_null: Option<&'a Node>,
+    /// Whether such members are read as their defaults.
+    replaces_nulls: bool,
 }
 
 impl<'a, 's> Interpreter<'a, 's> {
     pub const fn new(input: &'a PolicyInput<'a>, session: &'s mut Session) -> Self {
         session.meter.start_condition();
-        Self { input, session, items: Vec::new() }
+        Self { input, session, items: Vec::new(), ambiguous_null: None, replaces_nulls: false }
     }
 
-    /// Evaluates `node`, which must be present and not `null`.
-    pub fn value(&mut self, node: &'a Node) -> Evaluated<'a, Value<'a>> {
+    /// Evaluates a whole condition or cost, for which a greater result is a stricter one.
+    ///
+    /// Many servers replace a `null` with the argument's default, so `force != null && force` could
+    /// be evaded. This fails if that reading would give a stricter result.
+    pub fn run<T: Ord>(
+        mut self,
+        root: &'a Node,
+        evaluate: impl Fn(&mut Self, &'a Node) -> Evaluated<'a, T>,
+    ) -> Evaluated<'a, T> {
+        let as_sent = evaluate(&mut self, root)?;
+        let Some(null) = self.ambiguous_null else { return Ok(as_sent) };
+
+        self.replaces_nulls = true;
+        if evaluate(&mut self, root)? > as_sent {
+            return Err(Cause::NullForDefault.at(null));
+        }
+        Ok(as_sent)
+    }
+
+    /// Evaluates `node`, which must be a valid cost.
+    pub fn cost(&mut self, node: &'a Node) -> Evaluated<'a, u64> {
+        match self.value(node)? {
+            Value::Int(cost) => u64::try_from(cost)
+                .ok()
+                .filter(|cost| *cost <= limits::THROTTLE_LIMIT_MAX)
+                .ok_or(Cause::CostOutOfRange.at(node)),
+            other => Err(Cause::expected("an integer", &other).at(node)),
+        }
+    }
+
+    /// Evaluates `node`, which must be present, and neither `null` nor a large number.
+    fn value(&mut self, node: &'a Node) -> Evaluated<'a, Value<'a>> {
         match self.optional(node)? {
             None => Err(Cause::Missing.at(node)),
             Some(Value::Null) => Err(Cause::Null.at(node)),
+            Some(Value::LargeNumber) => Err(Cause::LargeNumber.at(node)),
             Some(value) => Ok(value),
         }
     }
@@ -116,7 +153,7 @@ impl<'a, 's> Interpreter<'a, 's> {
 
         match (&of, &key) {
             (Value::Object(object), Value::Text(name)) => {
-                object.member(name, self.session).map_err(|cause| cause.at(node))
+                self.argument(object, name, node).map_err(|cause| cause.at(node))
             }
             (Value::Metadata(entries), Value::Text(name)) => {
                 Ok(entries.get(&**name).map(|text| Value::from(text.as_str())))
@@ -135,6 +172,25 @@ impl<'a, 's> Interpreter<'a, 's> {
             (_, Value::Int(_)) => Err(Cause::expected("a list", &of).at(&access.of)),
             _ => Err(Cause::expected("an object", &of).at(&access.of)),
         }
+    }
+
+    fn argument(
+        &mut self,
+        object: &Object<'a>,
+        name: &str,
+        node: &'a Node,
+    ) -> Result<Option<Value<'a>>, Cause> {
+        let member = object.member(name, self.session)?;
+        if matches!(member, Some(Value::Null)) {
+            let property = object.declared.member(name);
+            if property.default().is_some() {
+                if self.replaces_nulls {
+                    return arguments::default_of(property, &mut self.session.meter);
+                }
+                self.ambiguous_null = self.ambiguous_null.or(Some(node));
+            }
+        }
+        Ok(member)
     }
 
     /// Evaluates `&&` or `||`. An operand that is `decisive` is the result, whatever the other is.

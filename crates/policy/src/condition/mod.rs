@@ -52,7 +52,7 @@ pub use self::{
     parse::{ConditionError, on_parser_stack},
     session::Session,
 };
-use self::{cause::Cause, failure::Fault, interpreter::Interpreter, program::Node, value::Value};
+use self::{failure::Fault, interpreter::Interpreter, program::Node};
 use crate::PolicyInput;
 
 /// A compiled expression.
@@ -112,7 +112,7 @@ impl Condition {
         input: &PolicyInput<'_>,
         session: &mut Session,
     ) -> Result<bool, Failure> {
-        contain_panic(|| Interpreter::new(input, session).truth(&self.root))
+        contain_panic(|| Interpreter::new(input, session).run(&self.root, Interpreter::truth))
     }
 
     /// Evaluates a throttle's `cost`, or returns why it failed.
@@ -121,13 +121,7 @@ impl Condition {
         input: &PolicyInput<'_>,
         session: &mut Session,
     ) -> Result<u64, Failure> {
-        contain_panic(|| match Interpreter::new(input, session).value(&self.root)? {
-            Value::Int(cost) => u64::try_from(cost)
-                .ok()
-                .filter(|cost| *cost <= limits::THROTTLE_LIMIT_MAX)
-                .ok_or(Cause::CostOutOfRange.at(&self.root)),
-            other => Err(Cause::expected("an integer", &other).at(&self.root)),
-        })
+        contain_panic(|| Interpreter::new(input, session).run(&self.root, Interpreter::cost))
     }
 }
 

@@ -233,6 +233,7 @@ fn equals<'a>(left: &Value<'a>, right: &Value<'a>, session: &mut Session) -> Res
 
     match (left, right) {
         (Value::Null, _) | (_, Value::Null) => Err(Cause::ContainsNull),
+        (Value::LargeNumber, _) | (_, Value::LargeNumber) => Err(Cause::LargeNumber),
         (Value::List(one), Value::List(other)) => lists_equal(one, other, session),
         (Value::Object(one), Value::Object(other)) => objects_equal(one, other, session),
         (Value::Metadata(one), Value::Metadata(other)) => {

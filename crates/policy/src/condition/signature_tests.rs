@@ -67,6 +67,19 @@ fn a_default_never_replaces_what_the_call_says() {
 }
 
 #[test]
+fn a_null_does_not_evade_a_rule_that_matches_the_default() {
+    assert_results(
+        json!({"force": null, "ratio": null, "cc": null, "rows": [{"depth": null}]}),
+        &[
+            ("$.force != null && $.force", None),
+            ("$.rows.exists(row, row.depth != null && row.depth > 2)", None),
+            ("$.ratio != null && $.ratio > 5", Some(false)),
+            ("$.cc != null && size($.cc) > 0", Some(false)),
+        ],
+    );
+}
+
+#[test]
 fn a_declared_object_can_be_tested_for_a_name() {
     assert_results(
         json!({"options": {"tag": "a"}, "preset": {"Tag": "a"}, "rows": [{"tag": null}]}),

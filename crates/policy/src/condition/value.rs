@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, ops::Deref, rc::Rc};
 
 use authrai_core::protected_resource::Property;
-use authrai_token::{json::JSON_INTEGER_MAX, visible::Visible};
+use authrai_token::{json::is_in_exact_range, visible::Visible};
 use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde_json::{Map, Number, Value as Json};
 
@@ -17,6 +17,8 @@ pub enum Value<'a> {
     Bool(bool),
     Int(i64),
     Double(f64),
+    /// An argument beyond 2^53, which the tool may round. Only its presence can be tested.
+    LargeNumber,
     Text(Text<'a>),
     Timestamp(DateTime<FixedOffset>),
     Duration(TimeDelta),
@@ -86,16 +88,10 @@ impl<'a> Value<'a> {
 
     /// JSON has one number type, so `5.0` is the integer 5.
     fn of_number(number: &Number) -> Self {
-        if let Some(integer) = number.as_i64() {
-            return Self::Int(integer);
-        }
-
-        match number.as_f64() {
-            Some(whole) if whole.fract() == 0.0 && whole.abs() <= JSON_INTEGER_MAX as f64 => {
-                Self::Int(whole as i64)
-            }
+        match number.as_f64().filter(|_| is_in_exact_range(number)) {
+            Some(whole) if whole.fract() == 0.0 => Self::Int(whole as i64),
             Some(fraction) => Self::Double(fraction),
-            None => Self::Null,
+            None => Self::LargeNumber,
         }
     }
 
@@ -106,6 +102,7 @@ impl<'a> Value<'a> {
             Self::Bool(_) => "a bool",
             Self::Int(_) => "an integer",
             Self::Double(_) => "a fraction",
+            Self::LargeNumber => "a number beyond 2^53 - 1",
             Self::Text(_) => "a string",
             Self::Timestamp(_) => "a timestamp",
             Self::Duration(_) => "a duration",

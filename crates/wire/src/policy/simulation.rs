@@ -58,7 +58,8 @@ request_body! {
         /// Whether the agent would sign the request. Defaults to false.
         optional signed: bool,
         /// The one call that the token would authorize. Token rules and call rules both apply.
-        optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
+        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
+            details::read,
         /// Whether the request would be for a single-use token. Defaults to false.
         optional single_use: bool,
         /// The person on whose behalf the agent would act. By default, there is none.
@@ -69,7 +70,7 @@ request_body! {
         /// A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules
         /// apply. Excludes `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and
         /// `source`.
-        optional call: ToolCall as SimulatedCall = read_call,
+        optional_verbatim call: ToolCall as SimulatedCall = read_call,
         /// With `call`: the IDs of the agents that delegated the token, earliest first. Call rules
         /// apply to each of them too.
         #[schema(max_items = 7)]
@@ -88,13 +89,13 @@ request_body! {
         /// The name of the tool.
         required tool: String as schema::ToolName = rules::string,
         /// The arguments that the tool would receive.
-        required arguments: Value as schema::Arguments = Ok,
+        required_verbatim arguments: String as schema::Arguments = rules::source_text,
     }
 }
 
-fn read_call(value: Value) -> Checked<ToolCall> {
-    let SimulatedCall { tool, arguments } = fields::object(value)?;
-    ToolCall::new(tool, arguments, None)
+fn read_call(value: Value, json: &str) -> Checked<ToolCall> {
+    let SimulatedCall { tool, arguments } = fields::object_with_source(value, Some(json))?;
+    ToolCall::new(tool, &arguments, None)
         .map_err(|error| FieldErrors(vec![(format!(".{}", error.field), error.message)]))
 }
 

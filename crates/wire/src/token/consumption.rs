@@ -30,7 +30,8 @@ request_body! {
             rules::text(ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
         /// The call that your service was asked to run. The token must be bound to the same call, or
         /// to none if this is omitted.
-        optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
+        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
+            details::read,
         /// Scopes that the token must cover. All are required.
         optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
         /// The environment that your service belongs to. Take it from your configuration, never from

@@ -22,13 +22,16 @@ use crate::schema;
 pub const FIELD: &str = "authorization_details";
 
 /// Validates the field. Every route has the same limits, so any token can be consumed.
-pub fn read(value: Value) -> Checked<ToolCall> {
+pub fn read(value: Value, text: &str) -> Checked<ToolCall> {
     if !json::fits(&value, DETAILS_JSON) {
         let Limits { values, depth } = DETAILS_JSON;
         let rule = format!("must have at most {values} JSON values and {depth} levels");
         return Err(FieldErrors(vec![(String::new(), rule)]));
     }
-    ToolCall::from_details(value).map_err(|it| FieldErrors(vec![(it.field, it.message)]))
+
+    // A parsed value is far larger than its text, so free it before parsing again.
+    drop(value);
+    ToolCall::from_details(text).map_err(|error| FieldErrors(vec![(error.field, error.message)]))
 }
 
 /// Parses the form parameter.
@@ -37,10 +40,10 @@ pub fn read(value: Value) -> Checked<ToolCall> {
 ///
 /// Describes the first error.
 pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
-    let value = json::parse(text.as_bytes(), DETAILS_JSON).map_err(|why| {
+    json::parse(text.as_bytes(), DETAILS_JSON).map_err(|why| {
         Problem::invalid_field(FIELD, format!("is not acceptable as JSON: {why}"))
     })?;
-    ToolCall::from_details(value).map_err(|CallError { field, message }| {
+    ToolCall::from_details(text).map_err(|CallError { field, message }| {
         Problem::invalid_field(format!("{FIELD}{field}"), message)
     })
 }
@@ -94,12 +97,12 @@ mod tests {
     #[test]
     fn details_are_shown_as_they_were_sent() {
         for sent in [
-            json!([{"type": "a", "arguments": {"cents": 5, "to": {"iban": "\"x"}}}]),
-            json!([{"type": "a", "arguments": {}}]),
-            json!([{"type": "a", "call_id": "\"1", "arguments": {"rate": 1.5}}]),
+            r#"[{"type":"a","arguments":{"to":{"iban":"\"x"},"id":18446744073709551617}}]"#,
+            r#"[{"type":"a","arguments":{}}]"#,
+            r#"[{"type":"a","call_id":"\"1","arguments":{"rate":1.50}}]"#,
         ] {
-            let call = Call::new(read(sent.clone()).expect("valid"), [0; 16]);
-            assert_eq!(json!(shown(&call)), sent);
+            let call = Call::new(of_parameter(sent).expect("valid"), [0; 16]);
+            assert_eq!(serde_json::to_string(&shown(&call)).unwrap(), sent);
         }
     }
 
@@ -108,8 +111,9 @@ mod tests {
         let own = 2 + 2 * json::OBJECT_VALUES + 1;
         for (items, fits) in [(DETAILS_JSON.values - own, true), (DETAILS_JSON.values, false)] {
             let details = json!([{"type": "a", "arguments": {"items": vec![0; items]}}]);
-            assert_eq!(of_parameter(&details.to_string()).is_ok(), fits, "{items}");
-            assert_eq!(read(details).is_ok(), fits, "{items}");
+            let text = details.to_string();
+            assert_eq!(of_parameter(&text).is_ok(), fits, "{items}");
+            assert_eq!(read(details, &text).is_ok(), fits, "{items}");
         }
     }
 }

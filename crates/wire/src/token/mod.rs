@@ -45,7 +45,8 @@ request_body! {
         optional intent: String as schema::Intent = intent,
         /// The one call that the token authorizes (RFC 9396). Call rules apply to it. The token is
         /// then single-use, lasts at most 300 seconds, and must be consumed with the same call.
-        optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
+        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
+            details::read,
         /// Whether the token is single-use, to be redeemed with `POST /v1/tokens/consume`. Defaults
         /// to false, unless an approval rule requires it.
         optional single_use: bool,

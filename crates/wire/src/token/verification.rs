@@ -37,7 +37,8 @@ request_body! {
             rules::parsed(AN_ORGANIZATION_ID),
         /// The call that your service was asked to run. Only single-use tokens are bound to a call,
         /// so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-        optional authorization_details: ToolCall as schema::AuthorizationDetails = details::read,
+        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
+            details::read,
         /// How many seconds after losing its lease a node may still respond from its last known
         /// state. Such a result has `stale_seconds` and may miss a revocation. By default, the node
         /// responds with 503 instead.

@@ -4,53 +4,82 @@
 //! that the node vouches for, and different arguments never look the same.
 
 use authrai_core::call::Call;
-use authrai_node::call_summary::string_argument;
+use authrai_node::{call_details::parse_arguments, call_summary::string_argument};
 use authrai_sys::untrusted::{is_hidden, line};
+use authrai_token::verbatim::Verbatim;
 use maud::{Markup, html};
-use serde_json::{Map, Value};
 
 use crate::limits::{ARGUMENT_INDENTS_MAX, ARGUMENT_LINE_MAX_CHARS};
 
-/// Members whose markup differs by less than this stay in alphabetical order.
+/// Arguments whose markup differs by less than this keep their order.
 const SIMILAR_BYTES: usize = 512;
+/// A nested member with more markup or lines than this can push the next one off the screen.
+const BURYING_BYTES: usize = 1_024;
+const BURYING_LINES: usize = 10;
 
 /// Renders the card that lists all arguments. A call without arguments has none.
 pub fn card(call: &Call) -> Markup {
-    let all: Map<String, Value> =
-        call.arguments.as_deref().and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
+    let arguments = parse_arguments(call);
     html! {
-        @if !all.is_empty() {
+        @if !arguments.members().is_empty() {
             section.card.quote.arguments {
                 h2 { "All arguments" span.muted { ", as the agent wrote them" } }
-                (members(&all, 0))
+                (top_level(&arguments))
             }
         }
     }
 }
 
 /// Values nested more than [`ARGUMENT_INDENTS_MAX`] deep are shown as JSON, to fit on a phone.
-pub fn value(json: &Value, depth: usize) -> Markup {
+pub fn value(json: &Verbatim<'_>, depth: usize) -> Markup {
     let can_indent = depth < ARGUMENT_INDENTS_MAX;
     match json {
-        Value::Object(all) if can_indent && !all.is_empty() => members(all, depth + 1),
-        Value::Array(items) if can_indent && !items.is_empty() => {
+        Verbatim::Object(members) if can_indent && !members.is_empty() => nested(json, depth + 1),
+        Verbatim::Array(items) if can_indent && !items.is_empty() => {
             html! { ol { @for item in items { li { (value(item, depth + 1)) } } } }
         }
-        Value::String(text) if is_long(text) => block(text),
-        Value::String(text) => inline(&string_argument(text)),
+        Verbatim::String(text) if is_long(text) => block(text),
+        Verbatim::String(text) => inline(&string_argument(text)),
         other => inline(&line(&other.to_string())),
     }
 }
 
-/// Renders long text and large members last, so that an email's body cannot bury its recipient.
-fn members(all: &Map<String, Value>, depth: usize) -> Markup {
-    let row = |(name, member): (&String, &Value)| {
-        let row = html! { dt { (inline(&string_argument(name))) } dd { (value(member, depth)) } };
-        ((row.0.len() / SIMILAR_BYTES, member.as_str().is_some_and(is_long)), row)
-    };
-    let mut rows: Vec<_> = all.iter().map(row).collect();
+/// Renders long text and large arguments last, so that an email's body cannot bury its recipient.
+fn top_level(arguments: &Verbatim<'_>) -> Markup {
+    let mut rows = Vec::new();
+    for (name, argument) in arguments.members() {
+        let markup = row(name, argument, 0);
+        let is_long_text = matches!(argument, Verbatim::String(text) if is_long(text));
+        rows.push(((markup.0.len() / SIMILAR_BYTES, is_long_text), markup));
+    }
+
     rows.sort_by_key(|(rank, _)| *rank);
-    html! { dl.facts { @for (_, row) in rows { (row) } } }
+    html! { dl.facts { @for (_, markup) in rows { (markup) } } }
+}
+
+/// Lists names in their order, which can change what a call does. A large value that would bury
+/// later members follows them all.
+fn nested(object: &Verbatim<'_>, depth: usize) -> Markup {
+    let mut rows = Vec::new();
+    let mut deferred = Vec::new();
+    for (position, (name, member)) in object.members().iter().enumerate() {
+        let markup = row(name, member, depth);
+        let is_large = markup.0.len() > BURYING_BYTES || markup.0.lines().count() > BURYING_LINES;
+        let is_last = position + 1 == object.members().len();
+        if is_large && !(is_last && deferred.is_empty()) {
+            rows.push(html! { dt { (inline(&string_argument(name))) } dd { i.muted { "long, shown below" } } });
+            deferred.push(markup);
+        } else {
+            rows.push(markup);
+        }
+    }
+
+    deferred.sort_by_key(|markup| markup.0.len());
+    html! { dl.facts { @for markup in rows.iter().chain(&deferred) { (markup) } } }
+}
+
+fn row(name: &str, member: &Verbatim<'_>, depth: usize) -> Markup {
+    html! { dt { (inline(&string_argument(name))) } dd { (value(member, depth)) } }
 }
 
 fn is_long(text: &str) -> bool {
@@ -96,12 +125,23 @@ fn isolated(text: &str, content: &Markup) -> Markup {
 mod tests {
     use std::collections::BTreeSet;
 
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn shown(json: &Value) -> String {
-        value(json, 0).into_string()
+        value(&Verbatim::parse(&json.to_string()).unwrap(), 0).into_string()
+    }
+
+    fn listed(json: &str) -> String {
+        top_level(&Verbatim::parse(json).unwrap()).into_string()
+    }
+
+    #[test]
+    fn nested_members_keep_their_order_and_numbers_their_literals() {
+        let page = listed(r#"{"sort":{"z":"long\ntext","b":1.50,"a":18446744073709551617}}"#);
+        let places = ["long", "1.50", "18446744073709551617"].map(|part| page.find(part).unwrap());
+        assert!(places.is_sorted(), "{page}");
     }
 
     #[test]
@@ -121,11 +161,11 @@ mod tests {
     #[test]
     fn long_text_keeps_its_layout_and_follows_the_short_arguments() {
         let body = format!("Hi,\n\n\t<b>\u{200b}\u{200b}{}", "x".repeat(60_000));
-        let page = shown(&json!({"body": body, "to": "a@evil.example"}));
+        let page = listed(&json!({"body": body, "to": "a@evil.example"}).to_string());
         let expected = "Hi,\n\n\t&lt;b&gt;<mark>\\u200b</mark><mark>\\u200b</mark>";
         assert!(page.contains(&format!("{expected}{}<", "x".repeat(60_000))));
         assert!(page.find("evil").unwrap() < page.find("3 lines, 60011 characters").unwrap());
-        let page = shown(&json!({"body": "Hi,\nBye", "to": "a@evil.example"}));
+        let page = listed(r#"{"body": "Hi,\nBye", "to": "a@evil.example"}"#);
         assert!(page.find("evil").unwrap() < page.find("Bye").unwrap());
     }
 }

@@ -2,6 +2,7 @@
 
 use authrai_node::{call_details::CallDetails, call_summary::string_argument};
 use authrai_sys::untrusted::line;
+use authrai_token::verbatim::Verbatim;
 use maud::{Markup, html};
 
 use super::arguments::{inline, value};
@@ -26,7 +27,7 @@ pub fn cards(details: &CallDetails) -> Markup {
                 dl.facts {
                     @for assumed in &details.assumed {
                         dt { (inline(&string_argument(&assumed.path))) }
-                        dd { (value(&assumed.value, 0)) }
+                        dd { (value(&Verbatim::parse(&assumed.value).unwrap_or(Verbatim::Null), 0)) }
                     }
                 }
             }

@@ -170,7 +170,7 @@ async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Api
     };
     let (state, approval) = (&visit.view().state, &visit.approval);
     let choices = view::AvailableActions {
-        approve: visit.offer(state, APPROVE, Approve(approval.id)),
+        approve: visit.offer(state, APPROVE, Approve::new(approval.id)),
         can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
         can_read: visit.can_read,
         path: path_of(approval.id),
@@ -210,7 +210,8 @@ async fn approve(
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
     let form = read_form(&parts, body).await?;
-    visit.answer(APPROVE, &form, Approve(visit.approval.id)).await
+    let comment = optional_text(&form, "comment")?;
+    visit.answer(APPROVE, &form, Approve { id: visit.approval.id, comment }).await
 }
 
 /// `POST /approvals/{id}/deny`
@@ -225,14 +226,15 @@ async fn deny(
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
     let form = read_form(&parts, body).await?;
-    let reason = form.get("reason").map(str::trim).filter(|reason| !reason.is_empty());
-    let reason = reason.map(|text| description(text.into())).transpose().map_err(
-        |FieldErrors(faults)| {
-            Problem::invalid_field(
-                "reason",
-                faults.into_iter().map(|(_, why)| why).collect::<String>(),
-            )
-        },
-    )?;
+    let reason = optional_text(&form, "reason")?;
     visit.answer(DENY, &form, DenyApproval { id: visit.approval.id, reason }).await
+}
+
+/// Reads a reviewer's reason or comment, unless it is blank.
+fn optional_text(form: &Form, field: &'static str) -> ApiResult<Option<String>> {
+    let text = form.get(field).map(str::trim).filter(|text| !text.is_empty());
+    text.map(|text| description(text.into())).transpose().map_err(|FieldErrors(errors)| {
+        let message: String = errors.into_iter().map(|(_, why)| why).collect();
+        Problem::invalid_field(field, message)
+    })
 }

@@ -59,6 +59,11 @@ pub fn request(state: &State, at: Millis, approval: &Approval, choices: &Availab
         (outcome(state, approval, status, missing))
         (facts(state, approval))
         (requirements::list(state, &progress, status))
+        @for review in &approval.reviews {
+            @if let Some(comment) = &review.comment {
+                p { (name(name_of(state, review.by), &review.by)) " commented: " (words(comment)) }
+            }
+        }
         @if let Some(error) = &approval.error {
             p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
         }
@@ -271,12 +276,23 @@ fn buttons(
 ) -> Markup {
     let is_pending = status == ApprovalStatus::Pending;
     html! {
+        @if let Ok(Some(_)) = approve {
+            details {
+                summary { "Add a comment" }
+                label.field {
+                    "Comment (optional)"
+                    // In an `input`, the Enter key would approve the request.
+                    textarea name="comment" form="review" rows="2" maxlength=(limits::DESCRIPTION_MAX_CHARS) {}
+                }
+                p.muted.small { "It is saved with your approval. The audit log keeps it permanently, so leave out personal data." }
+            }
+        }
         div.actions.pinned {
             @if *can_deny {
                 a.button href={ (path) "/deny" } { @if is_pending { "Deny…" } @else { "Withdraw the approval…" } }
             }
             @if let Ok(Some(token)) = approve {
-                form method="post" action={ (path) "/approve" } {
+                form method="post" action={ (path) "/approve" } id="review" {
                     input type="hidden" name=(FORM_TOKEN_FIELD) value=(token);
                     button.primary { "Approve" }
                 }

@@ -18,7 +18,10 @@ use authrai_http::{
     schema,
 };
 use authrai_node::audit::Order;
-use authrai_wire::approval::{Approval, ApprovalFilter, DenyApproval, names_of};
+use authrai_wire::{
+    approval::{Approval, ApprovalFilter, names_of},
+    review::{ApproveApproval, DenyApproval},
+};
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -132,6 +135,7 @@ async fn get(
 /// has changed since the request, or with another 409 if the approval is no longer pending.
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/approve", tag = "Approvals", operation_id = "approveApproval",
+    request_body = Option<ApproveApproval>,
     params(("id" = schema::ApprovalId, Path, description = "The approval's ID.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),
     security(("api_key" = ["approvals:write"])),
@@ -139,9 +143,10 @@ async fn get(
 async fn approve(
     caller: Caller<perm::OrNamed<perm::ApprovalsWrite>>,
     Id(id): Id<ApprovalId>,
+    OptionalBody(body): OptionalBody<ApproveApproval>,
 ) -> WriteResult<Approval> {
     admit(&caller, id).await?;
-    decide(&caller, Approve(id)).await
+    decide(&caller, Approve { id, comment: body.comment }).await
 }
 
 /// Deny a token request

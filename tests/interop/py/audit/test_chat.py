@@ -142,7 +142,7 @@ def test_only_a_webhook_that_opts_in_shows_arguments(tenant, channels):
     assert decide(tenant, token)["decision"] == "denied"
     for channel in closed:
         bodies = "".join(
-            it.body for it in channel.until("called refund", "a token to call refund", "was denied refund")
+            it.body for it in channel.until("was allowed to call refund", "a token to call refund", "was denied refund")
         )
         assert [it for it in SHOWN_ARGUMENTS if it in bodies] == []
     for channel in opted_in:

@@ -12,7 +12,7 @@ use super::{
     nouns, rejection, render,
     request::Request,
 };
-use crate::{Exit, Failure, http, pasted};
+use crate::{Exit, Failure, http, pasted, verbatim};
 
 /// The largest page that every list returns.
 const PAGE_MAX: usize = 100;
@@ -155,7 +155,7 @@ impl Client {
             prepared = prepared.key(key.secret.expose_secret());
         }
         if let Some(body) = &request.body {
-            prepared = prepared.json(body);
+            prepared = prepared.json_text(verbatim::expanded(body).to_string());
         }
         if is_retryable(request) { prepared } else { prepared.once() }
     }

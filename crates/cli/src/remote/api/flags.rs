@@ -4,7 +4,7 @@ use clap::{Arg, Command};
 use serde_json::Value;
 
 use super::access;
-use crate::{Exit, Failure, flag, output::unreadable};
+use crate::{Exit, Failure, flag, output::unreadable, verbatim};
 
 /// Adds the connection flags.
 pub fn with_connection(command: Command) -> Command {
@@ -44,18 +44,29 @@ pub fn file_flag(help: &'static str) -> Arg {
     flag::with_value("file", "FILE", help).short('f')
 }
 
+/// Reads a file, or standard input for `-`.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn read_text(path: &str) -> Result<String, Failure> {
+    let read = match path {
+        "-" => std::io::read_to_string(std::io::stdin()),
+        path => std::fs::read_to_string(path),
+    };
+    read.map_err(|error| unreadable(&path, &error))
+}
+
 /// Reads a JSON or YAML document from a file, or from standard input for `-`.
 ///
 /// # Errors
 /// If the file cannot be read or parsed.
 pub fn read_document(path: &str) -> Result<Value, Failure> {
-    let read = match path {
-        "-" => std::io::read_to_string(std::io::stdin()),
-        path => std::fs::read_to_string(path),
-    };
-    let text = read.map_err(|error| unreadable(&path, &error))?;
+    let text = read_text(path)?;
     // YAML is a superset of JSON.
-    serde_saphyr::from_str(&text).map_err(|error| {
+    let mut document: Value = serde_saphyr::from_str(&text).map_err(|error| {
         Failure::new(Exit::Data, format!("{path} is neither JSON nor YAML: {error}"))
-    })
+    })?;
+
+    verbatim::keep_calls(&mut document, &text);
+    Ok(document)
 }

@@ -1,11 +1,12 @@
 //! Machine-readable output for API responses: JSON, YAML, or IDs only.
 
 use authrai_sys::untrusted;
+use authrai_token::{json::JSON_INTEGER_MAX, verbatim::Verbatim};
 use clap::ArgMatches;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::{Exit, Failure, output::print};
+use crate::{Exit, Failure, output::print, verbatim};
 
 /// An output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +43,7 @@ const KEYS: [&str; 9] =
 /// If standard output cannot be written.
 pub fn print_response(response: &Value, is_list: bool, format: Format) -> Result<(), Failure> {
     print(&match format {
-        Format::Json | Format::Table => format!("{response:#}\n"),
+        Format::Json | Format::Table => format!("{:#}\n", verbatim::expanded(response)),
         Format::Yaml => yaml(response)?,
         Format::Quiet => quiet(response, is_list),
     })
@@ -57,6 +58,10 @@ struct Yaml<'a>(&'a Value);
 
 impl Serialize for Yaml<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Some(call) = verbatim::unwrapped(self.0) {
+            return CallYaml(&call).serialize(serializer);
+        }
+
         match self.0 {
             Value::String(text) if text.chars().any(untrusted::is_hidden) => {
                 serde_saphyr::DoubleQuoted(text).serialize(serializer)
@@ -70,6 +75,29 @@ impl Serialize for Yaml<'_> {
                 serializer.collect_map(members.into_iter().map(|(name, value)| (name, Yaml(value))))
             }
             other => other.serialize(serializer),
+        }
+    }
+}
+
+/// A call with its member order. A number that cannot be written exactly becomes a string.
+struct CallYaml<'a>(&'a Verbatim<'a>);
+
+impl Serialize for CallYaml<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            Verbatim::Null | Verbatim::Bool(_) => self.0.serialize(serializer),
+            Verbatim::Number(literal) => match (literal.parse::<i128>(), literal.parse::<f64>()) {
+                (Ok(integer), _) => serializer.serialize_i128(integer),
+                (_, Ok(float)) if float.abs() <= JSON_INTEGER_MAX as f64 => {
+                    serializer.serialize_f64(float)
+                }
+                _ => serializer.serialize_str(literal),
+            },
+            Verbatim::String(text) => Yaml(&Value::from(&**text)).serialize(serializer),
+            Verbatim::Array(items) => serializer.collect_seq(items.iter().map(CallYaml)),
+            Verbatim::Object(members) => {
+                serializer.collect_map(members.iter().map(|(name, value)| (name, CallYaml(value))))
+            }
         }
     }
 }
@@ -121,7 +149,7 @@ pub fn text(value: &Value) -> String {
         Value::Array(items) if items.iter().all(Value::is_string) => {
             items.iter().map(text).collect::<Vec<_>>().join(",")
         }
-        other => untrusted::line(&other.to_string()),
+        other => untrusted::line(&verbatim::expanded(other).to_string()),
     }
 }
 

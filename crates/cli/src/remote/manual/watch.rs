@@ -23,6 +23,7 @@ use crate::{
         api::{client::Client, render::text, request::Request},
         show::{headline, units},
     },
+    verbatim,
 };
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
@@ -155,29 +156,32 @@ impl Prompt {
                 "This may not fit on the screen: read the target, all {number} scopes and any \
                  details.\nType \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
             ),
-            false => "[a]pprove, [d]eny [REASON], [s]kip? ".to_owned(),
+            false => "[a]pprove[: COMMENT], [d]eny [REASON], [s]kip? ".to_owned(),
         };
         Self { facts: out, question, is_long }
     }
 
     /// Maps the user's input to a request, or `None` to skip the approval.
     fn request(&self, id: &str, response: &str) -> Option<Request> {
+        // A comment needs the colon, or "a bad idea" would approve the request.
+        let (choice, comment) = response.split_once(':').unwrap_or((response, ""));
+        let is_short_approval = matches!(choice.to_lowercase().as_str(), "a" | "approve");
+        if choice == APPROVE_ALL || (is_short_approval && !self.is_long) {
+            let comment = Some(comment.trim()).filter(|comment| !comment.is_empty());
+            let path = format!("/v1/approvals/{id}/approve");
+            return Some(Request::post(&path, json!({"comment": comment})));
+        }
+
         let (word, rest) = response.split_once(' ').unwrap_or((response, ""));
         let reason = Some(rest.trim()).filter(|reason| !reason.is_empty());
-        let (verb, body) = match (word.to_lowercase().as_str(), reason) {
-            _ if response == APPROVE_ALL => ("approve", json!({})),
-            ("a" | "approve", None) if !self.is_long => ("approve", json!({})),
-            ("d" | "deny", None) => ("deny", json!({})),
-            ("d" | "deny", Some(reason)) => ("deny", json!({"reason": reason})),
-            _ => return None,
-        };
-        Some(Request::post(&format!("/v1/approvals/{id}/{verb}"), body))
+        matches!(word.to_lowercase().as_str(), "d" | "deny")
+            .then(|| Request::post(&format!("/v1/approvals/{id}/deny"), json!({"reason": reason})))
     }
 }
 
 /// Formats the approval's call, if it has one: all of it as ASCII JSON, and then its headline.
 fn details(approval: &Value) -> Option<String> {
-    let json = approval["request"].get("authorization_details")?.to_string();
+    let json = verbatim::for_reviewer(approval["request"].get(verbatim::DETAILS)?);
     let json = untrusted::escaped(&json, |c| c != ' ' && !c.is_ascii_graphic());
     let headline = headline::of(&approval["summary"]).to_string();
     let mut lines = barred("details", &json, usize::MAX);

@@ -1,5 +1,6 @@
 //! Renders an API object field by field, most important first.
 
+use authrai_sys::untrusted;
 use serde_json::Value;
 
 use super::{
@@ -9,6 +10,7 @@ use super::{
 use crate::{
     remote::api::render::text,
     styled::{Look, Text, UNLIMITED},
+    verbatim,
 };
 
 /// Fields shown first, in this order. The rest follow alphabetically, with timestamps last.
@@ -187,8 +189,8 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
         }
         Value::Array(_) if field == "summary" => headline::of(value),
         // Only JSON shows each argument's type, and where it ends.
-        Value::Array(call) if field == "authorization_details" => {
-            Text::join(call.iter().map(|it| text(it).into()), ", ")
+        Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
+            untrusted::line(&verbatim::for_reviewer(value)).into()
         }
         Value::Array(all) if field == "amounts" => headline::pairs(all, "text").into(),
         Value::Array(all) if field == "assumed_arguments" => headline::pairs(all, "value").into(),

@@ -103,8 +103,7 @@ mod tests {
             });
             data.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap());
             let event = json!({"event": "call.allowed", "agent_id": "agent_1", "data": data});
-            let rest =
-                r#"for Dana, called refund (cents 4900, to "usr_2") at Payments, approved by Sam"#;
+            let rest = r#"for Dana, was allowed to call refund (cents 4900, to "usr_2") at Payments, approved by Sam"#;
             assert_eq!(of(&event, &Reader::new(&names)).1.to_string(), format!("{caller}, {rest}"));
         }
     }

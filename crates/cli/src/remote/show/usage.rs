@@ -61,7 +61,7 @@ fn amounts(counters: &[Value], field: &'static str) -> Column {
 /// Formats an amount in the counter's unit, if it has one.
 fn amount(counter: &Value, amount: u64) -> Text {
     match counter["unit"].as_str().and_then(|unit| unit.parse::<Unit>().ok()) {
-        Some(unit) => untrusted::line(&unit.format(&amount.into())).into(),
+        Some(unit) => untrusted::line(&unit.format(&amount.to_string())).into(),
         None => number(amount).into(),
     }
 }

@@ -132,7 +132,7 @@ fn reviewers_of_different_requirements_must_be_independent() {
     let mut world = waiting_on([group("dba", 1), reviewers(2, false)]);
     world.join(6, &["admin", "dba"]);
     world.accepts(&by_person(6, live_key(9)));
-    world.accepts(&by_key(9, Approve(apr(1))));
+    world.accepts(&by_key(9, Approve::new(apr(1))));
 
     assert_forbidden(&world, &approve(6), "reviewers must be independent");
 }

@@ -18,7 +18,7 @@ impl Node {
     }
 
     fn can_approve(&self, person: u128, id: ApprovalId) -> bool {
-        let rejection = self.world.rejection(&by_person(person, Approve(id)));
+        let rejection = self.world.rejection(&by_person(person, Approve::new(id)));
         assert!(matches!(rejection, None | Some(Rejection::Forbidden(_))), "{rejection:?}");
         rejection.is_none()
     }
@@ -299,5 +299,5 @@ fn an_approval_does_not_survive_a_change_to_the_defaults_that_its_reviewer_saw()
     let stale = Rejection::ApprovalStale(());
     assert_eq!(node.redeem(OWN, approved), Err(stale.clone()));
     assert_ne!(held(node.call_with(OWN, 5, |_| {})), approved);
-    assert_eq!(node.world.rejection(&by_person(2, Approve(pending))), Some(stale));
+    assert_eq!(node.world.rejection(&by_person(2, Approve::new(pending))), Some(stale));
 }

@@ -60,7 +60,7 @@ fn small_changes() -> Vec<(Actor, Action)> {
             }),
         ),
         (ALICE, RevokeAgentTokens(agent(1)).into()),
-        (Actor::ApiKey(key(5)), Approve(apr(1)).into()),
+        (Actor::ApiKey(key(5)), Approve::new(apr(1)).into()),
         (ALICE, Action::UpdateWebhook(UpdateWebhook { description, ..update_webhook(1) })),
         (ALICE, Action::UpdateWebhook(UpdateWebhook { enabled: Some(false), ..update_webhook(1) })),
         (ALICE, Action::RotateWebhookSecret(RotateWebhookSecret { id: wh(1), secret, grace_s: 0 })),

@@ -80,7 +80,7 @@ fn every_rejection_has_a_status() {
         tested.insert(refusal.variant());
         let problem = Problem::from(CommandError::Refused(refusal));
         assert_eq!((problem.code.status, problem.code.name), (status, name));
-        assert!(problem.detail.ends_with('.'), "{}", problem.detail);
+        assert!(problem.detail.ends_with(['.', '"']), "{}", problem.detail);
     }
     assert_eq!(tested, BTreeSet::from(Rejection::VARIANTS));
 }

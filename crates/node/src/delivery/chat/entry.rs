@@ -1,7 +1,5 @@
 //! Describes an audit event for people in a chat.
 
-use std::collections::BTreeMap;
-
 use authrai_audit::sentence;
 use authrai_core::{
     State,
@@ -16,7 +14,8 @@ use authrai_sys::{
     units::{counted, minute},
     untrusted::{line, quoted, shortened, word},
 };
-use serde_json::{Map, Value, value::RawValue};
+use authrai_token::verbatim::Verbatim;
+use serde_json::{Map, Value};
 
 use crate::{
     call_summary::{SummaryPart, SummaryPartKind, summary},
@@ -133,11 +132,14 @@ fn headline(parts: Vec<SummaryPart>) -> String {
 
 /// Returns a line per top-level argument, with the value as JSON.
 fn arguments(json: &str) -> Vec<String> {
-    let all: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+    let arguments = Verbatim::parse(json).unwrap_or(Verbatim::Null);
+    let all = arguments.members();
+
     let short = |text: &str| shortened(text, CALL_SUMMARY_VALUE_MAX_CHARS);
     let shown = all.iter().take(CHAT_ARGUMENTS_MAX);
-    let shown = shown
-        .map(|(name, value)| format!("• {}: {}", word(&short(name)), line(&short(value.get()))));
+    let shown = shown.map(|(name, value)| {
+        format!("• {}: {}", word(&short(name)), line(&short(&value.to_string())))
+    });
     let more = all.len().saturating_sub(CHAT_ARGUMENTS_MAX);
     shown.chain((more > 0).then(|| format!("And {}", counted(more, "more argument")))).collect()
 }

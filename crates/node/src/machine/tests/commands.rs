@@ -322,7 +322,7 @@ fn approvals() -> impl Strategy<Value = Action> {
     prop_oneof![
         4 => deny,
         1 => (0u128..12, small()).prop_map(|(n, of)| record_rejection(n, of.into()).into()),
-        3 => id().prop_map(|id| Approve(id).into()),
+        3 => id().prop_map(|id| Approve { id, comment: (id.0[15] % 2 == 0).then(|| "yes".into()) }.into()),
         1 => id().prop_map(|id| DenyApproval { id, reason: (id.0[15] % 2 == 0).then(|| "no".into()) }.into()),
     ]
 }

@@ -213,6 +213,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
             let most = limits::SUSPENSIONS_MAX + fill.excess;
             all.0 = all.0.iter().copied().cycle().take(most).collect();
         }
+        Action::Approve(review) => fill.description(&mut review.comment),
         Action::DenyApproval(denial) => fill.description(&mut denial.reason),
         Action::CreateOperatorKey(new) => fill.name(&mut new.name),
         Action::ReplaceOperatorKey(replace) => fill.name(&mut replace.new.name),
@@ -301,7 +302,6 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::DeleteOperatorKey(_)
         | Action::DeletePolicy(_)
         | Action::DeleteOrganization(_)
-        | Action::Approve(_)
         | Action::Tick(_)
         | Action::DeleteWebhook(_)
         | Action::RetryDelivery(_)

@@ -71,7 +71,7 @@ impl Step {
             Action::UseAssertion(UseAssertion(signed)) => {
                 signed.created_s += at.max(state.clock) / 1000 - S0;
             }
-            Action::Approve(Approve(id)) | Action::DenyApproval(DenyApproval { id, .. }) => {
+            Action::Approve(Approve { id, .. }) | Action::DenyApproval(DenyApproval { id, .. }) => {
                 let count = state.approvals.len().max(1);
                 let chosen = state.approvals.values().nth(usize::from(id.0[15]) % count);
                 *id = chosen.map_or(*id, |approval| approval.id);

@@ -60,7 +60,8 @@ fn an_attempt_either_gives_up_or_agrees_with_the_full_evaluation() {
     let set = set(&[when("call.arguments.query.matches('drop')", on_refunds("deny"))]);
 
     for (query, decision) in [("x".repeat(30_000), ALLOWED), ("drop".repeat(9_000), denied_by(0))] {
-        let large = ToolCall::new("refund".into(), json!({"query": query}), None).expect("a call");
+        let json = json!({"query": query}).to_string();
+        let large = ToolCall::new("refund".into(), &json, None).expect("a call");
         let attempts = with_input(Some(call("refund", &large.visible)), |input| {
             [0, 100, 10_000, 100_000]
                 .map(|steps| set.decide_within(&input, DefaultEffect::Allow, steps))

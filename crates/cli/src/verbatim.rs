@@ -1,0 +1,96 @@
+//! Carries a call's JSON inside a [`Value`], which would sort its members and round its numbers.
+//!
+//! The text is wrapped in a placeholder object, and [`expanded`] puts it back.
+
+use authrai_token::{arguments::ORDER_ID_PREFIX, verbatim::Verbatim};
+use serde_json::{Value, json};
+
+/// The field that holds a call.
+pub const DETAILS: &str = "authorization_details";
+/// A placeholder's only member. Nodes reject names with this prefix, so no agent can forge one.
+const PLACEHOLDER: &str = "$serde_json::private::verbatim";
+
+/// Returns a placeholder for valid JSON.
+pub fn wrap(json: &str) -> Value {
+    json!({PLACEHOLDER: json})
+}
+
+/// Returns the JSON that `value` stands for, if it is a placeholder.
+pub fn unwrapped(value: &Value) -> Option<Verbatim<'_>> {
+    Verbatim::parse(value.get(PLACEHOLDER)?.as_str()?)
+}
+
+/// Replaces the calls in a token, an approval or a list of them with their text in `source`.
+pub fn keep_calls(document: &mut Value, source: &str) {
+    if source.contains(DETAILS)
+        && let Some(source) = Verbatim::parse(source)
+    {
+        keep_calls_of(document, &source);
+    }
+}
+
+fn keep_calls_of(object: &mut Value, source: &Verbatim<'_>) {
+    for (name, original) in source.members() {
+        let name: &str = name;
+        match (name, object.get_mut(name), original) {
+            (DETAILS, Some(details), Verbatim::Array(_)) => *details = wrap(&original.to_string()),
+            ("request", Some(request), _) => keep_calls_of(request, original),
+            ("data", Some(Value::Array(items)), Verbatim::Array(originals)) => {
+                for (item, original) in items.iter_mut().zip(originals) {
+                    keep_calls_of(item, original);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns `value` with its placeholders replaced.
+pub fn expanded(value: &Value) -> Verbatim<'_> {
+    match value {
+        Value::Null => Verbatim::Null,
+        Value::Bool(truth) => Verbatim::Bool(*truth),
+        Value::Number(number) => Verbatim::Number(number.to_string().into()),
+        Value::String(text) => Verbatim::String(text.as_str().into()),
+        Value::Array(items) => Verbatim::Array(items.iter().map(expanded).collect()),
+        Value::Object(members) => unwrapped(value).unwrap_or_else(|| {
+            let mut all = Vec::new();
+            for (name, member) in members {
+                all.push((name.as_str().into(), expanded(member)));
+            }
+            Verbatim::Object(all)
+        }),
+    }
+}
+
+/// Returns the JSON of the call in `details`, without a `call_id` that only binds member order.
+pub fn for_reviewer(details: &Value) -> String {
+    let mut details = expanded(details);
+    if let Verbatim::Array(calls) = &mut details
+        && let [Verbatim::Object(members)] = calls.as_mut_slice()
+    {
+        members.retain(
+            |(_, value)| !matches!(value, Verbatim::String(id) if id.starts_with(ORDER_ID_PREFIX)),
+        );
+        return Verbatim::Object(std::mem::take(members)).to_string();
+    }
+    details.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listed_call_keeps_its_order_and_its_numbers() {
+        let call = r#"{"type":"find","arguments":{"sort":{"z":1.50,"a":18446744073709551617}}}"#;
+        let sent = call.replacen(',', r#","call_id":"member-order:x","#, 1);
+        let source = r#"{"data":[{"request":{"authorization_details":[@]}}]}"#.replace('@', &sent);
+
+        let mut page: Value = source.parse().unwrap();
+        keep_calls(&mut page, &source);
+
+        assert_eq!(expanded(&page).to_string(), source);
+        assert_eq!(for_reviewer(&page["data"][0]["request"][DETAILS]), call);
+    }
+}
