@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use crate::testkit::{
     cluster::{Script, caller, leader, signal},
     harness::{Caller, TestResponse, text, until},
-    tool_caller::{ToolCaller, approval_above, approve, budget, decided, policy, spent},
+    tool_caller::{
+        ToolCaller, approval_above, approve, budget, decided, outcomes, policy, send_batch, spent,
+    },
 };
 
 /// Sends an attempt, and retries it while the node is unavailable.
@@ -80,7 +82,7 @@ async fn a_learner_forwards_calls_and_serves_held_ones() {
     let (voter, learner) = (caller(&info, 0, "api_key"), caller(&info, 1, "api_key"));
     policy(&voter, &[approval_above(100), budget(1_000)]).await;
     let caller = ToolCaller::of(&voter, &voter.agent("bot").await).await.at(&learner);
-    let large = json!({"cents": 100, "note": "x".repeat(1_000_000)});
+    let large = json!({"cents": 100, "note": "x".repeat(8 << 20)});
     decided("allowed", caller.call("refund", &large).await);
 
     let pending = caller.at(&voter).refund(900).await;
@@ -92,6 +94,29 @@ async fn a_learner_forwards_calls_and_serves_held_ones() {
     voter.post("/v1/tokens/revoke", &json!({"token": caller.token()})).await.expect(200);
     caller.send(&caller.body("lookup", &json!({}))).await.expect_problem(401, "invalid_token");
     caller.held(&pending).await.expect_problem(401, "invalid_token");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_limits_batched_calls_per_caller_and_not_per_address() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let script = Script::new(dir.path());
+    let info = script.start_with("--nodes 1 --learners 1");
+    let learner = caller(&info, 1, "api_key");
+
+    // Together, the batches exceed what one address can have forwarded.
+    let mut batches = Vec::new();
+    for name in ["first", "second"] {
+        let caller = ToolCaller::of(&learner, &learner.agent(name).await).await;
+        let mut items: Vec<_> = (0..99).map(|cents| caller.batched_refund(cents)).collect();
+        items.push(json!({"token": "unknown", "call": {}}));
+        batches.push(items);
+    }
+
+    for response in join_all(batches.iter().map(|items| send_batch(&learner, items))).await {
+        let results = outcomes(&response);
+        assert_eq!(results[..99], ["allowed"; 99]);
+        assert_eq!(results[99], "send_alone");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

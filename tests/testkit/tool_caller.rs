@@ -134,6 +134,11 @@ impl ToolCaller {
         self.call("refund", &json!({"cents": cents})).await
     }
 
+    /// Returns a new refund attempt as an item of a batch.
+    pub fn batched_refund(&self, cents: u64) -> Value {
+        json!({"token": self.token(), "call": self.body("refund", &json!({"cents": cents}))})
+    }
+
     /// Returns the body of a new refund attempt that names the approval in `pending`.
     pub fn resuming(&self, pending: &Value, cents: u64) -> Value {
         let mut body = self.body("refund", &json!({"cents": cents}));
@@ -145,6 +150,25 @@ impl ToolCaller {
     pub async fn held(&self, pending: &Value) -> TestResponse {
         self.http.get(&format!("/v1/calls/{}", text(pending, "approval_id"))).await
     }
+}
+
+/// Sends a batch of calls to the node of `at`, without a key.
+pub async fn send_batch(at: &Caller, items: &[Value]) -> TestResponse {
+    at.with_key(None).post("/v1/calls/batch", &json!({"calls": items})).await
+}
+
+/// Returns the decision or the error code of each call in a batch.
+#[track_caller]
+pub fn outcomes(response: &TestResponse) -> Vec<String> {
+    let body = response.expect(200);
+    let results = body["results"].as_array().expect("results");
+    results
+        .iter()
+        .map(|result| match result.get("error") {
+            Some(error) => text(error, "code"),
+            None => text(result, "decision"),
+        })
+        .collect()
 }
 
 /// Asserts the decision in a response body, and returns the body.

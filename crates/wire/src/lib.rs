@@ -8,6 +8,7 @@ pub mod agent;
 pub mod approval;
 pub mod audit;
 pub mod call;
+pub mod call_batch;
 pub mod call_details;
 pub mod cluster;
 pub mod configuration;

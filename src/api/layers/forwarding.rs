@@ -14,7 +14,7 @@ use authrai_http::{
         purpose::{self, Purpose},
     },
     app::App,
-    auth::caller,
+    auth::{access_token::CallShare, caller, credential::bearer},
     extract::{LOG_INDEX, body::receive},
     peers::handover::FORWARDED_REQUEST,
     problem::{Code, Problem, internal_error},
@@ -25,10 +25,7 @@ use authrai_http::{
     },
 };
 use authrai_node::machine::AuthMachine;
-use authrai_sys::{
-    fair::{FairQueue, Full, Limiter, Permit},
-    log_limit::log_limited,
-};
+use authrai_sys::log_limit::log_limited;
 use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
@@ -41,7 +38,10 @@ use serde::{Deserialize, Serialize};
 use tokio_util::{either::Either, sync::CancellationToken};
 use tower::ServiceExt;
 
-use super::request::{charge_body, unless_aborted};
+use super::{
+    forwarding_limits::ForwardingLimits,
+    request::{charge_body, unless_aborted},
+};
 use crate::{
     api::{
         layers::error_format::{ErrorFormat, is_page},
@@ -208,43 +208,12 @@ async fn find_assertion(app: &App, mut request: Request) -> Result<(Request, boo
     Ok((Request::from_parts(parts, Body::from(body)), found))
 }
 
-/// Limits on forwarded requests. Organizations and unauthenticated clients have separate limits, so
-/// neither starves the other. Urgent requests are never rejected; they are queued round-robin per
-/// key.
-#[derive(Clone)]
-pub struct ForwardingLimits {
-    organizations: Limiter<Client>,
-    anonymous: Limiter<Client>,
-    urgent: FairQueue<UrgentCaller>,
-}
-
-/// The sender of an urgent request, with its key or person ID if the credential is valid.
-type UrgentCaller = (RateLimitKey, Option<[u8; 16]>);
-
-impl Default for ForwardingLimits {
-    fn default() -> Self {
-        Self {
-            organizations: Limiter::new(authrai_http::limits::FORWARDED),
-            anonymous: Limiter::new(authrai_http::limits::FORWARDED),
-            urgent: FairQueue::new(authrai_http::limits::URGENT_FORWARDED),
-        }
+/// Returns the caller's share if the request is a single call, and this node knows its token.
+fn call_share(app: &App, request: &Request) -> Option<CallShare> {
+    if request.uri().path() != "/v1/calls" {
+        return None;
     }
-}
-
-impl ForwardingLimits {
-    fn enter(&self, client: Client) -> Result<Permit<Client>, Problem> {
-        client.choose(&self.organizations, &self.anonymous).enter(client).map_err(too_many)
-    }
-}
-
-fn too_many(full: Full) -> Problem {
-    Problem::limit_reached(
-        full,
-        "This node is a learner and has reached its limit for forwarded writes. No changes were \
-         made. Retry shortly, or use another node.",
-        "This node is a learner, and you have reached your limit for forwarded writes. No changes \
-         were made. Wait for some to complete, or use another node.",
-    )
+    CallShare::of_token(app, bearer(request.headers()).ok()?)
 }
 
 async fn forward(
@@ -254,16 +223,26 @@ async fn forward(
     mut request: Request,
     id: &RequestId,
 ) -> Result<Response, Problem> {
-    let client = caller::client_of(app, request.headers(), request.extensions());
     charge_body(app, &mut request);
+    let share = call_share(app, &request);
     let (mut parts, body) = request.into_parts();
-    let body = receive(&parts, body).await?;
-    let _place = match limit_key.is_urgent && body.len() <= limits::FORM_MAX_BYTES {
-        true => Either::Left(
-            forwarding.urgent.take((limit_key, caller_of(app, &parts.headers)), 1).await,
-        ),
-        false => Either::Right(forwarding.enter(client)?),
+    let client = match share {
+        Some(share) => share.charge(app, &mut parts.extensions),
+        None => caller::client_of(app, &parts.headers, &parts.extensions),
     };
+    let mut body = receive(&parts, body).await?;
+
+    let _permits = if limit_key.is_urgent && body.len() <= limits::FORM_MAX_BYTES {
+        Either::Left(forwarding.urgent.take((limit_key, caller_of(app, &parts.headers)), 1).await)
+    } else if parts.uri.path() == "/v1/calls/batch" {
+        app.budgets.check_unread_responses(client)?;
+        let permits =
+            forwarding.enter_batch(client, &mut body, |token| CallShare::of_token(app, token))?;
+        Either::Right(permits)
+    } else {
+        Either::Right(vec![forwarding.enter(client, share)?])
+    };
+
     id.clone().write_to(&mut parts.headers);
     let address =
         client::address(&parts.extensions).map(|it| HeaderValue::try_from(it.to_string()));
@@ -277,7 +256,10 @@ async fn forward(
         headers: to_fields(&parts.headers),
     };
     let within = Duration::from_secs(authrai_node::limits::REQUEST_TIMEOUT_S);
-    let answer = app.handle.query_voter(encode_request(&head, &body), within).await;
+    let query = encode_request(&head, &body);
+    drop(body);
+
+    let answer = app.handle.query_voter(query, within).await;
     let answer = answer.map_err(|error| match error {
         PeerQueryError::NotAccepted => Code::NO_QUORUM.problem(
             "This node is a learner and cannot reach a voter to forward the request to. No \
@@ -383,9 +365,6 @@ impl QueryHandler for ForwardedRequests {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv6Addr;
-
-    use authrai_core::id::OrgId;
     use axum::routing::post;
 
     use super::*;
@@ -430,19 +409,6 @@ mod tests {
             (Method::POST, "/v1/cluster/clock", true),
         ] {
             assert_eq!(is_local(&method, path, true), local, "{method} {path}");
-        }
-    }
-
-    #[test]
-    fn one_client_cannot_take_all_forwarding_slots() {
-        let forwarding = ForwardingLimits::default();
-        let [one, two] = [1, 2].map(|org| Client::Organization(OrgId::from_ulid(org)));
-        let anonymous = Client::Anonymous(Ipv6Addr::LOCALHOST.into());
-        let mut held = Vec::new();
-        for client in [one, anonymous, two] {
-            let places = std::iter::from_fn(|| forwarding.enter(client).ok()).collect::<Vec<_>>();
-            assert_eq!(places.len(), authrai_http::limits::FORWARDED.per_key);
-            held.push(places);
         }
     }
 

@@ -4,6 +4,7 @@ pub mod before_routing;
 mod error_format;
 mod fast_path;
 pub mod forwarding;
+mod forwarding_limits;
 mod request;
 mod trace;
 
@@ -21,7 +22,8 @@ use tower::{Service, service_fn};
 
 use self::{
     fast_path::{FastPath, FastRoute},
-    forwarding::{ForwardingLimits, forward_writes},
+    forwarding::forward_writes,
+    forwarding_limits::ForwardingLimits,
     request::Checks,
 };
 

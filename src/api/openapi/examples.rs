@@ -33,6 +33,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "organization_id": ORGANIZATION, "environment": "live",
             "attempt_id": "6c0e2f4a-91b7-4d38-a5c2-3e8d17f0b94a",
         }),
+        "decideCallBatch" => json!({"calls": [{"token": TOKEN, "call": body_of("decideCall")}]}),
         "verifyTokenBatch" => json!({"tokens": [TOKEN], "required_scope": ["db.write"]}),
         "searchSecret" => json!({"q": TOKEN}),
         "revokeToken" => json!({"token": TOKEN}),
@@ -80,6 +81,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
         "containApiKey" => json!({"since": "2026-07-01T14:00:00Z"}),
         "offboardPerson" => json!({"contain": false}),
         "updateSettings" => json!({"default_effect": "allow"}),
+        "approveApproval" => json!({"comment": "Confirmed with the customer"}),
         "denyApproval" => json!({"reason": "Payments wait until the audit is over"}),
         "createApiKey" => json!({
             "name": "issues tokens", "environment": "live",

@@ -381,6 +381,9 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
     } else if path.starts_with("/v1/") {
         parameters.push("MinIndex");
     }
+    if path == "/v1/calls/batch" {
+        headers.push(("AuthRAI-Log-Index", "DecisionLogIndex"));
+    }
     if !access.is_public() {
         headers.extend([("RateLimit", "RateLimit"), ("RateLimit-Policy", "RateLimitPolicy")]);
     }

@@ -16,6 +16,7 @@ const REPEATABLE_POSTS: &[&str] = &[
     "containApiKey",
     "createSession",
     "decideCall",
+    "decideCallBatch",
     "denyApproval",
     "offboardPerson",
     "planConfiguration",

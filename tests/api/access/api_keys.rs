@@ -17,7 +17,7 @@ use crate::testkit::{
 };
 
 #[test]
-fn only_health_keys_and_verifications_are_public() {
+fn only_health_keys_and_routes_that_take_tokens_are_public() {
     let public: Vec<_> = route_table()
         .into_iter()
         .filter(|route| route.access.is_public())
@@ -31,6 +31,7 @@ fn only_health_keys_and_verifications_are_public() {
             "GET /healthz",
             "GET /readyz",
             "GET /readyz/verify",
+            "POST /v1/calls/batch",
             "GET /v1/forward-auth",
             "GET /v1/resources/{id}/metadata",
             "DELETE /v1/session",

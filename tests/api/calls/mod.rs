@@ -2,6 +2,7 @@
 
 mod approvals;
 mod arguments;
+mod batches;
 mod budgets;
 mod delegation;
 mod entry_points;

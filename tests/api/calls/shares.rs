@@ -111,7 +111,7 @@ async fn unread_held_calls_do_not_block_administrators() {
     shop.stop().await;
 }
 
-/// Sends all but the last byte of the largest call. Returns the status line, or nothing if the node
+/// Sends all but the last byte of a 1 MiB call. Returns the status line, or nothing if the node
 /// resets the connection.
 async fn stalled_upload(caller: &ToolCaller) -> String {
     let request = format!(

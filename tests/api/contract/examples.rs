@@ -25,6 +25,7 @@ const ORDER: &[(&str, &str)] = &[
     ("consumeToken", ""),
     ("revokeToken", ""),
     ("decideCall", ""),
+    ("decideCallBatch", ""),
     ("createResource", ""),
     ("updateResource", "createResource"),
     ("createTrustedIssuer", ""),
@@ -44,6 +45,7 @@ const ORDER: &[(&str, &str)] = &[
     ("updateSettings", ""),
     ("planConfiguration", ""),
     ("applyConfiguration", ""),
+    ("approveApproval", "requestApproval"),
     ("denyApproval", "requestApproval"),
     ("createApiKey", ""),
     ("updateApiKey", "createApiKey"),
@@ -153,6 +155,7 @@ async fn every_example_of_the_openapi_document_succeeds() {
         let id = responses.get(parent).map_or_else(String::new, |made| text(made, "id"));
         let caller: Caller = match operation {
             "decideCall" => holder(&node.api, &responses["createAgent"], &body).await,
+            "approveApproval" => node.key("live", &["approvals:write"]).await,
             _ if by_operator => node.operator.clone(),
             _ => node.api.clone(),
         };

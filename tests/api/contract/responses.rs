@@ -328,6 +328,10 @@ fn check_limits(document: &Value) {
             document.pointer(&format!("{schemas}/VerifyBatch/properties/tokens/maxItems")),
             limits::VERIFY_BATCH_MAX as u64,
         ),
+        (
+            document.pointer(&format!("{schemas}/DecideCallBatch/properties/calls/maxItems")),
+            limits::CALL_BATCH_MAX as u64,
+        ),
         (parameters.pointer("/0/schema/maximum"), limits::PAGE_MAX),
         (parameters.pointer("/0/schema/default"), limits::PAGE_DEFAULT),
         (parameters.pointer("/2/schema/maximum"), limits::OFFSET_MAX),

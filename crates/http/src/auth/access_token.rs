@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     Actor,
-    id::{AgentId, Environment, PersonId, Tenant},
+    id::{AgentId, Environment, OrgId, PersonId, Tenant},
     verify::{Reason, Valid, Verdict, VerifyRequest, View, decide_hit},
 };
 use authrai_node::actors::{Lane, RequestContext};
@@ -27,8 +27,7 @@ use crate::{
     request::{client::Client, context::context_of},
 };
 
-/// A valid access token from `Authorization: Bearer`, verified before the body is read. Its target
-/// has not been checked yet.
+/// A valid access token, verified before its call is read. Its target has not been checked yet.
 pub struct AccessToken {
     pub text: String,
     pub tenant: Tenant,
@@ -44,44 +43,53 @@ impl FromRequestParts<App> for AccessToken {
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
         let text = bearer(&parts.headers).map_err(|_| missing())?;
         let client = Client::anonymous(&parts.extensions);
-        let request = VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(text) };
-        let holder = |outcome: VerifyOutcome<'_>| {
-            valid(outcome.verdict).map(|it| {
-                let person = it.delegation_chain.and_then(|chain| chain.on_behalf_of);
-                (it.agent.tenant, it.agent.id, person.map(|it| it.person))
-            })
-        };
-        let params = VerifyParams { request, max_staleness: None };
-        let holder = Verifier::for_call(app, client).verify(params, holder).await?;
+        let holder = Verifier::for_call(app, client).verify(any_target(text), holder_in).await?;
         if let (Err(_), Some(rates)) = (&holder, &app.address_rates) {
             rates.check(client)?;
         }
-        let (tenant, agent, person) = holder?;
-        let context = context_of(Actor::Agent(agent), tenant.org, &parts.extensions);
-        let token = Self { text: text.to_owned(), tenant, agent, person, context };
-        token.charge(app, &mut parts.extensions)?;
-        wait_for_min_index(app, Client::Calls(tenant.org), &parts.headers).await?;
+
+        let holder = holder?;
+        let token = Self::new(text.to_owned(), holder, &parts.extensions);
+        let client = holder.share().charge(app, &mut parts.extensions);
+        token.count(app, &parts.extensions)?;
+
+        wait_for_min_index(app, client, &parts.headers).await?;
         Ok(token)
     }
 }
 
 impl AccessToken {
-    /// Charges the request to the caller. Until now it was charged to its address, which all callers
-    /// of a tool server share.
-    fn charge(&self, app: &App, extensions: &mut Extensions) -> ApiResult<()> {
-        let client = Client::Calls(self.tenant.org);
-        let _ = Notes::of(extensions).client.set(client);
-        if let Some(large) = extensions.get_mut::<LargeBody>() {
-            large.client = client;
-            large.charge.move_to(&app.budgets, self.tenant.org, self.caller());
-        }
+    fn new(text: String, holder: Holder, extensions: &Extensions) -> Self {
+        let Holder { tenant, agent, person } = holder;
+        let context = context_of(Actor::Agent(agent), tenant.org, extensions);
+        Self { text, tenant, agent, person, context }
+    }
+
+    /// Verifies the token of a batched call, which must then be [counted](Self::count). Returns `None`
+    /// if that takes more than one lookup.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::INVALID_TOKEN`], or [`Code::VERIFICATION_UNAVAILABLE`] without a lease.
+    pub fn try_verify(app: &App, text: String, extensions: &Extensions) -> ApiResult<Option<Self>> {
+        let verifier = Verifier::for_call(app, Client::anonymous(extensions));
+        let holder = verifier.try_verify(any_target(&text), holder_in)?.transpose()?;
+        Ok(holder.map(|holder| Self::new(text, holder, extensions)))
+    }
+
+    /// Counts a call against the caller's rate limit.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::RATE_LIMITED`].
+    pub fn count(&self, app: &App, extensions: &Extensions) -> ApiResult<()> {
         let caller = RatedCaller::ToolCaller(self.caller(), self.tenant);
         caller_rate::count(app, caller, true, extensions)
     }
 
     /// Returns the id of the person, or else the agent, whose share of this node the call uses.
     pub fn caller(&self) -> [u8; 16] {
-        self.person.map_or(self.agent.0, |person| person.0)
+        caller_id(self.agent, self.person)
     }
 
     /// Returns the latest view. It has the token, but may be too old to show a revocation, so the
@@ -107,6 +115,69 @@ impl AccessToken {
             ..self.context.clone()
         }
     }
+}
+
+/// Whose share of a node a call uses.
+#[derive(Debug, Clone, Copy)]
+pub struct CallShare {
+    pub org: OrgId,
+    /// The ID of the person, or else the agent.
+    pub caller: [u8; 16],
+}
+
+impl CallShare {
+    /// Looks up a valid token in this node's latest view. That view may be missing a revocation, so
+    /// this authenticates nobody.
+    pub fn of_token(app: &App, text: &str) -> Option<Self> {
+        let view = app.views.without_lease();
+        let valid = AccessToken::check(&view, &any_target(text).request).ok()?;
+        Some(Holder::of(&valid).share())
+    }
+
+    /// Charges a request whose body is unread to this share, and returns its new client. Until now it
+    /// was charged to its address, which all callers of a tool server share.
+    pub fn charge(self, app: &App, extensions: &mut Extensions) -> Client {
+        let client = Client::Calls(self.org);
+        let _ = Notes::of(extensions).client.set(client);
+        if let Some(large) = extensions.get_mut::<LargeBody>() {
+            large.client = client;
+            large.charge.move_to(&app.budgets, self.org, self.caller);
+        }
+        client
+    }
+}
+
+/// Whom a token was issued to.
+#[derive(Clone, Copy)]
+struct Holder {
+    tenant: Tenant,
+    agent: AgentId,
+    person: Option<PersonId>,
+}
+
+impl Holder {
+    fn of(token: &Valid<'_>) -> Self {
+        let subject = token.delegation_chain.as_ref().and_then(|chain| chain.on_behalf_of);
+        let person = subject.map(|subject| subject.person);
+        Self { tenant: token.agent.tenant, agent: token.agent.id, person }
+    }
+
+    fn share(self) -> CallShare {
+        CallShare { org: self.tenant.org, caller: caller_id(self.agent, self.person) }
+    }
+}
+
+fn caller_id(agent: AgentId, person: Option<PersonId>) -> [u8; 16] {
+    person.map_or(agent.0, |person| person.0)
+}
+
+fn holder_in(VerifyOutcome { verdict, .. }: VerifyOutcome<'_>) -> ApiResult<Holder> {
+    Ok(Holder::of(&valid(verdict)?))
+}
+
+fn any_target(token: &str) -> VerifyParams<'_> {
+    let request = VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(token) };
+    VerifyParams { request, max_staleness: None }
 }
 
 fn valid(verdict: Verdict<'_>) -> ApiResult<Valid<'_>> {

@@ -94,6 +94,22 @@ impl<'a> Verifier<'a> {
         Box::pin(self.settle(&question, show)).await
     }
 
+    /// Like [`Self::verify`], but returns `None` if the verdict takes more than one lookup.
+    ///
+    /// # Errors
+    ///
+    /// If this node has no lease.
+    pub fn try_verify<T>(
+        &self,
+        params: VerifyParams<'_>,
+        show: impl FnMut(VerifyOutcome<'_>) -> T,
+    ) -> Result<Option<T>, Problem> {
+        Ok(match self.look_up(&params, show)? {
+            Evaluation::Shown(response) => Some(response),
+            Evaluation::Unknown | Evaluation::Unseen | Evaluation::Expiring(_) => None,
+        })
+    }
+
     async fn settle<T>(
         &mut self,
         question: &VerifyParams<'_>,

@@ -218,6 +218,8 @@ codes! {
         "Retry, or send the request to the node that handled the write.";
     503 OVERLOADED = "overloaded", "This node is overloaded",
         "Retry after the delay in `Retry-After`, or use another node.";
+    503 SEND_ALONE = "send_alone", "The call cannot be decided in a batch",
+        "Send this call to `POST /v1/calls` right away. It was not charged to any budget.";
     503 NO_QUORUM = "no_quorum", "The cluster cannot accept writes right now",
         "Retry, or use another node. An operator must start or repair the missing nodes; see \
          docs/runbooks/lost-quorum.md.";

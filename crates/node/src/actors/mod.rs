@@ -37,7 +37,10 @@ mod trust;
 mod upkeep;
 mod webhooks;
 
-pub use agents::{Agents, CallOutcome, NewAgent, RequestOutcome, SignedToken, TokenOutcome};
+pub use agents::{
+    Agents, CallBatch, CallOutcome, CallPermit, NewAgent, QueuedCall, RequestOutcome, SignedToken,
+    TokenOutcome,
+};
 pub use archive::{ARCHIVE_FAILURES_METRIC, ArchiveReport, ArchiveReports, PruningHold};
 pub use command::{
     CommandError, Completed, IdempotentRequest, Lane, ProposalResult, RequestContext,

@@ -230,21 +230,25 @@ impl Policies {
         now_ms: impl Fn() -> Millis,
     ) -> Result<(Evaluation, Parties), CommandError> {
         let resolved = self.resolve(request)?;
-        let state = &resolved.view.state;
-        let tenant = resolved.tenant;
-        let decision = authrai_policy::default_decision(resolved.baseline.effect());
-        let evaluation = resolved.evaluation(PolicyResult::new(Vec::new(), decision), now_ms());
-        if !state.policies.list(&tenant).any(|policy| policy.is_active) {
-            return Ok((evaluation, resolved.parties));
-        }
-        let parties = resolved.parties.clone();
         let result = match self.evaluate_inline(&resolved) {
-            Some(explanation) => explanation.result,
-            None => Box::pin(self.request_evaluation(resolved, false)).await?.result,
+            Some(result) => result,
+            None => Box::pin(self.request_evaluation(resolved.clone(), false)).await?.result,
         };
+
         // Timestamp the result now, so that time spent queued does not count toward its age. This
         // is safe because the core still rejects it if the policy epoch has changed.
-        Ok((Evaluation { result, at: now_ms(), ..evaluation }, parties))
+        Ok((resolved.evaluation(result, now_ms()), resolved.parties))
+    }
+
+    /// Like [`Self::evaluate`], but returns `None` instead of waiting or failing.
+    pub(super) fn try_evaluate(
+        &self,
+        request: Request,
+        now_ms: Millis,
+    ) -> Option<(Evaluation, Parties)> {
+        let resolved = self.resolve(request).ok()?;
+        let result = self.evaluate_inline(&resolved)?;
+        Some((resolved.evaluation(result, now_ms), resolved.parties))
     }
 
     /// Evaluates the tenant's policies for `parties` as if `changes` were applied, lists the

@@ -11,6 +11,10 @@ use super::CommandError;
 /// A running actor's address, or empty while it restarts. Shared between clones.
 pub(super) type Slot<M> = Arc<ArcSwapOption<ActorRef<M>>>;
 
+/// The error for a message that its actor never handled.
+pub(super) const RESTARTING: CommandError =
+    CommandError::NotReady("one of its actors is restarting");
+
 /// Sends a message with a reply channel to the actor in `slot`, and waits for the reply.
 ///
 /// # Errors
@@ -21,7 +25,6 @@ pub(super) async fn call<M: Message, T>(
     slot: &Slot<M>,
     message: impl FnOnce(oneshot::Sender<T>) -> M,
 ) -> Result<T, CommandError> {
-    const RESTARTING: CommandError = CommandError::NotReady("one of its actors is restarting");
     let (sender, reply) = oneshot::channel();
     let actor = slot.load_full().ok_or(RESTARTING)?;
     actor.send_message(message(sender)).map_err(|_| RESTARTING)?;

@@ -368,6 +368,7 @@ export interface components {
              * @description The number of active tokens revoked with the agent. If its tokens derive from more than
              *     1,000 parent tokens and grants, this may include some that were already invalidated through
              *     those.
+             *     The same applies if more than 64 predate the creation, move or deletion of a resource.
              */
             tokens_invalidated: number;
         };
@@ -845,7 +846,7 @@ export interface components {
         };
         /** @description An audit log event. */
         ApprovalApprovedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["ApprovalData"];
+            data: components["schemas"]["ApprovalReviewedData"];
             /**
              * @description The name of the event.
              * @enum {string}
@@ -1031,7 +1032,7 @@ export interface components {
              * @description The name of the event.
              * @enum {string}
              */
-            type: "approval.reviewed" | "approval.approved" | "approval.consumed";
+            type: "approval.consumed";
         };
         /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token. */
         ApprovalMessageData: {
@@ -1190,14 +1191,76 @@ export interface components {
             /** @description The rules that ask for it. */
             rules: components["schemas"]["ApprovalRule"][];
         };
+        /** @description An approval after a review, with the reviewer's `comment` if there is one. */
+        ApprovalReviewedData: {
+            approval_id: string;
+            arguments?: Record<string, unknown>;
+            call_hash?: string;
+            client_name?: string;
+            comment?: string;
+            cost?: number;
+            encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
+            /** Format: date-time */
+            expires_at: string;
+            intent: string | null;
+            is_client_unverified?: boolean;
+            requirements: components["schemas"]["RequirementProgressData"][];
+            rule: number;
+            scope: string[];
+            single_use: boolean;
+            status: string;
+            target_service: string;
+            tool?: string;
+            truncated_arguments?: string[];
+            ttl: number;
+            waiting_for: string | null;
+        };
         /** @description An audit log event. */
         ApprovalReviewedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["ApprovalData"];
+            data: components["schemas"]["ApprovalReviewedData"];
             /**
              * @description The name of the event.
              * @enum {string}
              */
             event: "approval.reviewed";
+        };
+        /** @description The body of a webhook request. */
+        ApprovalReviewedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["ApprovalReviewedMessageData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "approval.reviewed" | "approval.approved";
+        };
+        /** @description An approval after a review, with the reviewer's `comment` if there is one. */
+        ApprovalReviewedMessageData: {
+            agent_id: string;
+            approval_id: string;
+            arguments?: Record<string, unknown>;
+            call_hash?: string;
+            client_name?: string;
+            comment?: string;
+            cost?: number;
+            encoded_arguments?: string[];
+            evaluation_error?: components["schemas"]["UnevaluatedData"];
+            /** Format: date-time */
+            expires_at: string;
+            intent: string | null;
+            is_client_unverified?: boolean;
+            policy_id: string;
+            requirements: components["schemas"]["RequirementProgressData"][];
+            rule: number;
+            scope: string[];
+            single_use: boolean;
+            status: string;
+            target_service: string;
+            token_id?: string;
+            tool?: string;
+            truncated_arguments?: string[];
+            ttl: number;
+            waiting_for: string | null;
         };
         /** @description A rule that requires an approval. */
         ApprovalRule: {
@@ -1208,6 +1271,10 @@ export interface components {
         };
         /** @enum {string} */
         ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed" | "canceled";
+        ApproveApprovalParams: {
+            /** @description A note for other reviewers and auditors. Shown in the approval and in the audit log. */
+            comment?: string | null;
+        };
         /**
          * @description Who must approve: either `subject`, or reviewers as described by the other fields. A
          *     reviewer must be independent of the requester and of the other reviewers. If several rules
@@ -1270,7 +1337,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An audit log event. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The fields common to every `AuditEvent`. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -5848,6 +5915,8 @@ export interface components {
             at: string;
             /** @description The ID of the API key or person that approved. */
             by: string;
+            /** @description The reviewer's comment, or null. */
+            comment: string | null;
             /** @description The reviewer's current name, or null if there is none. */
             name: string | null;
         };
@@ -7027,6 +7096,7 @@ export interface components {
             /**
              * @description The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
              *     grants, this may include some that were already invalidated through those.
+             *     The same applies if more than 64 predate the creation, move or deletion of a resource.
              */
             tokens_invalidated: number;
         };
@@ -7847,7 +7917,7 @@ export interface components {
             total: number;
         };
         /** @description The body of a webhook request. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The fields common to every `WebhookMessage`. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -8025,9 +8095,13 @@ export type ApprovalRequestedEvent = components['schemas']['ApprovalRequestedEve
 export type ApprovalRequestedMessage = components['schemas']['ApprovalRequestedMessage'];
 export type ApprovalRequestedMessageData = components['schemas']['ApprovalRequestedMessageData'];
 export type ApprovalRequirement = components['schemas']['ApprovalRequirement'];
+export type ApprovalReviewedData = components['schemas']['ApprovalReviewedData'];
 export type ApprovalReviewedEvent = components['schemas']['ApprovalReviewedEvent'];
+export type ApprovalReviewedMessage = components['schemas']['ApprovalReviewedMessage'];
+export type ApprovalReviewedMessageData = components['schemas']['ApprovalReviewedMessageData'];
 export type ApprovalRule = components['schemas']['ApprovalRule'];
 export type ApprovalStatus = components['schemas']['ApprovalStatus'];
+export type ApproveApprovalParams = components['schemas']['ApproveApprovalParams'];
 export type Approvers = components['schemas']['Approvers'];
 export type ArgumentNames = components['schemas']['ArgumentNames'];
 export type Arguments = components['schemas']['Arguments'];

@@ -296,8 +296,8 @@ export class Approvals extends Resource {
    * reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
    * has changed since the request, or with another 409 if the approval is no longer pending.
    */
-  approve(id: string, options?: RequestOptions): Promise<m.Approval> {
-    return this.api.call({ method: "POST", path: "/v1/approvals/{id}/approve", retry: "always", ids: [id] }, options);
+  approve(id: string, params: m.ApproveApprovalParams = {}, options?: RequestOptions): Promise<m.Approval> {
+    return this.api.call({ method: "POST", path: "/v1/approvals/{id}/approve", retry: "always", ids: [id], params }, options);
   }
 
   /**

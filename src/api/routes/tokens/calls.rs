@@ -8,7 +8,7 @@ use authrai_core::{
     call::{Call, CallRequest},
     id::ApprovalId,
     token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
-    verify::{Valid, VerifyRequest},
+    verify::{Valid, VerifyRequest, View},
 };
 use authrai_http::{
     app::App,
@@ -24,7 +24,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::actors::{CallOutcome, CommandError};
+use authrai_node::actors::{CallOutcome, CommandError, ProposalResult};
 use authrai_sys::mint;
 use authrai_token::scope;
 use authrai_wire::{
@@ -84,37 +84,76 @@ async fn decide(
     Json(body): Json<CallBody>,
 ) -> ApiResult<Response> {
     let view = token.view(&app);
-    let valid = AccessToken::check(&view, &body.conditions(&token.text))?;
-    let agents = app.requests.agents();
-    let request = Arc::new(request_for(&view.state, &valid, body)?);
-    let decided = agents.decide_call(token.context(), token.caller(), Arc::clone(&request)).await;
-    let completed = match decided {
-        Ok(completed) => completed,
-        Err(CommandError::Refused(why)) => {
-            return Box::pin(rejected(&app, &token, &request, why)).await;
-        }
-        Err(error) => return Err(error.into()),
-    };
-    let latest = || token.view(&app);
-    let decision = match completed.value {
-        CallOutcome::Granted(it) => {
-            CallDecision::allowed(it.seq, ValidToken::new(&valid, &view.state, None))
-        }
-        CallOutcome::Pending(approval) => CallDecision::pending(&approval),
-        CallOutcome::Denied(rule) => {
-            CallDecision::denied(call_message(&latest().state, rule), rule)
-        }
-        CallOutcome::Unevaluated(error) => CallDecision::unevaluated(&error),
-        CallOutcome::Throttled(by, error) => {
-            CallDecision::throttled(&latest().state, &by, error.as_deref())
-        }
-        CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
-        CallOutcome::NotAllowed(part) => {
-            let hidden = hidden_tool(&latest().state, token.tenant, RequestRef::Call(&request));
-            CallDecision::denied(hidden.unwrap_or_else(|| not_allowed(part)), None)
-        }
-    };
-    Ok(([(LOG_INDEX.clone(), HeaderValue::from(completed.index))], Json(decision)).into_response())
+    let context = token.context();
+    let caller = token.caller();
+    let call = CheckedCall::new(&view, token, body)?;
+
+    let outcome = app.requests.agents().decide_call(context, caller, call.request()).await;
+    let index = outcome.as_ref().ok().map(|completed| completed.index);
+    let decision = call.decision(&app, outcome).await?;
+
+    let mut response = Json(decision).into_response();
+    if let Some(index) = index {
+        response.headers_mut().insert(LOG_INDEX.clone(), HeaderValue::from(index));
+    }
+    Ok(response)
+}
+
+/// A call whose token meets its conditions.
+pub(super) struct CheckedCall<'a> {
+    token: AccessToken,
+    state: &'a State,
+    valid: Valid<'a>,
+    request: Arc<CallRequest>,
+}
+
+impl<'a> CheckedCall<'a> {
+    /// Checks a call in a `view` that was loaded after `token` was verified.
+    pub(super) fn new(view: &'a View, token: AccessToken, body: CallBody) -> ApiResult<Self> {
+        let valid = AccessToken::check(view, &body.conditions(&token.text))?;
+        let request = Arc::new(request_for(&view.state, &valid, body)?);
+        Ok(Self { token, state: &view.state, valid, request })
+    }
+
+    pub(super) fn request(&self) -> Arc<CallRequest> {
+        Arc::clone(&self.request)
+    }
+
+    /// Converts the call's outcome in the log to a decision.
+    pub(super) async fn decision(
+        &self,
+        app: &App,
+        outcome: ProposalResult<CallOutcome>,
+    ) -> ApiResult<CallDecision<'_>> {
+        let Self { token, state, valid, request } = self;
+        let completed = match outcome {
+            Ok(completed) => completed,
+            Err(CommandError::Refused(why)) => {
+                return Box::pin(rejected(app, token, request, why)).await;
+            }
+            Err(error) => return Err(error.into()),
+        };
+
+        let latest = || token.view(app);
+        Ok(match completed.value {
+            CallOutcome::Granted(admission) => {
+                CallDecision::allowed(admission.seq, ValidToken::new(valid, state, None))
+            }
+            CallOutcome::Pending(approval) => CallDecision::pending(&approval),
+            CallOutcome::Denied(rule) => {
+                CallDecision::denied(call_message(&latest().state, rule), rule)
+            }
+            CallOutcome::Unevaluated(error) => CallDecision::unevaluated(&error),
+            CallOutcome::Throttled(by, error) => {
+                CallDecision::throttled(&latest().state, &by, error.as_deref())
+            }
+            CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
+            CallOutcome::NotAllowed(part) => {
+                let hidden = hidden_tool(&latest().state, token.tenant, RequestRef::Call(request));
+                CallDecision::denied(hidden.unwrap_or_else(|| not_allowed(part)), None)
+            }
+        })
+    }
 }
 
 /// Builds the request for a call that the holder of `token` makes.
@@ -158,18 +197,17 @@ pub(in crate::api) fn request_for(
 
 /// Turns the core's rejection into a decision if it concerns the call's approval, and records the
 /// denial.
-async fn rejected(
+async fn rejected<'a>(
     app: &App,
     token: &AccessToken,
     request: &CallRequest,
     why: Rejection,
-) -> ApiResult<Response> {
+) -> ApiResult<CallDecision<'a>> {
     let message = match why {
         Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)
             if let Some(id) = request.approval =>
         {
-            let pending = find(app, token, id, |it, _| Some(CallDecision::pending(it)));
-            return Ok(Json(pending.await?).into_response());
+            return find(app, token, id, |approval, _| Some(CallDecision::pending(approval))).await;
         }
         Rejection::ApprovalDenied(reason) => reviewer_message(reason.as_deref()),
         Rejection::ApprovalWrongStatus(ApprovalStatus::Consumed) => {
@@ -197,12 +235,11 @@ async fn rejected(
         }
         other => return Err(other.into()),
     };
+
     let reason = DenialReason::NotAllowed(Rejected::Approval);
-    app.requests
-        .agents()
-        .record_rejection(token.context(), RequestRef::Call(request), reason)
-        .await;
-    Ok(Json(CallDecision::denied(message, None)).into_response())
+    let agents = app.requests.agents();
+    agents.record_rejection(token.context(), RequestRef::Call(request), reason).await;
+    Ok(CallDecision::denied(message, None))
 }
 
 /// Get a held call

@@ -1,6 +1,7 @@
 //! Routes to issue, list and revoke tokens. Verification is in `verify`.
 
 pub mod approvals;
+pub mod call_batch;
 pub mod calls;
 pub mod forward_auth;
 pub mod grants;

@@ -145,6 +145,6 @@ fn a_call_is_charged_to_its_organization_and_its_caller() {
     let _first = call(0, share).expect("within the caller's share");
     assert_eq!(call(0, 1).err(), Some(Code::LIMIT_REACHED));
     let others: Vec<_> = (1..=u8::MAX).map_while(|caller| call(caller, share).ok()).collect();
-    assert_eq!((1 + others.len()) * share, limits::REQUEST_BYTES.per_key);
+    assert_eq!(1 + others.len(), limits::REQUEST_BYTES.per_key / share);
     assert!(BodyCharge::new(&budgets, TWO).add(limits::REQUEST_BYTES.per_key).is_ok());
 }

@@ -34,6 +34,12 @@ impl TokenPermit {
     }
 }
 
+/// A permit for one call, within the shares of both its organization and its caller.
+pub struct CallPermit {
+    pub(super) request: TokenPermit,
+    pub(super) caller: Permit<[u8; 16]>,
+}
+
 /// A node's concurrency limit for token requests. Shared between clones.
 #[derive(Clone)]
 pub(in crate::actors) struct Admission {
@@ -70,6 +76,13 @@ impl Admission {
         caller: [u8; 16],
     ) -> Result<Permit<[u8; 16]>, Full> {
         self.delay_rejection(org, self.callers.enter(caller)).await
+    }
+
+    /// Combines [`Self::enter_caller`] and [`Self::enter`], without delaying a rejection.
+    pub(super) fn try_enter_call(&self, org: OrgId, caller: [u8; 16]) -> Option<CallPermit> {
+        let caller = self.callers.enter(caller).ok()?;
+        let request = TokenPermit(Arc::new(self.requests.enter(org).ok()?));
+        Some(CallPermit { request, caller })
     }
 
     /// Checks whether [`Self::enter`] would admit a request now.

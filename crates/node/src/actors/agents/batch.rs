@@ -7,11 +7,11 @@
 use std::{sync::Arc, time::Instant};
 
 use authrai_core::{
-    Action, Millis, State,
+    Action, Millis, Rejection, State,
     call::DecideCall,
     codec,
     id::{ApprovalId, TokenId},
-    policy::{Evaluation, PolicyDecision},
+    policy::{Evaluation, PolicyDecision, PolicyResult},
     protected_resource::UnlistedName,
     reply::TokenReply,
     token::{DenyToken, IssueToken, Parties, Request},
@@ -88,6 +88,20 @@ impl Evaluated {
         }
         Self { request: logged, evaluation, parties, unlisted }
     }
+
+    /// Returns the result if it has evaluation errors, which the core's reply omits.
+    pub(super) fn failed_result(&self) -> Option<PolicyResult> {
+        let result = &self.evaluation.result;
+        result.errors().next().map(|_| result.clone())
+    }
+}
+
+/// Whether a request was rejected only because it became outdated on its way to the log.
+pub(super) const fn needs_new_evaluation(why: &Rejection) -> bool {
+    matches!(
+        why,
+        Rejection::Stale(()) | Rejection::SigningKeyInactive(()) | Rejection::ExpiredInFlight(())
+    )
 }
 
 /// A request waiting to be batched.

@@ -28,6 +28,8 @@ use crate::{
 pub(in crate::actors) enum AgentsMessage {
     /// An admitted token request whose policies have been evaluated.
     Token(Box<PendingRequest>),
+    /// Admitted and evaluated calls that arrived in one request.
+    Calls(Vec<PendingRequest>),
     Change(Box<Change>),
     /// A batch with this many requests has finished.
     BatchEnded(usize),
@@ -100,6 +102,11 @@ impl Actor for AgentsActor {
     ) -> Result<(), ActorProcessingErr> {
         match message {
             AgentsMessage::Token(waiting) => state.queue.push(waiting.permit.org(), waiting),
+            AgentsMessage::Calls(calls) => {
+                for call in calls {
+                    state.queue.push(call.permit.org(), Box::new(call));
+                }
+            }
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),
             AgentsMessage::BatchEnded(requests) => state.end_batch(requests),
             AgentsMessage::Measured(load) => {

@@ -12,20 +12,24 @@
 //!    (`batch`). The core makes the final decision, so a token leaves the node only after it is
 //!    committed.
 //!
-//! A call made with an access token takes the same path, except that nothing is signed.
+//! A call made with an access token takes the same path, except that nothing is signed. Calls
+//! that arrive in one request are submitted together (`call_batch`).
 //!
 //! Agent mutations bypass the queue (`changes`).
 
 mod adaptive_limit;
 mod admission;
 mod batch;
+mod call_batch;
 mod changes;
 mod load;
 mod mailbox;
 mod outcome;
 
 pub(super) use admission::Admission;
+pub use admission::CallPermit;
 pub(super) use batch::{CommandBuilder, Evaluated};
+pub use call_batch::{CallBatch, QueuedCall};
 pub use changes::NewAgent;
 pub(super) use mailbox::{AgentsActor, AgentsMessage};
 pub use outcome::{CallOutcome, RequestOutcome, SignedToken, TokenOutcome};
@@ -36,7 +40,6 @@ use std::{
 };
 
 use authrai_core::{
-    Rejection,
     call::CallRequest,
     id::OrgId,
     policy::PolicyResult,
@@ -54,7 +57,7 @@ use super::{
 use crate::limits;
 
 use admission::TokenPermit;
-use batch::PendingRequest;
+use batch::{PendingRequest, needs_new_evaluation};
 
 /// The core's reply, and what this node kept out of the log.
 struct Decided {
@@ -127,10 +130,7 @@ impl Agents {
     ) -> ProposalResult<CallOutcome> {
         let _share = self.admission.enter_caller(context.org, caller).await?;
         self.decide(&context, &Request::Call(request)).await?.try_map(|decided| {
-            CallOutcome::of(decided.reply, decided.unlisted, decided.failed.as_ref(), |granted| {
-                let TokenReply::Admitted(admission) = granted else { return None };
-                Some(admission)
-            })
+            CallOutcome::of_call(decided.reply, decided.unlisted, decided.failed.as_ref())
         })
     }
 
@@ -159,11 +159,8 @@ impl Agents {
         let mut retries = 1..limits::EVALUATION_ATTEMPTS_MAX;
         loop {
             match self.submit(&permit, context, request).await {
-                Err(CommandError::Refused(
-                    Rejection::Stale(())
-                    | Rejection::SigningKeyInactive(())
-                    | Rejection::ExpiredInFlight(()),
-                )) if retries.next().is_some() => {}
+                Err(CommandError::Refused(why))
+                    if needs_new_evaluation(&why) && retries.next().is_some() => {}
                 Err(CommandError::Overloaded) => {
                     drop(permit);
                     let waited = Duration::from_millis(limits::TOKEN_WAIT_MAX_MS);
@@ -183,8 +180,7 @@ impl Agents {
     ) -> ProposalResult<Decided> {
         let mut evaluated = self.evaluate(request).await?;
         let unlisted = evaluated.unlisted.take();
-        let result = &evaluated.evaluation.result;
-        let failed = result.errors().next().map(|_| result.clone());
+        let failed = evaluated.failed_result();
 
         let completed = call(&self.slot, |reply| {
             let (permit, since, context) = (permit.clone(), Instant::now(), context.clone());

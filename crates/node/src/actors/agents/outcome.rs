@@ -75,6 +75,20 @@ impl<T> RequestOutcome<T> {
     }
 }
 
+impl CallOutcome {
+    /// Like [`Self::of`], for a call made with an access token.
+    pub(super) fn of_call(
+        reply: TokenReply,
+        unlisted: Option<UnlistedName>,
+        failed: Option<&PolicyResult>,
+    ) -> Result<Self, CommandError> {
+        Self::of(reply, unlisted, failed, |granted| {
+            let TokenReply::Admitted(admission) = granted else { return None };
+            Some(admission)
+        })
+    }
+}
+
 fn error_behind(
     failed: Option<&PolicyResult>,
     reason: DenialReason,

@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::limits::CALL_RUN_STEPS_MAX;
+use authrai_core::{limits::CALL_RUN_STEPS_MAX, policy::PolicyResult};
 use authrai_policy::{Explanation, PolicySet};
 use authrai_sys::fair::MeteredSlot;
 
@@ -26,14 +26,20 @@ const ATTEMPTS: [(Lane, u64); 3] =
 
 impl Policies {
     /// Decides the request on this thread, if its policies are compiled and that takes few steps.
-    pub(super) fn evaluate_inline(&self, resolved: &ResolvedRequest) -> Option<Explanation> {
-        let epoch = resolved.view.state.policies.epoch(resolved.tenant);
+    pub(super) fn evaluate_inline(&self, resolved: &ResolvedRequest) -> Option<PolicyResult> {
+        let stored = &resolved.view.state.policies;
+        if !stored.list(&resolved.tenant).any(|policy| policy.is_active) {
+            let decision = authrai_policy::default_decision(resolved.baseline.effect());
+            return Some(PolicyResult::new(Vec::new(), decision));
+        }
+
+        let epoch = stored.epoch(resolved.tenant);
         let policies = self.published.load().get(&resolved.tenant)?.compiled_at(epoch)?;
 
         if policies.set.token_steps(&resolved.input()) >= limits::POLICY_STEPS_PER_COST_UNIT {
             return None;
         }
-        attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)
+        Some(attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)?.result)
     }
 
     /// Evaluates the request on policy threads, and compiles the policies in `entry` if necessary.

@@ -45,11 +45,11 @@ impl Policies {
         for scope in &request.scope {
             let one =
                 resolve(TokenRequest { scope: vec![scope.clone()], ..without_scope.clone() })?;
-            let explanation = match self.evaluate_inline(&one) {
-                Some(explanation) => explanation,
-                None => self.request_evaluation(one, false).await?,
+            let result = match self.evaluate_inline(&one) {
+                Some(result) => result,
+                None => self.request_evaluation(one, false).await?.result,
             };
-            decisions.push((scope.clone(), explanation.result));
+            decisions.push((scope.clone(), result));
             tokio::task::yield_now().await;
         }
         Ok(decisions)

@@ -409,7 +409,7 @@ class AsyncApiKeys(_Resource):
 
 
 class AsyncApprovals(_Resource):
-    async def approve(self, id: str, *, timeout: float | None = None) -> m.Approval:
+    async def approve(self, id: str, *, timeout: float | None = None, **params: Unpack[p.ApproveApprovalParams]) -> m.Approval:
         """Approve a token request.
 
         Approves a pending token request. This does not issue the token. To collect it, the requester
@@ -426,9 +426,10 @@ class AsyncApprovals(_Resource):
 
         Args:
             id: The approval's ID.
+            comment: A note for other reviewers and auditors. Shown in the approval and in the audit log.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return await self._api.call(Operation("POST", "/v1/approvals/{id}/approve", "always", timeout, ids=[id]), m.Approval)
+        return await self._api.call(Operation("POST", "/v1/approvals/{id}/approve", "always", timeout, ids=[id], params=params), m.Approval)
 
     async def deny(self, id: str, *, timeout: float | None = None, **params: Unpack[p.DenyApprovalParams]) -> m.Approval:
         """Deny a token request.

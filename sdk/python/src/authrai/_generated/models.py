@@ -1827,6 +1827,8 @@ class Review(Model):
     """When the reviewer approved."""
     by: str
     """The ID of the API key or person that approved."""
+    comment: str | None
+    """The reviewer's comment, or null."""
     name: str | None
     """The reviewer's current name, or null if there is none."""
 
@@ -2499,6 +2501,7 @@ class TokensRevoked(Model):
     """
     The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
     grants, this may include some that were already invalidated through those.
+    The same applies if more than 64 predate the creation, move or deletion of a resource.
     """
 
 
@@ -3173,6 +3176,7 @@ class AgentRevoked(Model):
     The number of active tokens revoked with the agent. If its tokens derive from more than
     1,000 parent tokens and grants, this may include some that were already invalidated through
     those.
+    The same applies if more than 64 predate the creation, move or deletion of a resource.
     """
 
 
@@ -6201,12 +6205,67 @@ class ApprovalRequirement(Model):
     """The rules that ask for it."""
 
 
+class ApprovalReviewedData(Model):
+    """An approval after a review, with the reviewer's `comment` if there is one."""
+
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    comment: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    expires_at: datetime
+    intent: str | None
+    is_client_unverified: bool | None = None
+    requirements: list[RequirementProgressData]
+    rule: int
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
+
+
 class ApprovalReviewedEvent(AuditEventBase):
     """An audit log event."""
 
-    data: ApprovalData
+    data: ApprovalReviewedData
     event: Literal["approval.reviewed"]
     """The name of the event."""
+
+
+class ApprovalReviewedMessageData(Model):
+    """An approval after a review, with the reviewer's `comment` if there is one."""
+
+    agent_id: str
+    approval_id: str
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    comment: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    evaluation_error: UnevaluatedData | None = None
+    expires_at: datetime
+    intent: str | None
+    is_client_unverified: bool | None = None
+    policy_id: str
+    requirements: list[RequirementProgressData]
+    rule: int
+    scope: list[str]
+    single_use: bool
+    status: str
+    target_service: str
+    token_id: str | None = None
+    tool: str | None = None
+    truncated_arguments: list[str] | None = None
+    ttl: int
+    waiting_for: str | None
 
 
 class AuditRetentionChangedEvent(AuditEventBase):
@@ -6623,7 +6682,7 @@ class Approval(Model):
 class ApprovalApprovedEvent(AuditEventBase):
     """An audit log event."""
 
-    data: ApprovalData
+    data: ApprovalReviewedData
     event: Literal["approval.approved"]
     """The name of the event."""
 
@@ -6678,7 +6737,7 @@ class ApprovalMessage(WebhookMessageBase):
     """The body of a webhook request."""
 
     data: ApprovalMessageData
-    type: Literal["approval.approved", "approval.consumed", "approval.reviewed"]
+    type: Literal["approval.consumed"]
     """The name of the event."""
 
 
@@ -6687,6 +6746,14 @@ class ApprovalRequestedMessage(WebhookMessageBase):
 
     data: ApprovalRequestedMessageData
     type: Literal["approval.requested"]
+    """The name of the event."""
+
+
+class ApprovalReviewedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: ApprovalReviewedMessageData
+    type: Literal["approval.approved", "approval.reviewed"]
     """The name of the event."""
 
 
@@ -6935,6 +7002,7 @@ WebhookMessage = TypeAliasType(
         | ApprovalMessage
         | ApprovalRequestedMessage
         | ApprovalCanceledMessage
+        | ApprovalReviewedMessage
         | ApprovalDeniedMessage
         | PolicyMessage
         | PolicyUpdatedMessage
@@ -7012,11 +7080,11 @@ AuditEvent = TypeAliasType(
         | TokenDeniedEvent
         | TokenRevokedEvent
         | TokenConsumedEvent
-        | ApprovalReviewedEvent
-        | ApprovalApprovedEvent
         | ApprovalConsumedEvent
         | ApprovalRequestedEvent
         | ApprovalCanceledEvent
+        | ApprovalReviewedEvent
+        | ApprovalApprovedEvent
         | ApprovalDeniedEvent
         | PolicyCreatedEvent
         | PolicyDeletedEvent

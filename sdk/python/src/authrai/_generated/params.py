@@ -37,6 +37,11 @@ ApprovalStatus: TypeAlias = Literal[
 ]
 
 
+class ApproveApprovalParams(TypedDict):
+    comment: NotRequired[str | None]
+    """A note for other reviewers and auditors. Shown in the approval and in the audit log."""
+
+
 ArgumentNames: TypeAlias = Sequence[str]
 
 

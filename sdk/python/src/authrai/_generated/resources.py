@@ -409,7 +409,7 @@ class ApiKeys(_Resource):
 
 
 class Approvals(_Resource):
-    def approve(self, id: str, *, timeout: float | None = None) -> m.Approval:
+    def approve(self, id: str, *, timeout: float | None = None, **params: Unpack[p.ApproveApprovalParams]) -> m.Approval:
         """Approve a token request.
 
         Approves a pending token request. This does not issue the token. To collect it, the requester
@@ -426,9 +426,10 @@ class Approvals(_Resource):
 
         Args:
             id: The approval's ID.
+            comment: A note for other reviewers and auditors. Shown in the approval and in the audit log.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return self._api.call(Operation("POST", "/v1/approvals/{id}/approve", "always", timeout, ids=[id]), m.Approval)
+        return self._api.call(Operation("POST", "/v1/approvals/{id}/approve", "always", timeout, ids=[id], params=params), m.Approval)
 
     def deny(self, id: str, *, timeout: float | None = None, **params: Unpack[p.DenyApprovalParams]) -> m.Approval:
         """Deny a token request.

@@ -1,0 +1,108 @@
+//! Submits the calls of one request together, so that they share log entries.
+//!
+//! The calls belong to different callers but get one response, so none of them may wait for anything
+//! except the log. Where a single call would wait or retry, these functions return `None`. The call
+//! then has no effect, and must be sent alone.
+
+use std::{sync::Arc, time::Instant};
+
+use authrai_core::{
+    call::CallRequest, id::OrgId, policy::PolicyResult, protected_resource::UnlistedName,
+    token::Request,
+};
+use authrai_sys::fair::Permit;
+use tokio::sync::oneshot;
+
+use super::{
+    Agents,
+    admission::CallPermit,
+    batch::{BatchReply, Evaluated, PendingRequest, needs_new_evaluation},
+    mailbox::AgentsMessage,
+    outcome::CallOutcome,
+};
+use crate::{
+    actors::{CommandError, ProposalResult, RequestContext, slot::RESTARTING},
+    limits,
+};
+
+/// Evaluated calls that have not been submitted yet.
+pub struct CallBatch<'a> {
+    agents: &'a Agents,
+    requests: Vec<PendingRequest>,
+}
+
+/// A call in a [`CallBatch`].
+pub struct QueuedCall {
+    reply: oneshot::Receiver<BatchReply>,
+    unlisted: Option<UnlistedName>,
+    failed: Option<PolicyResult>,
+    _caller_share: Permit<[u8; 16]>,
+}
+
+impl<'a> CallBatch<'a> {
+    /// Creates an empty batch with room for this many calls.
+    pub fn with_capacity(agents: &'a Agents, calls: usize) -> Self {
+        Self { agents, requests: Vec::with_capacity(calls) }
+    }
+
+    /// Admits a call of the person or agent `caller`, unless the node or one of its shares is full.
+    pub fn admit(&self, org: OrgId, caller: [u8; 16]) -> Option<CallPermit> {
+        self.agents.admission.try_enter_call(org, caller)
+    }
+
+    /// Evaluates a call and adds it, unless that takes a policy thread.
+    pub fn push(
+        &mut self,
+        permit: CallPermit,
+        context: RequestContext,
+        request: Arc<CallRequest>,
+    ) -> Option<QueuedCall> {
+        if request.call.bytes >= limits::ARGUMENT_BYTES_PER_COST_UNIT {
+            return None;
+        }
+
+        let Agents { node, policies, .. } = self.agents;
+        let request = Request::Call(request);
+        let (evaluation, parties) =
+            policies.try_evaluate(request.clone(), node.proposals.now_ms())?;
+        let mut evaluated = Evaluated::new(node, &request, evaluation, parties);
+        let unlisted = evaluated.unlisted.take();
+        let failed = evaluated.failed_result();
+
+        let (sender, reply) = oneshot::channel();
+        self.requests.push(PendingRequest {
+            permit: permit.request,
+            since: Instant::now(),
+            context,
+            evaluated,
+            reply: sender,
+        });
+        Some(QueuedCall { reply, unlisted, failed, _caller_share: permit.caller })
+    }
+
+    /// Queues all calls with one message. The actor would dispatch the first few of several messages
+    /// as log entries of their own.
+    pub fn submit(self) {
+        if !self.requests.is_empty()
+            && let Some(actor) = self.agents.slot.load_full()
+        {
+            // If the actor is restarting, each call learns it from its closed channel.
+            let _ = actor.send_message(AgentsMessage::Calls(self.requests));
+        }
+    }
+}
+
+impl QueuedCall {
+    /// Waits for the outcome of a submitted call. Returns `None` if its evaluation became stale.
+    pub async fn outcome(self) -> Option<ProposalResult<CallOutcome>> {
+        let completed = match self.reply.await {
+            Ok(Ok(completed)) => completed,
+            Ok(Err(CommandError::Refused(why))) if needs_new_evaluation(&why) => return None,
+            Ok(Err(error)) => return Some(Err(error)),
+            Err(_) => return Some(Err(RESTARTING)),
+        };
+
+        let failed = self.failed.as_ref();
+        Some(completed.try_map(|(reply, _)| CallOutcome::of_call(reply, self.unlisted, failed)))
+    }
+}
