@@ -31,9 +31,10 @@ const POLICIES: &str = r#"policies:
         condition: call.arguments.body.sql.contains('DROP')
 "#;
 
-const DROP_TABLE: &str = r#"{"path": {}, "query": {}, "body": {"sql": "DROP TABLE orders"}}"#;
-const SELECT: &str = r#"{"path": {}, "query": {}, "body": {"sql": "SELECT 1"}}"#;
-const PURGE: &str = r#"{"path": {"name": "a"}, "query": {}}"#;
+const DROP_TABLE: &str =
+    r#"{"path": {}, "query": {}, "headers": {}, "body": {"sql": "DROP TABLE orders"}}"#;
+const SELECT: &str = r#"{"path": {}, "query": {}, "headers": {}, "body": {"sql": "SELECT 1"}}"#;
+const PURGE: &str = r#"{"path": {"name": "a"}, "query": {}, "headers": {}}"#;
 
 /// What a command did.
 struct Outcome {

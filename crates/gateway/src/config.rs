@@ -58,8 +58,10 @@ pub struct Config {
     pub session_key_env: Option<String>,
     /// The file with that key. Without either, each process generates its own.
     pub session_key_file: Option<PathBuf>,
-    /// Maximum requests in flight per caller and upstream, including open streams.
+    /// Maximum requests in flight per caller, including open streams.
     pub requests_per_caller: Option<NonZeroUsize>,
+    /// Maximum open MCP sessions per caller and upstream.
+    pub sessions_per_caller: Option<NonZeroUsize>,
     /// The upstreams by name, which is also the first segment of their path.
     #[serde(default, deserialize_with = "or_empty")]
     pub upstreams: BTreeMap<String, UpstreamConfig>,
@@ -115,10 +117,24 @@ pub struct UpstreamConfig {
     /// Fixed headers for every request, such as an API version.
     #[serde(default)]
     pub headers: BTreeMap<String, String>,
+    /// Further request headers that every operation of an HTTP API forwards, and that rules see.
+    #[serde(default)]
+    pub forward_headers: Vec<String>,
+    /// Further request headers that are irrelevant to an HTTP API. `*` matches any text.
+    #[serde(default)]
+    pub ignore_headers: Vec<String>,
+    /// Tells the server who is calling, in forward auth's `X-AuthRAI-*` headers.
+    #[serde(default)]
+    pub forward_identity: bool,
     /// A PEM file with CAs to trust for this server, in addition to the system's.
     pub ca_file: Option<PathBuf>,
     /// How long the server may stay silent before or during a response.
     pub timeout_seconds: Option<NonZeroU32>,
+    /// How long a call may take, including its response.
+    pub max_call_seconds: Option<NonZeroU32>,
+    /// Maximum size of a request body.
+    #[serde(default)]
+    pub max_body_bytes: BodyLimit,
     /// The resource's name. Defaults to the upstream's.
     pub resource_name: Option<String>,
     /// The resource's ID, which keeps it when its name and its URL change at once.
@@ -140,6 +156,30 @@ pub struct UpstreamConfig {
     pub documentation: Option<Value>,
 }
 
+/// The value of `max_body_bytes`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "usize")]
+pub struct BodyLimit {
+    pub(crate) bytes: usize,
+}
+
+impl Default for BodyLimit {
+    fn default() -> Self {
+        Self { bytes: limits::BODY_DEFAULT_BYTES }
+    }
+}
+
+impl TryFrom<usize> for BodyLimit {
+    type Error = String;
+
+    fn try_from(bytes: usize) -> Result<Self, String> {
+        if !(1..=limits::BODY_MAX_BYTES).contains(&bytes) {
+            return Err(format!("max_body_bytes must be 1 to {} (8 MiB)", limits::BODY_MAX_BYTES));
+        }
+        Ok(Self { bytes })
+    }
+}
+
 /// The value of an upstream's `protocol`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -147,7 +187,7 @@ pub enum ProtocolName {
     /// MCP over Streamable HTTP.
     #[default]
     Mcp,
-    /// An HTTP API with JSON bodies.
+    /// An HTTP API.
     Http,
 }
 
@@ -203,6 +243,10 @@ impl Config {
     /// Returns the file with an upstream's tools or operations.
     pub fn tools_file(&self, name: &str) -> PathBuf {
         self.path.with_file_name(format!("{name}.tools.yaml"))
+    }
+
+    pub(crate) fn sessions_per_caller(&self) -> usize {
+        self.sessions_per_caller.map_or(limits::SESSIONS_PER_CALLER, usize::from)
     }
 
     /// Returns the directory at which relative paths start.
@@ -300,6 +344,17 @@ pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     deserializer: D,
 ) -> Result<T, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
+}
+
+/// Deserializes a list, or its only item.
+pub(crate) fn one_or_many<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    let list = match Value::deserialize(deserializer)? {
+        list @ Value::Array(_) => list,
+        item => Value::Array(vec![item]),
+    };
+    serde_json::from_value(list).map_err(serde::de::Error::custom)
 }
 
 /// Parses the URL under `key`. Errors do not quote it, since it may contain a password.

@@ -54,7 +54,7 @@ impl Credential {
         callers: &Arc<Callers>,
         headers: &HeaderMap,
     ) -> Result<Arc<Self>, Rejection> {
-        let token = upstream.token(headers)?;
+        let token = &*upstream.token(headers)?;
         let hash = authrai_token::hash(token);
         let known = callers.lock().get(&hash).cloned();
         let caller = match known {

@@ -8,6 +8,7 @@ use axum::{
     body::Bytes,
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
 };
+use base64::{Engine, engine::general_purpose::STANDARD};
 use memchr::memmem;
 use reqwest::{Certificate, Client, redirect};
 use secrecy::{ExposeSecret, SecretString};
@@ -17,17 +18,18 @@ use url::Url;
 use crate::{
     config::{Config, ConfigError, UpstreamConfig, is_loopback, parse_url, read, read_secret},
     limits,
-    rejection::Rejection,
+    media_type::JSON,
+    rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
+    url_keys,
 };
 
-const CREDENTIAL_REJECTED: &str = "upstream_credential_rejected";
-
-/// A request for an upstream, built only from parsed values.
+/// A request for an upstream, built only from validated values.
 pub struct Outgoing {
     pub method: Method,
     pub url: Url,
     pub headers: HeaderMap,
-    pub json: Option<String>,
+    /// JSON, unless `headers` has another type.
+    pub body: Option<String>,
 }
 
 /// Sends requests to one upstream: each at most once, and without following redirects.
@@ -41,7 +43,8 @@ pub struct Endpoint {
     client: Client,
     /// The configured headers, including the secret.
     headers: HeaderMap,
-    secret: Option<SecretString>,
+    /// Each form of the secret that a response could quote.
+    secrets: Vec<SecretString>,
     /// The variable or file that the secret came from.
     secret_source: Option<String>,
 }
@@ -54,7 +57,7 @@ pub struct Endpoint {
 pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, ConfigError> {
     let endpoint = Endpoint::new(config, name)?;
     let (url, headers) = (endpoint.url.clone(), HeaderMap::new());
-    match endpoint.send(Outgoing { method: Method::HEAD, url, headers, json: None }).await {
+    match endpoint.send(Outgoing { method: Method::HEAD, url, headers, body: None }).await {
         Ok(_) => Ok(None),
         Err(rejection) if rejection.code == CREDENTIAL_REJECTED => Ok(Some(rejection.detail)),
         Err(rejection) => Err(endpoint.setup_error(rejection)),
@@ -74,10 +77,12 @@ impl Endpoint {
         let secret = read_secret(folder, "secret", variable, file)?;
         let secret_header = header_name(own.secret_header.as_deref().unwrap_or("authorization"))?;
         let mut headers = fixed_headers(own)?;
-        if let Some(secret) = &secret {
+        let mut secrets = Vec::new();
+        if let Some(secret) = secret {
             let scheme = (secret_header == header::AUTHORIZATION).then_some("Bearer");
             let scheme = own.secret_scheme.as_deref().or(scheme).unwrap_or_default();
-            headers.insert(&secret_header, credential(scheme, secret)?);
+            secrets = forms_of(scheme, secret);
+            headers.insert(&secret_header, credential(scheme, &secrets[0])?);
         }
         let seconds = own.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
         Ok(Self {
@@ -87,7 +92,7 @@ impl Endpoint {
             timeout: Duration::from_secs(seconds.into()),
             secret_header,
             headers,
-            secret,
+            secrets,
             secret_source: own.secret_env.clone().or(file.map(|it| it.display().to_string())),
         })
     }
@@ -97,22 +102,28 @@ impl Endpoint {
     /// # Errors
     /// If the upstream is unreachable, does not respond in time, or rejects the secret.
     pub async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
-        let mut request = self.client.request(outgoing.method, outgoing.url);
-        if let Some(json) = outgoing.json {
-            request = request.header(header::CONTENT_TYPE, "application/json").body(json);
+        let Outgoing { method, url, mut headers, body } = outgoing;
+        if body.is_some() {
+            headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static(JSON));
         }
-        let request = request.headers(outgoing.headers).headers(self.headers.clone());
-        match tokio::time::timeout(self.timeout, request.send()).await {
+        for (name, value) in &self.headers {
+            headers.insert(name, value.clone());
+        }
+
+        let mut request = reqwest::Request::new(method, url);
+        *request.headers_mut() = headers;
+        *request.body_mut() = body.map(Into::into);
+        match tokio::time::timeout(self.timeout, self.client.execute(request)).await {
             Err(_) => Err(self.silent()),
             Ok(Err(error)) if error.is_connect() => Err(self.unreachable(fault::of(&error))),
             Ok(Err(error)) => Err(self.broken(&error)),
             // A relayed 401 would make the caller discard its own, valid token.
             Ok(Ok(response)) if response.status() == StatusCode::UNAUTHORIZED => {
-                Err(self.unauthorized())
+                Err(Box::pin(self.unauthorized(response)).await)
             }
             Ok(Ok(response)) if matches!(response.status().as_u16(), 101 | 407) => {
                 let why = format!("or the proxy before it responded with {}", response.status());
-                Err(self.bad_gateway("upstream_invalid", &why))
+                Err(self.bad_gateway(UPSTREAM_INVALID, &why))
             }
             Ok(Ok(response)) => Ok(response),
         }
@@ -122,21 +133,52 @@ impl Endpoint {
     ///
     /// A copy that spans two chunks is missed. Holding back a chunk's end while it could start the
     /// secret would let a caller who controls the content guess the secret byte by byte.
-    pub fn mask(&self, bytes: Bytes) -> Bytes {
-        let secret = self.secret.as_ref().map_or("", ExposeSecret::expose_secret).as_bytes();
-        if secret.len() < limits::MASKED_MIN_BYTES || memmem::find(&bytes, secret).is_none() {
-            return bytes;
+    pub fn mask(&self, mut bytes: Bytes) -> Bytes {
+        for secret in self.secrets.iter().map(|secret| secret.expose_secret().as_bytes()) {
+            if secret.len() < limits::MASKED_MIN_BYTES || memmem::find(&bytes, secret).is_none() {
+                continue;
+            }
+
+            let mut masked = bytes.to_vec();
+            for at in memmem::find_iter(&bytes, secret) {
+                masked[at..at + secret.len()].fill(b'*');
+            }
+            bytes = masked.into();
         }
-        let mut masked = bytes.to_vec();
-        for at in memmem::find_iter(&bytes, secret) {
-            masked[at..at + secret.len()].fill(b'*');
-        }
-        masked.into()
+        bytes
     }
 
     /// Masks a parsed value, in which no escape or chunk boundary hides the secret any longer.
     pub fn mask_json(&self, value: &Value) -> Option<Value> {
         serde_json::from_slice(&self.mask(value.to_string().into())).ok()
+    }
+
+    /// Quotes the start of a response's body for an error message, without the secret.
+    pub fn quote(&self, body: &[u8]) -> String {
+        let json: Value = serde_json::from_slice(body).unwrap_or_default();
+        let text = match json["error"]["message"].as_str().or(json["message"].as_str()) {
+            Some(message) => message.to_owned(),
+            None if json.is_null() => String::from_utf8_lossy(body).into_owned(),
+            None => json.to_string(),
+        };
+
+        self.quote_text(&text)
+    }
+
+    /// Quotes something that the upstream said, without the secret.
+    pub fn quote_text(&self, text: &str) -> String {
+        let text = url_keys::mask(&self.url, text);
+        // An upstream can quote a secret that is too short to mask everywhere.
+        let secrets = self.secrets.iter().map(ExposeSecret::expose_secret);
+        quote(secrets.fold(text, |text, secret| text.replace(secret, "***")).trim())
+    }
+
+    /// Adds what the upstream said to a rejection, if it said anything.
+    pub fn with_quote(&self, rejection: Rejection, body: &[u8]) -> Rejection {
+        if body.trim_ascii().is_empty() {
+            return rejection;
+        }
+        rejection.with_note(&format!("The upstream said: {}", self.quote(body)))
     }
 
     /// Reports that the upstream stayed silent for longer than its timeout.
@@ -186,10 +228,10 @@ impl Endpoint {
             _ => "Check its url, and that it is running",
         };
         let why = format!("is unreachable, so nothing was sent: {}. {fix}", fault::cause(error));
-        self.bad_gateway("upstream_unreachable", &why)
+        self.bad_gateway(UNREACHABLE, &why)
     }
 
-    fn unauthorized(&self) -> Rejection {
+    async fn unauthorized(&self, response: reqwest::Response) -> Rejection {
         let why = match &self.secret_source {
             Some(source) => format!(
                 "rejected the gateway's upstream credential (401). Check the secret in {source}, \
@@ -201,7 +243,9 @@ impl Endpoint {
                      secret_env (--secret-env in `add`) or secret_file"
                 .to_owned(),
         };
-        self.bad_gateway(CREDENTIAL_REJECTED, &why)
+
+        let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &why);
+        self.with_quote(rejection, &start_of(response).await)
     }
 
     fn logged(&self, rejection: Rejection) -> Rejection {
@@ -229,6 +273,36 @@ fn fixed_headers(own: &UpstreamConfig) -> Result<HeaderMap, ConfigError> {
         headers.insert(header_name(name)?, value.parse().map_err(invalid)?);
     }
     Ok(headers)
+}
+
+/// Returns the secret as it is sent, followed by any other form that the upstream knows.
+fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
+    let text = secret.expose_secret();
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return vec![secret];
+    }
+
+    let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let pair = decoded.as_deref().unwrap_or(text);
+    let Some((user, password)) = pair.split_once(':') else { return vec![secret] };
+
+    // A user is often an account ID that responses contain, unless the password is a dummy.
+    let key = if password.len() < limits::MASKED_MIN_BYTES { user } else { password };
+    vec![STANDARD.encode(pair).into(), key.into()]
+}
+
+/// Reads as much of a short response as arrives promptly.
+async fn start_of(mut response: reqwest::Response) -> Vec<u8> {
+    let mut start = Vec::new();
+    let reading = async {
+        while start.len() <= limits::READ_AHEAD_BYTES
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            start.extend_from_slice(&chunk);
+        }
+    };
+    let _ = tokio::time::timeout(limits::PROBE_TIMEOUT, reading).await;
+    start
 }
 
 fn credential(scheme: &str, secret: &SecretString) -> Result<HeaderValue, ConfigError> {

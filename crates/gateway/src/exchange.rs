@@ -3,61 +3,35 @@
 use std::sync::Arc;
 
 use authrai_client::{Call, Caller, Decision, HeldCall, with_traceparent};
-use authrai_sys::fair::{FairQueue, Limiter, Permit, Slot};
-use authrai_token::json;
+use authrai_sys::fair::{FairQueue, Permit, Slot};
+use authrai_token::{call::check_tool_name, json};
 use axum::{
     body::Body,
-    http::{HeaderMap, StatusCode, header},
+    http::{HeaderMap, StatusCode},
 };
 use futures_util::StreamExt;
-use serde_json::Value;
-use tokio_util::sync::CancellationToken;
+use serde_json::json;
+use tokio::time::{Instant, timeout};
 use tracing::{Instrument, debug_span};
 
 use crate::{
+    config::BodyLimit,
     credential::Credential,
     endpoint::Outgoing,
     limits,
-    rejection::Rejection,
+    outcome::{Outcome, Report},
+    rejection::{CREDENTIAL_REJECTED, Rejection, UNAVAILABLE, UNREACHABLE},
     reply::{Lease, Reply},
-    telemetry,
+    shared::{CallerKey, Shared, too_many},
+    telemetry::{self, InFlight},
     upstream::{Upstream, may_request, unavailable},
-    watcher::Watcher,
 };
 
-/// State that all upstreams share, and that survives a reload.
-pub struct Shared {
-    pub watcher: Watcher,
-    /// Canceled when the gateway starts to shut down.
-    pub stopping: CancellationToken,
-    requests: Limiter<Arc<str>>,
-    bodies: Limiter<Arc<str>>,
-    decisions: FairQueue<Arc<str>>,
-    validations: FairQueue<Arc<str>>,
-}
-
-impl Shared {
-    pub fn new(requests_per_caller: usize) -> Self {
-        Self {
-            watcher: Watcher::default(),
-            stopping: CancellationToken::new(),
-            requests: Limiter::new(limits::REQUESTS.per_key_at_most(requests_per_caller)),
-            bodies: Limiter::new(limits::BODY_BYTES),
-            decisions: FairQueue::new(limits::DECISIONS),
-            validations: FairQueue::new(limits::VALIDATIONS),
-        }
-    }
-
-    /// Admits a request within its caller's limit. Hold the permit until the response is sent.
-    pub fn admit(&self, credential: &Credential) -> Result<Permit<Arc<str>>, Rejection> {
-        let Credential { upstream, caller, .. } = credential;
-        // Anyone can mint more tokens, so the limits ignore them.
-        let subject = caller.subject.as_deref().unwrap_or_default();
-        let key = format!("{} {} {subject}", upstream.path, caller.agent_id);
-        let full = |_| busy("requests and open streams. Close some, or raise requests_per_caller");
-        self.requests.enter(key.into()).map_err(full)
-    }
-}
+const NO_SUCH_APPROVAL: &str = "apr_00000000000000000000000000";
+const MAYBE_CHARGED: &str = "Its decision may still have been recorded, so it may have been \
+                             charged to a budget, and may have used up its approval.";
+const CHARGED: &str = "The call had already been allowed, so it counts against any budget, and \
+                       has used up any approval.";
 
 /// A request in flight. Forwarding consumes it, so it reaches the upstream at most once.
 pub struct Exchange {
@@ -65,78 +39,113 @@ pub struct Exchange {
     pub caller: Arc<Caller>,
     pub shared: Arc<Shared>,
     pub credential: Arc<Credential>,
+    pub report: Arc<Report>,
+    /// The request's place within its caller's limit.
+    pub permit: Arc<Permit<CallerKey>>,
     /// Whether the arguments may take long to validate.
     pub is_long: bool,
-    body: Permit<Arc<str>>,
+    key: CallerKey,
+    is_allowed: bool,
+    body: Permit<CallerKey>,
 }
 
 impl Exchange {
-    /// Starts a request that [`Shared::admit`] has issued `permit` for.
+    /// Starts a request, unless its caller has too many.
     pub fn new(
         shared: &Arc<Shared>,
         credential: &Arc<Credential>,
-        permit: &Permit<Arc<str>>,
-    ) -> Self {
-        Self {
+        report: &Arc<Report>,
+    ) -> Result<Self, Rejection> {
+        let permit = Arc::new(shared.admit(&credential.caller)?);
+        Ok(Self {
+            key: format!("{} {}", credential.upstream.path, permit.key()).into(),
             upstream: Arc::clone(&credential.upstream),
             caller: Arc::clone(&credential.caller),
             shared: Arc::clone(shared),
             credential: Arc::clone(credential),
+            report: Arc::clone(report),
             is_long: false,
+            is_allowed: false,
             body: shared.bodies.empty_permit(Arc::clone(permit.key())),
-        }
+            permit,
+        })
+    }
+
+    /// Identifies the caller at this upstream.
+    pub fn caller_key(&self) -> &CallerKey {
+        &self.key
     }
 
     /// Checks that the caller has `scope`, or can use it with an approval.
     pub fn require(&self, scope: &str) -> Result<(), Rejection> {
-        match may_request(&self.caller, scope) {
-            true => Ok(()),
-            false => Err(self.upstream.insufficient_scope(&self.caller, Some(scope))),
+        if !may_request(&self.caller, scope) {
+            return Err(self.upstream.insufficient_scope(&self.caller, Some(scope)));
         }
+        Ok(())
     }
 
-    /// Reads and strictly parses a JSON body. Returns `None` if it is empty.
-    pub async fn read_json(
-        &mut self,
-        headers: &HeaderMap,
-        body: Body,
-    ) -> Result<Option<Value>, Rejection> {
-        let text = tokio::time::timeout(limits::BODY_TIMEOUT, self.read(body)).await;
-        let late = "The body did not arrive in time.";
-        let text =
-            text.map_err(|_| Rejection::new(StatusCode::REQUEST_TIMEOUT, "timeout", late))??;
-        if text.is_empty() {
-            return Ok(None);
+    /// Returns the headers that tell the upstream who is calling, if it is to know.
+    pub async fn identity(&self) -> Result<HeaderMap, Rejection> {
+        if !self.upstream.forwards_identity {
+            return Ok(HeaderMap::new());
         }
-        if headers.contains_key(header::CONTENT_TYPE) && !has_type(headers, "application/json") {
-            let detail = "The body must be JSON. Send it with Content-Type: application/json.";
-            return Err(Rejection::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "bad_request", detail));
-        }
-        self.is_long = text.len() > limits::SHORT_BODY_MAX_BYTES;
-        let values = json::values_at_most(&text).min(limits::BODY_JSON.values);
-        self.charge(values * limits::VALUE_BYTES)?;
-        let value = json::parse(&text, limits::BODY_JSON);
-        value
-            .map(Some)
-            .map_err(|why| Rejection::bad_request(format!("The body is invalid: {why}.")))
+
+        let _turn = self.turn(&self.shared.decisions).await?;
+        Box::pin(self.upstream.identity(&self.caller)).await
     }
 
-    async fn read(&mut self, body: Body) -> Result<Vec<u8>, Rejection> {
-        let (mut chunks, mut text) = (body.into_data_stream(), Vec::new());
-        while let Some(chunk) = chunks.next().await {
+    /// Reads a body, and charges for the memory that parsing it will take.
+    pub async fn read(&mut self, body: Body, limit: BodyLimit) -> Result<Vec<u8>, Rejection> {
+        let Ok(bytes) = timeout(limits::BODY_TIMEOUT, self.collect(body, limit)).await else {
+            let detail = "The body did not arrive in time.";
+            return Err(Rejection::new(StatusCode::REQUEST_TIMEOUT, "timeout", detail));
+        };
+
+        let bytes = bytes?;
+        self.charge_parsing(&bytes)?;
+        Ok(bytes)
+    }
+
+    /// Charges for the values that `bytes` expand to.
+    pub fn charge_parsing(&mut self, bytes: &[u8]) -> Result<(), Rejection> {
+        self.is_long |= bytes.len() > limits::SHORT_BODY_MAX_BYTES;
+        let values = json::values_at_most(bytes).min(limits::BODY_JSON.values);
+        self.charge(values * limits::VALUE_BYTES)
+    }
+
+    /// Discards an oversized body, because many clients read no response until they have sent it.
+    async fn collect(&mut self, body: Body, limit: BodyLimit) -> Result<Vec<u8>, Rejection> {
+        let mut chunks = body.into_data_stream();
+        let mut bytes = Vec::new();
+        let mut received = 0;
+
+        while received <= 2 * limits::BODY_MAX_BYTES
+            && let Some(chunk) = chunks.next().await
+        {
             let chunk = chunk.map_err(|_| Rejection::bad_request("The body is incomplete."))?;
-            if text.len() + chunk.len() > limits::BODY_MAX_BYTES {
-                let detail = "The body exceeds the limit of 1 MiB.";
-                return Err(Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", detail));
+            received += chunk.len();
+            if received <= limit.bytes {
+                self.charge(chunk.len())?;
+                bytes.extend_from_slice(&chunk);
             }
-            self.charge(chunk.len())?;
-            text.extend_from_slice(&chunk);
         }
-        Ok(text)
+
+        self.report.facts().request_bytes = received;
+        if received > limit.bytes {
+            let detail = format!(
+                "The body exceeds the limit of {} bytes. The gateway's operator can raise it up to \
+                 `max_body_bytes: {}`.",
+                limit.bytes,
+                limits::BODY_MAX_BYTES
+            );
+            return Err(Rejection::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", detail));
+        }
+        Ok(bytes)
     }
 
-    fn charge(&mut self, bytes: usize) -> Result<(), Rejection> {
-        self.body.grow(bytes).map_err(|_| busy("large bodies in flight. Send fewer at once"))
+    /// Charges memory that the request holds until it has been forwarded.
+    pub fn charge(&mut self, bytes: usize) -> Result<(), Rejection> {
+        self.body.grow(bytes).map_err(|_| too_many("large bodies in flight. Send fewer at once"))
     }
 
     /// Runs `check` on the arguments. A schema can make that take seconds for long ones, so it then
@@ -152,9 +161,9 @@ impl Exchange {
         tokio::task::block_in_place(check)
     }
 
-    /// Has a node decide a call to `tool`, which the configuration lists.
+    /// Has a node decide a call to `tool`.
     pub async fn decide(
-        &self,
+        &mut self,
         tool: &str,
         scope: &str,
         call: Call<'_>,
@@ -166,9 +175,33 @@ impl Exchange {
         let decision = self.credential.record(decision.await, |decision| match decision {
             Decision::Allowed { caller, .. } => Some(caller),
             Decision::Denied { .. } | Decision::Throttled { .. } | Decision::Pending { .. } => None,
-        })?;
-        telemetry::count_call(&self.upstream.endpoint.name, tool, &decision);
-        Ok(decision)
+        });
+
+        if let Ok(Decision::Allowed { seq, .. }) = decision {
+            self.is_allowed = true;
+            self.report.facts().seq = Some(seq);
+        }
+        decision.map_err(|rejection| match rejection.code {
+            UNAVAILABLE => rejection.with_note(MAYBE_CHARGED),
+            _ => rejection,
+        })
+    }
+
+    /// Has a node record the denial of a tool that is hidden or not pinned. The caller gets
+    /// `rejection` whatever the node decides, unless its token is invalid.
+    pub async fn refuse(mut self, tool: &str, rejection: Rejection) -> Rejection {
+        if check_tool_name(tool).is_err() {
+            return rejection;
+        }
+
+        // Until the files are applied, the node may still allow the tool. It never admits or holds
+        // a call that names an approval which does not exist.
+        let arguments = json!({});
+        let call = Call::new(tool, &arguments).approval_id(NO_SUCH_APPROVAL);
+        match Box::pin(self.decide(tool, "", call)).await {
+            Err(invalid) if invalid.status == StatusCode::UNAUTHORIZED => invalid,
+            Ok(_) | Err(_) => rejection,
+        }
     }
 
     /// Returns the caller's call that has this approval, if any.
@@ -182,35 +215,56 @@ impl Exchange {
         }
     }
 
-    async fn turn(&self, queue: &FairQueue<Arc<str>>) -> Result<Slot<Arc<str>>, Rejection> {
-        let turn = queue.take(Arc::clone(self.body.key()), 1);
-        tokio::time::timeout(limits::NODE_TIMEOUT, turn).await.map_err(|_| unavailable())
+    async fn turn(&self, queue: &FairQueue<CallerKey>) -> Result<Slot<CallerKey>, Rejection> {
+        let turn = queue.take(Arc::clone(self.permit.key()), 1);
+        timeout(limits::NODE_TIMEOUT, turn).await.map_err(|_| unavailable())
+    }
+
+    /// Checks that something may reach the upstream on the caller's behalf without a decision.
+    pub async fn admit_undecided(&self) -> Result<(), Rejection> {
+        Box::pin(self.credential.verify()).await?;
+        self.shared.count_undecided(self.caller_key())
     }
 
     /// Sends the request upstream if its token is valid, and waits for the response's headers.
-    pub async fn forward(self, mut outgoing: Outgoing) -> Result<Reply, Rejection> {
-        let Self { upstream, caller, shared, credential, body, .. } = self;
-        credential.verify().await?;
-        let lease = Lease::new(shared.watcher.watch(&upstream.stream_verifier, &caller));
+    pub async fn forward(self, outgoing: Outgoing) -> Result<Reply, Rejection> {
+        if !self.is_allowed {
+            self.admit_undecided().await?;
+        }
+
+        let deadline = Instant::now() + self.upstream.max_call;
+        let reply = self.send(outgoing, self.lease(Some(deadline))).await;
+        reply.map_err(|rejection| match rejection.code {
+            UNREACHABLE | CREDENTIAL_REJECTED if self.is_allowed => rejection.with_note(CHARGED),
+            _ => rejection,
+        })
+    }
+
+    /// Requests a stream of notifications, which has no deadline. Unlike a call, this can be retried.
+    pub async fn open_stream(&self, outgoing: Outgoing) -> Result<Reply, Rejection> {
+        self.admit_undecided().await?;
+        self.send(outgoing, self.lease(None)).await
+    }
+
+    /// Starts watching the token, which a node must have confirmed during this request.
+    pub fn lease(&self, deadline: Option<Instant>) -> Lease {
+        Lease {
+            watch: self.shared.watcher.watch(&self.upstream.stream_verifier, &self.caller),
+            deadline,
+            report: Arc::clone(&self.report),
+            _permit: Arc::clone(&self.permit),
+            _gauge: InFlight::new(),
+        }
+    }
+
+    async fn send(&self, mut outgoing: Outgoing, lease: Lease) -> Result<Reply, Rejection> {
         let span = debug_span!("upstream", otel.kind = "client");
         if let Some(traceparent) = telemetry::traceparent(&span) {
             outgoing.headers.insert("traceparent", traceparent);
         }
-        let response = lease.guard(upstream.endpoint.send(outgoing).instrument(span)).await?;
-        drop(body);
-        Ok(Reply::new(upstream, response, lease))
+
+        self.report.facts().outcome = Outcome::Unknown;
+        let response = lease.guard(self.upstream.endpoint.send(outgoing).instrument(span)).await?;
+        Ok(Reply::new(Arc::clone(&self.upstream), response, lease))
     }
-}
-
-fn busy(what: &str) -> Rejection {
-    let detail = format!("The request has not run: the caller has too many {what}.");
-    Rejection::new(StatusCode::TOO_MANY_REQUESTS, "too_many_requests", detail)
-        .with_header(header::RETRY_AFTER, 1)
-}
-
-/// Returns whether a message has this media type, with any parameters.
-pub fn has_type(headers: &HeaderMap, media_type: &str) -> bool {
-    let value = headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
-    let essence = value.and_then(|it| it.split(';').next());
-    essence.is_some_and(|it| it.trim().eq_ignore_ascii_case(media_type))
 }

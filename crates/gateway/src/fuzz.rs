@@ -3,17 +3,27 @@
 
 use std::sync::LazyLock;
 
-use authrai_token::json;
-use serde_json::{Value, json};
-use url::Url;
+use authrai_token::{call::ToolCall, verbatim::Verbatim};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use serde_json::{Map, json};
+use url::{Url, form_urlencoded};
 
 use crate::{
-    http::{target::Target, template::Template},
-    limits::BODY_JSON,
-    mcp::message::{Incoming, Kind},
-    schema::{self, Schema},
+    arguments::{Arguments, parse_json},
+    config::UpstreamConfig,
+    http::{
+        headers::HeaderPolicy,
+        operation::{Matched, Operation},
+        pairs,
+        target::{Target, split_slashes},
+        template::Template,
+    },
+    mcp::message::{Incoming, Kind, Message},
+    schema::Schema,
 };
 
+const TOKEN: &str = "rai_live_token";
+const FORM: &str = "application/x-www-form-urlencoded";
 const TEMPLATES: [&str; 4] =
     ["/repos/{owner}/{repo}/issues", "/files/{*path}", "/models/{model}:generate", "/{id}/"];
 
@@ -23,20 +33,57 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
     Schema::new(json!({"properties": properties})).expect("the schema is valid")
 });
 
-/// Parses an MCP request body. What is forwarded must parse to the same message.
-pub fn message(body: &[u8]) -> bool {
-    let parse = |text: &[u8]| Incoming::parse(json::parse(text, BODY_JSON).ok()?).ok();
-    let Some(Incoming::Message(mut message)) = parse(body) else { return false };
-    let forwarded = message.to_json();
-    assert_eq!(parse(forwarded.as_bytes()), Some(Incoming::Message(message.clone())));
-    if message.kind != Kind::CallTool {
-        return true;
+static OPERATION: LazyLock<Operation> = LazyLock::new(|| {
+    let entry = json!({
+        "route": "POST /refunds",
+        "scope": "a",
+        "query": {"properties": {"page": {"type": "integer"}, "tags": {"type": "array"}}},
+        "forward_headers": ["X-Tenant"],
+        "content_type": [FORM, "application/json"],
+        "array_style": ["repeated", "brackets", "indexed"],
+        "body": {"properties": {
+            "amount": {"type": "integer"},
+            "rate": {"type": "number"},
+            "meta": {"type": "object"},
+            "items": {"type": "array"},
+        }},
+    });
+    let entry = serde_json::from_value(entry).expect("the entry is well-formed");
+    let headers = HeaderPolicy::new(&UpstreamConfig::default()).expect("the defaults are valid");
+    Operation::new("refund", entry, headers).expect("the entry is valid")
+});
+
+fn parse_message(text: &str) -> Option<Message> {
+    match Incoming::parse(parse_json(text).ok()?, text).ok()? {
+        Incoming::Message(message) => Some(message),
+        Incoming::Ignored => None,
     }
-    let arguments = &mut message.params["arguments"];
-    let checked = schema::normalize(arguments).and_then(|()| SCHEMA.check("arguments", arguments));
-    let mut names = arguments.as_object().into_iter().flat_map(|it| it.keys());
-    assert!(checked.is_err() || names.all(|it| ["uid", "n", "items"].contains(&it.as_str())));
-    checked.is_ok()
+}
+
+/// Parses an MCP request body. What is forwarded must parse to the same message, and the upstream
+/// and the reviewer must get the arguments as they were written.
+pub fn message(body: &[u8]) -> bool {
+    let Ok(text) = str::from_utf8(body) else { return false };
+    let Some(message) = parse_message(text) else { return false };
+    assert_eq!(parse_message(&message.to_json()).as_ref(), Some(&message));
+    let Some(json) = message.arguments.filter(|_| message.kind == Kind::CallTool) else {
+        return true;
+    };
+
+    let value = &message.params["arguments"];
+    if Arguments::new(json.clone()).is_err() || SCHEMA.check("arguments", value).is_err() {
+        return false;
+    }
+    let mut names = value.as_object().into_iter().flat_map(Map::keys);
+    assert!(names.all(|name| ["uid", "n", "items"].contains(&name.as_str())));
+
+    let sent = Verbatim::parse(text).expect("the message is JSON");
+    let sent = sent.get("params").and_then(|params| params.get("arguments"));
+    let decided = ToolCall::new("tool".into(), &json, None).expect("a node accepts the arguments");
+    assert_eq!(Verbatim::parse(&json).as_ref(), sent);
+    assert_eq!(Verbatim::parse(&decided.arguments).as_ref(), sent);
+    assert_eq!(parse_json(&decided.arguments).ok().as_ref(), Some(value));
+    true
 }
 
 /// Matches a request target. The upstream's URL must have the same segments and values, even if a
@@ -45,26 +92,117 @@ pub fn path(text: &[u8]) -> bool {
     let text = String::from_utf8_lossy(text);
     let (path, query) = text.split_once('?').unwrap_or((&text, ""));
     let Ok(target) = Target::parse(path, query) else { return false };
-    let templates = TEMPLATES.map(|it| Template::parse(it).expect("the template is valid"));
-    let matches = templates.iter().filter_map(|it| Some((it, it.capture(&target.segments)?)));
-    let check = |(template, values): (&Template, _)| {
-        let (path, query) = (template.render(&values), target.encoded_query().unwrap_or_default());
-        let url = Url::parse(&format!("http://upstream{path}?{query}")).expect("the URL is valid");
+
+    let mut is_matched = false;
+    for template in TEMPLATES.map(|text| Template::parse(text).expect("the template is valid")) {
+        let Some(values) = template.capture(&target.segments) else { continue };
+        let path = template.render(&values);
+        let url = format!("http://upstream{path}?{}", pairs::serialize(&target.query));
+        let url = Url::parse(&url).expect("the URL is valid");
         assert_eq!(url.path(), path);
-        assert_eq!(
-            Target::parse(url.path(), url.query().unwrap_or_default()).as_ref(),
-            Ok(&target)
-        );
-        let pairs = url.query_pairs().map(|(name, value)| (name, Value::from(value)));
-        assert_eq!(pairs.collect::<Value>(), Value::Object(target.query.clone()));
+        assert!(url.query_pairs().eq(form_urlencoded::parse(query.as_bytes())));
+
+        let received = Target::parse(url.path(), "").expect("the path is valid");
+        assert_eq!(template.capture(&received.segments), Some(values));
+
         let decoded = percent_encoding::percent_decode_str(&path).decode_utf8_lossy();
         let again = Url::parse(&format!("http://upstream{decoded}")).expect("the URL is valid");
-        assert_eq!(
-            Target::parse(again.path(), "").map(|it| it.segments),
-            Ok(target.segments.clone())
-        );
+        let again = Target::parse(again.path(), "").expect("the path is valid");
+        assert_eq!(again.segments, split_slashes(&target.segments));
+        is_matched = true;
+    }
+    is_matched
+}
+
+/// Prepares an HTTP call from a query, header lines, a blank line and a body. Rules must see
+/// exactly the values that another parser finds in what is forwarded.
+pub fn request(text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    let Some((head, body)) = text.split_once("\n\n") else { return false };
+    let (query, lines) = head.split_once('\n').unwrap_or((head, ""));
+    let Ok(pairs) = pairs::parse("query", query) else { return false };
+    let headers: HeaderMap = lines.lines().take(100).filter_map(parse_header).collect();
+
+    let path = Map::new();
+    let matched = Matched {
+        path: &path,
+        query: &pairs,
+        headers: &headers,
+        body: body.as_bytes(),
+        token: TOKEN,
     };
-    matches.map(check).count() > 0
+    let Ok(prepared) = OPERATION.prepare(&matched) else { return false };
+    let arguments = Verbatim::parse(prepared.arguments.json()).expect("the arguments are JSON");
+    let seen = |part| arguments.get(part).expect("every part is present");
+
+    assert_same_pairs(seen("query"), &pairs::serialize(&pairs));
+    let forwarded = prepared.body.as_deref().unwrap_or_default();
+    if prepared.headers[header::CONTENT_TYPE].as_bytes().starts_with(FORM.as_bytes()) {
+        assert_same_pairs(seen("body"), forwarded);
+    } else {
+        assert_eq!(Verbatim::parse(forwarded).as_ref(), Some(seen("body")));
+        assert_eq!(Verbatim::parse(body).as_ref(), Some(seen("body")));
+    }
+
+    for (name, value) in &prepared.headers {
+        let value = value.to_str().expect("the value is ASCII");
+        assert!(!value.contains(TOKEN));
+        // CGI servers read all punctuation in a name alike.
+        if name.as_str().replace(|c: char| !c.is_ascii_alphanumeric(), "-") == "x-tenant" {
+            assert_eq!(seen("headers").get("x-tenant"), Some(&Verbatim::String(value.into())));
+        }
+    }
+    true
+}
+
+fn parse_header(line: &str) -> Option<(HeaderName, HeaderValue)> {
+    let (name, value) = line.split_once(':')?;
+    Some((name.parse().ok()?, value.trim().parse().ok()?))
+}
+
+/// Checks that each pair is one of the values that rules see under its name, and none is left over.
+fn assert_same_pairs(seen: &Verbatim<'_>, encoded: &str) {
+    let mut leaves = Vec::new();
+    for (name, value) in seen.members() {
+        collect_leaves(value, vec![name.to_string()], &mut leaves);
+    }
+
+    for (name, text) in form_urlencoded::parse(encoded.as_bytes()) {
+        let position = leaves
+            .iter()
+            .position(|(spellings, own)| *own == text && spellings.iter().any(|own| *own == name));
+        leaves.remove(position.expect("rules see the pair"));
+    }
+    assert!(leaves.is_empty());
+}
+
+/// Collects each scalar's text, with the names that could have set it.
+fn collect_leaves(
+    value: &Verbatim<'_>,
+    names: Vec<String>,
+    leaves: &mut Vec<(Vec<String>, String)>,
+) {
+    match value {
+        Verbatim::Object(members) => {
+            for (key, member) in members {
+                collect_leaves(member, vec![format!("{}[{key}]", names[0])], leaves);
+            }
+        }
+        Verbatim::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                let name = &names[0];
+                collect_leaves(
+                    item,
+                    vec![format!("{name}[{index}]"), format!("{name}[]"), name.clone()],
+                    leaves,
+                );
+            }
+        }
+        Verbatim::String(text) => leaves.push((names, text.to_string())),
+        Verbatim::Null | Verbatim::Bool(_) | Verbatim::Number(_) => {
+            leaves.push((names, value.to_string()));
+        }
+    }
 }
 
 #[cfg(test)]
@@ -85,24 +223,26 @@ mod tests {
     #[test]
     fn the_seeds_reach_the_assertions() {
         assert!(seeds("paths").iter().all(|seed| super::path(seed)));
+        assert!(seeds("requests").iter().all(|seed| super::request(seed)));
         // The other seed is a response.
         assert_eq!(seeds("messages").iter().filter(|seed| super::message(seed)).count(), 4);
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
-        #[test]
-        fn an_upstream_reads_a_mutated_request_as_the_gateway_does(
-            at: Index,
-            insertion in r#"(\.|/|%|%2[5ef]|%00|;|\\|\?|#|&|=| |"|,|"UID":1,|[{}\[\]]|\PC){1,4}"#,
-        ) {
-            for mut seed in [seeds("messages"), seeds("paths")].concat() {
-                let at = at.index(seed.len());
-                seed.splice(at..at, insertion.bytes());
-                super::message(&seed);
-                super::path(&seed);
+            #[test]
+            fn an_upstream_reads_a_mutated_request_as_the_gateway_does(
+                at: Index,
+                insertion in r#"(\.|/|%|%2[5ef]|%00|;|\\|\?|#|&|=| |"|,|"UID":1,|[{}\[\]]|\PC){1,4}"#,
+            ) {
+                for mut seed in [seeds("messages"), seeds("paths"), seeds("requests")].concat() {
+                    let at = at.index(seed.len());
+                    seed.splice(at..at, insertion.bytes());
+                    super::message(&seed);
+                    super::path(&seed);
+    super::request(&seed);
+                }
             }
         }
-    }
 }

@@ -4,8 +4,16 @@ use std::time::Duration;
 
 use authrai_token::json::Limits;
 
-/// Maximum size of a request body, which is also a node's limit for a call.
-pub const BODY_MAX_BYTES: usize = 1 << 20;
+/// The default for `max_body_bytes`.
+pub const BODY_DEFAULT_BYTES: usize = 1 << 20;
+/// The largest `max_body_bytes`, which a node accepts as a call's arguments.
+pub const BODY_MAX_BYTES: usize = 8 << 20;
+/// The longest URL that the HTTP client can send.
+pub const URL_MAX_BYTES: usize = 65_000;
+/// Maximum pairs in a form or query. PHP and Express silently ignore further ones.
+pub const PAIRS_MAX: usize = 1_000;
+/// Maximum length of a name in a form or query.
+pub const PAIR_NAME_MAX_BYTES: usize = 512;
 /// Limits on a parsed request body.
 pub const BODY_JSON: Limits = Limits { values: 64 * 1024, depth: 32 };
 /// The memory charged per parsed JSON value, including its copies.
@@ -18,25 +26,57 @@ pub const IDENTIFIER_MAX_BYTES: usize = 256;
 pub const QUOTE_MAX_CHARS: usize = 200;
 
 authrai_sys::fair::capacities! {
-    /// Bytes of request bodies that have not been forwarded yet, keyed by upstream and caller.
+    /// Bytes of request bodies that have not been forwarded yet, keyed by caller.
     BODY_BYTES { total: 256 << 20, per_key: 32 << 20 }
-    /// Requests in flight, including open streams, keyed by upstream and caller. The default for
+    /// Requests in flight, including open streams, keyed by caller. The default for
     /// `requests_per_caller` is lower.
     REQUESTS { total: 20_000, per_key: 10_000 }
-    /// Concurrent requests to the nodes about calls, keyed by upstream and caller. A node slows
+    /// Concurrent requests to the nodes about calls, keyed by caller. A node slows
     /// down a caller who exceeds a rate, and those requests must not fill the connection to it,
     /// which has 128 HTTP/2 streams.
     DECISIONS { total: 96, per_key: 32 }
-    /// Threads that validate long bodies, keyed by upstream and caller.
+    /// Threads that validate long bodies, keyed by caller.
     VALIDATIONS { total: 4, per_key: 1 }
+    /// Open MCP sessions, keyed by upstream and caller. The default for `sessions_per_caller` is
+    /// lower.
+    SESSIONS { total: 200_000, per_key: 10_000 }
 }
 /// Maximum tokens per upstream whose callers are remembered.
 pub const CALLERS_MAX: usize = 8_192;
 /// How long a token stays remembered without a verdict. A revoked one could otherwise use up its
 /// agent's limits with requests that never finish.
 pub const CALLER_TTL: Duration = Duration::from_secs(10);
-/// The default for `requests_per_caller`.
-pub const REQUESTS_PER_CALLER: usize = 1_024;
+/// The default for `requests_per_caller`. A response that is not being read holds up to 1 MB.
+pub const REQUESTS_PER_CALLER: usize = 256;
+/// The default for `sessions_per_caller`.
+pub const SESSIONS_PER_CALLER: usize = 100;
+/// How long a session must be idle before it is closed to make room for its caller's next one.
+pub const SESSION_IDLE_MIN: Duration = Duration::from_secs(60);
+/// The same if there may be other replicas, whose requests this one does not see.
+pub const SHARED_SESSION_IDLE_MIN: Duration = Duration::from_secs(600);
+/// How long an idle session that the upstream refuses to close can block a new one.
+pub const UNCLOSABLE_SESSION_IDLE_MAX: Duration = Duration::from_secs(1_800);
+/// How long an idle session counts against its caller.
+pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// The least that a caller can send per second without a decision. Bursts can be twice as large.
+pub const UNDECIDED_PER_SECOND: usize = 100;
+/// How often the rates and sessions of idle callers are forgotten.
+pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+/// Maximum calls that are remembered as awaiting approval.
+pub const PENDING_CALLS_MAX: usize = 64 * 1024;
+
+/// How long an upstream's stream stays open after its caller's token has expired.
+pub const PARKED_TIMEOUT: Duration = Duration::from_secs(45);
+/// How much longer it waits for a ping, so that the next one does not fall between two streams.
+pub const LAST_PING_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a new stream waits for another replica to close the session's parked one.
+pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(55);
+/// How often it tries meanwhile.
+pub const HANDOVER_INTERVAL: Duration = Duration::from_millis(250);
+/// Maximum pings per stream that are being answered at once.
+pub const PINGS_MAX: usize = 4;
+/// How long an upstream has to respond to one of the gateway's own requests, such as a ping.
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the nodes have to verify a token or decide a call. This outlasts a leader election, but
 /// not a client's timeout, so no call runs long after its caller has given up.
@@ -50,6 +90,8 @@ pub const SHUTDOWN_GRACE: Duration = Duration::from_secs(25);
 
 /// The default for an upstream's `timeout_seconds`.
 pub const UPSTREAM_TIMEOUT_S: u32 = 60;
+/// The default for an upstream's `max_call_seconds`.
+pub const CALL_MAX_S: u32 = 600;
 /// The timeout for connecting to an upstream, including the TLS handshake.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an idle upstream connection is reused. Node.js and Uvicorn close theirs after five

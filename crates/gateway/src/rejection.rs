@@ -12,6 +12,14 @@ use crate::limits;
 
 /// The call was forwarded, but its response did not arrive.
 pub const OUTCOME_UNKNOWN: &str = "outcome_unknown";
+/// The gateway could not connect to the upstream.
+pub const UNREACHABLE: &str = "upstream_unreachable";
+/// The upstream responded with something that cannot be relayed.
+pub const UPSTREAM_INVALID: &str = "upstream_invalid";
+/// The upstream responded with 401.
+pub const CREDENTIAL_REJECTED: &str = "upstream_credential_rejected";
+/// No node responded in time.
+pub const UNAVAILABLE: &str = "authrai_unavailable";
 /// The call's arguments are invalid.
 pub const INVALID_ARGUMENTS: &str = "invalid_arguments";
 
@@ -51,10 +59,12 @@ impl Rejection {
             "The outcome is unknown: the request was sent to the upstream, but {cause}. It may \
              have run, so check its effect before you repeat it."
         );
-        // The OpenAI and Anthropic clients would otherwise retry a 5xx on their own.
-        Self::new(status, OUTCOME_UNKNOWN, detail)
-            .with("cause", cause)
-            .with_header(HeaderName::from_static("x-should-retry"), "false")
+        Self::new(status, OUTCOME_UNKNOWN, detail).with("cause", cause).without_retry()
+    }
+
+    /// Keeps the OpenAI and Anthropic clients from retrying a 5xx on their own.
+    pub fn without_retry(self) -> Self {
+        self.with_header(HeaderName::from_static("x-should-retry"), "false")
     }
 
     pub fn with_header(self, name: HeaderName, value: impl TryInto<HeaderValue>) -> Self {
@@ -66,18 +76,30 @@ impl Rejection {
         self
     }
 
-    /// Renders a problem document (RFC 9457).
+    /// Appends a sentence to the detail.
+    pub fn with_note(mut self, sentence: &str) -> Self {
+        self.detail = format!("{} {sentence}", self.detail);
+        self
+    }
+
+    /// Renders a problem document (RFC 9457), with its text wherever stock clients look for one.
+    /// Its type is `application/json`, because Octokit does not parse `application/problem+json`.
     pub fn into_problem(self) -> Response {
+        // The Stripe, OpenAI, Anthropic and Elasticsearch clients read this object.
+        let mut error = self.data();
+        error["type"] = self.code.into();
+        error["message"] = self.detail.as_str().into();
+        error["root_cause"] = json!([{"type": self.code, "reason": self.detail}]);
+
         let mut problem = self.data();
         problem["status"] = self.status.as_u16().into();
         problem["title"] = self.status.canonical_reason().into();
         problem["detail"] = self.detail.as_str().into();
-        // The OpenAI and GitHub clients show only this member.
         problem["message"] = self.detail.as_str().into();
-        let mut response = self.respond(problem.to_string());
-        let media_type = HeaderValue::from_static("application/problem+json");
-        response.headers_mut().insert(header::CONTENT_TYPE, media_type);
-        response
+        problem["error"] = error;
+        // Slack's clients test this member.
+        problem["ok"] = false.into();
+        self.respond(problem.to_string())
     }
 
     /// Returns the code and the additional members as an object.

@@ -3,54 +3,81 @@
 
 use std::sync::Arc;
 
+use authrai_sys::fair::Permit;
 use axum::{
     body::{Body, Bytes},
-    http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode},
     response::Response,
 };
-use futures_util::{Stream, stream};
+use futures_util::{StreamExt, stream};
+use http_body_util::BodyExt;
+use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    limits, rejection::Rejection, telemetry::InFlight, upstream::Upstream, watcher::Watch,
+    limits,
+    outcome::{Outcome, Report},
+    rejection::Rejection,
+    response_headers,
+    shared::CallerKey,
+    telemetry::InFlight,
+    upstream::Upstream,
+    watcher::Watch,
 };
 
-/// The response headers that every protocol relays.
-const RELAYED: [HeaderName; 3] =
-    [header::CONTENT_TYPE, header::CONTENT_ENCODING, header::RETRY_AFTER];
-
-/// A forwarded request's claim on the gateway, which lasts while its token is valid.
+/// A forwarded request's claim on the gateway. It outlasts its token's expiry, but no revocation.
 pub struct Lease {
-    watch: Arc<Watch>,
-    _gauge: InFlight,
+    pub watch: Arc<Watch>,
+    /// `None` for a stream of notifications.
+    pub deadline: Option<Instant>,
+    pub report: Arc<Report>,
+    pub _permit: Arc<Permit<CallerKey>>,
+    pub _gauge: InFlight,
 }
 
 impl Lease {
-    pub fn new(watch: Arc<Watch>) -> Self {
-        Self { watch, _gauge: InFlight::new() }
-    }
-
-    /// Runs `work` unless the token ends first. That error is not a 401, because a host would then
-    /// refresh its token and repeat a call that may have run.
+    /// Runs `work` unless the lease ends first. A revocation is not a 401, because a host would
+    /// then refresh its token and repeat a call that may have run.
     pub async fn guard<T>(
         &self,
         work: impl Future<Output = Result<T, Rejection>>,
     ) -> Result<T, Rejection> {
-        let cause = "the token then expired, was revoked or could not be verified";
+        let work = std::pin::pin!(work);
+        let in_time = async {
+            match self.deadline {
+                None => Some(work.await),
+                Some(deadline) if Instant::now() >= deadline => None,
+                Some(deadline) => timeout_at(deadline, work).await.ok(),
+            }
+        };
+
         tokio::select! {
             biased;
-            () = self.watch.ended.cancelled() => {
-                Err(Rejection::outcome_unknown(StatusCode::FORBIDDEN, cause))
+            () = self.watch.revoked() => {
+                Err(Rejection::outcome_unknown(StatusCode::FORBIDDEN, "the token was then revoked"))
             }
-            result = work => result,
+            result = in_time => result.unwrap_or_else(|| {
+                let cause = "it did not finish within its max_call_seconds";
+                Err(Rejection::outcome_unknown(StatusCode::GATEWAY_TIMEOUT, cause))
+            }),
         }
     }
+}
+
+/// Keeps `held` until the response has been sent or abandoned.
+pub fn holding(response: Response, held: impl Send + Sync + 'static) -> Response {
+    response.map(|body| {
+        Body::new(body.map_err(move |error| {
+            let _held = &held;
+            error
+        }))
+    })
 }
 
 /// An upstream's response, with its body unread.
 pub struct Reply {
     pub upstream: Arc<Upstream>,
     response: reqwest::Response,
-    lease: Lease,
+    pub lease: Lease,
 }
 
 impl Reply {
@@ -66,20 +93,25 @@ impl Reply {
         self.response.headers()
     }
 
-    /// Returns whether the body has a known length that is worth reading ahead.
-    pub fn is_short(&self) -> bool {
-        self.response.content_length().is_some_and(|it| it <= limits::READ_AHEAD_BYTES as u64)
-    }
-
-    /// Starts the caller's response with the status and the allowed headers. It has no body yet.
-    pub fn head(&self, is_also_relayed: impl Fn(&HeaderName) -> bool) -> Response {
+    /// Starts the caller's response with the status and the relayed headers. It has no body yet.
+    pub fn head(&self) -> Response {
         let mut head = Response::new(Body::empty());
         *head.status_mut() = self.status();
+        head.headers_mut().reserve(self.headers().len() + 4);
+
         for (name, value) in self.headers() {
-            let is_relayed = RELAYED.contains(name) || is_also_relayed(name);
-            head.headers_mut().extend(is_relayed.then(|| (name.clone(), self.masked(value))));
+            if response_headers::is_relayed(name, self.headers()) {
+                head.headers_mut().append(name, self.masked(value));
+            }
         }
         head
+    }
+
+    /// Records that the upstream has responded in full. `is_error` is what its body says.
+    pub fn complete(&self, is_error: bool) {
+        let has_failed = is_error || self.status() >= StatusCode::BAD_REQUEST;
+        self.lease.report.facts().outcome =
+            if has_failed { Outcome::ToolError } else { Outcome::Ok };
     }
 
     /// Frees the headers, which keep a read buffer alive for as long as a stream is open.
@@ -96,7 +128,10 @@ impl Reply {
     pub async fn next_event(&mut self) -> Result<Option<Bytes>, Rejection> {
         let Self { upstream, response, lease } = self;
         let chunk = async { response.chunk().await.map_err(|it| upstream.endpoint.broken(&it)) };
-        Ok(lease.guard(chunk).await?.map(|chunk| upstream.endpoint.mask(chunk)))
+        let Some(chunk) = lease.guard(chunk).await? else { return Ok(None) };
+
+        lease.report.facts().response_bytes += chunk.len();
+        Ok(Some(upstream.endpoint.mask(chunk)))
     }
 
     /// Returns the next chunk, within the upstream's timeout.
@@ -105,7 +140,8 @@ impl Reply {
         chunk.map_err(|_| self.upstream.endpoint.silent())?
     }
 
-    /// Returns the start of the body, which is all of a typical error response.
+    /// Returns the start of the body, which is all of it unless it exceeds the read-ahead. It is
+    /// masked as a whole, in case the secret spans two of its chunks.
     pub async fn start(&mut self) -> Result<Bytes, Rejection> {
         let mut start = Vec::new();
         while start.len() <= limits::READ_AHEAD_BYTES
@@ -122,10 +158,30 @@ impl Reply {
         let _ = tokio::time::timeout(limits::DRAIN_TIMEOUT, rest).await;
     }
 
-    /// Streams the body. A failure aborts the caller's connection, so that a truncated body does
-    /// not look complete.
-    pub fn into_chunks(self) -> impl Stream<Item = Result<Bytes, Rejection>> {
-        let next = async |mut reply: Self| Ok(reply.next().await?.map(|chunk| (chunk, reply)));
-        stream::try_unfold(self, next)
+    /// Relays the body unchanged. A failure after its start aborts the caller's connection, so that
+    /// a truncated body does not look complete.
+    pub async fn into_body(mut self) -> Result<Body, Rejection> {
+        let length = self.response.content_length();
+        let is_short = length.is_some_and(|bytes| bytes <= limits::READ_AHEAD_BYTES as u64);
+        let mut start = Bytes::new();
+        if is_short || !self.status().is_success() {
+            start = self.start().await?;
+            if start.len() <= limits::READ_AHEAD_BYTES || length == Some(start.len() as u64) {
+                self.complete(false);
+                return Ok(start.into());
+            }
+        }
+
+        self.discard_headers();
+        let rest = stream::try_unfold(self, move |mut reply| async move {
+            let chunk = reply.next().await?;
+            // A body of known length is not polled again after its last byte.
+            let received = reply.lease.report.facts().response_bytes as u64;
+            if chunk.is_none() || length == Some(received) {
+                reply.complete(false);
+            }
+            Ok::<_, Rejection>(chunk.map(|chunk| (chunk, reply)))
+        });
+        Ok(Body::from_stream(stream::iter([Ok(start)]).chain(rest)))
     }
 }

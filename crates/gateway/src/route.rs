@@ -2,17 +2,19 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use axum::{body::Body, extract::Request, http::StatusCode, response::Response};
-use http_body_util::BodyExt;
+use axum::{extract::Request, http::StatusCode, response::Response};
 
 use crate::{
-    config::{Config, ConfigError, ProtocolName, parse_yaml, read},
+    config::{Config, ConfigError, ProtocolName, read},
     credential::{Callers, Credential},
     declared::{DeclaredTool, ToolsFileError},
     endpoint::Endpoint,
-    exchange::{Exchange, Shared},
+    exchange::Exchange,
     http, mcp,
+    outcome::Report,
     rejection::Rejection,
+    reply::holding,
+    shared::Shared,
     upstream::{Nodes, Upstream},
 };
 
@@ -27,10 +29,9 @@ enum Protocol {
 impl Protocol {
     /// Compiles `text`, the tools file of the upstream `name`.
     fn parse(config: &Config, name: &str, text: &str) -> Result<Self, ToolsFileError> {
-        let path = config.tools_file(name);
         match config.upstreams[name].protocol {
-            ProtocolName::Mcp => mcp::Server::new(&parse_yaml(text, &path)?).map(Self::Mcp),
-            ProtocolName::Http => http::Api::new(parse_yaml(text, &path)?).map(Self::Http),
+            ProtocolName::Mcp => mcp::Server::new(&pins(config, name, text)?).map(Self::Mcp),
+            ProtocolName::Http => http::Api::new(config, name, text).map(Self::Http),
         }
     }
 
@@ -43,6 +44,17 @@ impl Protocol {
     }
 }
 
+/// Parses the tools file of an MCP server.
+fn pins(config: &Config, name: &str, text: &str) -> Result<mcp::Pins, ConfigError> {
+    let upstream = &config.upstreams[name];
+    if !upstream.forward_headers.is_empty() || !upstream.ignore_headers.is_empty() {
+        let why = "forward_headers and ignore_headers are only for `protocol: http`. Give an MCP \
+                   server fixed `headers`";
+        return Err(ConfigError::at(config.path.display(), format!("upstreams.{name}: {why}")));
+    }
+    mcp::Pins::parse(text, &config.tools_file(name))
+}
+
 /// Validates `text`, the tools file of the upstream `name`, and returns the tools of its resource.
 /// Needs no secret and no network.
 ///
@@ -53,14 +65,13 @@ pub fn declared_tools(
     name: &str,
     text: &str,
 ) -> Result<Vec<DeclaredTool>, ToolsFileError> {
-    let path = config.tools_file(name);
     match config.upstreams[name].protocol {
         ProtocolName::Mcp => {
-            let pins = mcp::Pins::parse(text, &path)?;
+            let pins = pins(config, name, text)?;
             mcp::Server::new(&pins)?;
             pins.declared(name)
         }
-        ProtocolName::Http => Ok(http::Api::new(parse_yaml(text, &path)?)?.declared()),
+        ProtocolName::Http => Ok(http::Api::new(config, name, text)?.declared()),
     }
 }
 
@@ -89,7 +100,8 @@ impl Route {
     pub async fn serve(
         &self,
         shared: &Arc<Shared>,
-        sessions: &mcp::Sessions,
+        sessions: &Arc<mcp::Sessions>,
+        report: &Arc<Report>,
         request: Request,
     ) -> Result<Response, Rejection> {
         let upstream = &self.upstream;
@@ -98,8 +110,14 @@ impl Route {
             let detail = format!("This MCP server's URL is {}.", upstream.url);
             return Err(Rejection::new(StatusCode::NOT_FOUND, "not_found", detail));
         }
+
         let credential = Credential::identify(upstream, &self.callers, request.headers()).await?;
-        let response = self.admit(shared, sessions, &credential, request).await;
+        report.facts().caller = Some(Arc::clone(&credential.caller));
+        let response = match Exchange::new(shared, &credential, report) {
+            Ok(exchange) => self.exchange(exchange, sessions, request).await,
+            Err(rejection) => Err(rejection),
+        };
+
         // What the gateway says itself, such as the tool list, also needs a valid token.
         if !credential.is_checked() {
             credential.verify().await?;
@@ -107,24 +125,18 @@ impl Route {
         response
     }
 
-    async fn admit(
+    async fn exchange(
         &self,
-        shared: &Arc<Shared>,
-        sessions: &mcp::Sessions,
-        credential: &Arc<Credential>,
+        exchange: Exchange,
+        sessions: &Arc<mcp::Sessions>,
         request: Request,
     ) -> Result<Response, Rejection> {
-        let permit = shared.admit(credential)?;
-        let exchange = Exchange::new(shared, credential, &permit);
+        // Unread responses count too.
+        let permit = Arc::clone(&exchange.permit);
         let response = match &self.protocol {
-            Protocol::Mcp(server) => server.serve(exchange, sessions, request).await,
-            Protocol::Http(api) => api.serve(exchange, request).await?,
+            Protocol::Mcp(server) => Box::pin(server.serve(exchange, sessions, request)).await,
+            Protocol::Http(api) => Box::pin(api.serve(exchange, request)).await?,
         };
-        // The body owns the permit, so that unread responses count too.
-        let hold = move |error| {
-            let _permit = &permit;
-            error
-        };
-        Ok(response.map(|body| Body::new(body.map_err(hold))))
+        Ok(holding(response, permit))
     }
 }

@@ -16,14 +16,17 @@ use axum::{
     http::{HeaderName, HeaderValue, Method, StatusCode, Version, header},
     response::Response,
 };
+use tracing::Instrument;
 
 use crate::{
     config::Config,
     cors,
-    exchange::Shared,
+    http::idempotency,
     limits, mcp,
+    outcome::Report,
     rejection::{Rejection, json_response},
     route::Route,
+    shared::Shared,
     telemetry,
     upstream::{METADATA_PREFIX, Nodes},
 };
@@ -48,7 +51,7 @@ pub struct Router {
     pub has_node: AtomicBool,
     pub routes: ArcSwap<Routes>,
     pub shared: Arc<Shared>,
-    pub sessions: mcp::Sessions,
+    pub sessions: Arc<mcp::Sessions>,
 }
 
 impl Router {
@@ -83,22 +86,29 @@ impl Router {
     async fn proxy(&self, route: &Route, request: Request) -> Response {
         let name = &route.upstream.endpoint.name;
         let span = telemetry::request_span(name, request.headers());
-        let work = async {
-            let origin = match cors::origin(&self.config, request.headers()) {
-                Ok(origin) => origin,
-                Err(rejection) => return rejection.into_problem(),
-            };
-            let response = match origin.as_ref().and_then(|_| cors::preflight(&request)) {
-                Some(response) => Ok(response),
-                None => Box::pin(route.serve(&self.shared, &self.sessions, request)).await,
-            };
-            let mut response = response.unwrap_or_else(Rejection::into_problem);
-            if let Some(origin) = origin {
-                cors::allow(&mut response, origin);
+        let report = Report::new(&route.upstream, span.clone());
+        let may_be_retry = idempotency::has_key(request.headers());
+
+        let origin = cors::origin(&self.config, request.headers());
+        let response = match &origin {
+            Err(rejection) => Err(rejection.clone()),
+            Ok(Some(_)) if let Some(response) = cors::preflight(&request) => Ok(response),
+            Ok(_) => {
+                let response = route.serve(&self.shared, &self.sessions, &report, request);
+                Box::pin(response).instrument(span).await
             }
-            response
         };
-        telemetry::observe(name, span, work).await
+
+        let mut response = match response {
+            Ok(response) => response,
+            Err(rejection) if may_be_retry => rejection.with_note(idempotency::NOTE).into_problem(),
+            Err(rejection) => rejection.into_problem(),
+        };
+        if let Ok(Some(origin)) = origin {
+            cors::allow(&mut response, origin);
+        }
+        report.responded(&response);
+        response
     }
 
     /// Serves a resource's metadata, which is public (RFC 9728).
@@ -122,6 +132,15 @@ impl Router {
             false => "No AuthRAI node is ready. Check authrai.urls, and the nodes.",
         };
         Err(Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", detail))
+    }
+
+    /// Runs forever, forgetting what idle callers have left behind.
+    pub async fn sweep(&self) {
+        loop {
+            tokio::time::sleep(limits::SWEEP_INTERVAL).await;
+            self.shared.sweep();
+            self.sessions.open.sweep();
+        }
     }
 
     /// Runs forever. Anyone can request `/readyz`, so that must not reach the nodes.

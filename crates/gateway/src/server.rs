@@ -23,11 +23,11 @@ use tower::service_fn;
 
 use crate::{
     config::{Config, ConfigError, LISTEN},
-    exchange::Shared,
     limits, mcp,
     rejection::Rejection,
     route::Route,
     router::{Router, Routes},
+    shared::Shared,
     telemetry,
     upstream::Nodes,
 };
@@ -62,9 +62,8 @@ impl Gateway {
             return Err(ConfigError(if errors.is_empty() { none } else { errors.join("\n") }));
         }
         errors.iter().for_each(|error| tracing::error!(%error, "an upstream is unavailable"));
-        let per_caller =
-            config.requests_per_caller.map_or(limits::REQUESTS_PER_CALLER, usize::from);
-        let (shared, sessions) = (Arc::new(Shared::new(per_caller)), mcp::Sessions::new(&config)?);
+        let shared = Arc::new(Shared::new(&config));
+        let sessions = Arc::new(mcp::Sessions::new(&config)?);
         let metrics = metrics_listen.or(config.metrics_listen).map(serve_metrics).transpose()?;
         let (total, per_address) = (limits::REQUESTS.total as u64, limits::REQUESTS.per_key as u64);
         let limiter = ConnectionLimiter::within_descriptors(total, per_address);
@@ -80,7 +79,7 @@ impl Gateway {
         }));
         let running = Arc::clone(&router);
         let background = AbortOnDropHandle::new(tokio::spawn(async move {
-            tokio::join!(running.shared.watcher.run(), running.probe_nodes());
+            tokio::join!(running.shared.watcher.run(), running.probe_nodes(), running.sweep());
         }));
         Ok(Self { router, listener, address, _metrics: metrics, _background: background })
     }

@@ -1,20 +1,14 @@
 //! Metrics and traces. Labels come only from the configuration, so callers cannot create series.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use authrai_client::Decision;
-use axum::{
-    http::{HeaderMap, HeaderValue},
-    response::Response,
-};
+use axum::http::{HeaderMap, HeaderValue};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use metrics_exporter_prometheus::{BuildError, PrometheusBuilder, PrometheusHandle};
 use opentelemetry::global::get_text_map_propagator;
 use opentelemetry_http::{HeaderExtractor, HeaderInjector};
-use tracing::{Instrument, Span, debug_span, field};
+use tracing::{Span, debug_span, field};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
-
-use crate::rejection::Rejected;
 
 const REQUESTS: &str = "authrai_gateway_requests_total";
 const REQUEST_SECONDS: &str = "authrai_gateway_request_seconds";
@@ -28,9 +22,9 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Installs the process's metrics recorder. Without it, nothing is recorded.
 pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
     let handle = PrometheusBuilder::new().set_buckets(BUCKETS_S)?.install_recorder()?;
-    describe_counter!(REQUESTS, "Requests, by upstream and outcome: ok or an error code.");
+    describe_counter!(REQUESTS, "Requests, by upstream and outcome.");
     describe_histogram!(REQUEST_SECONDS, "Time until a response's headers, by upstream.");
-    describe_counter!(CALLS, "Decided calls, by upstream, tool and decision.");
+    describe_counter!(CALLS, "Requests that name a tool, by upstream, tool and outcome.");
     describe_gauge!(IN_FLIGHT, "Forwarded requests that have not ended, including open streams.");
     describe_counter!(RELOADS, "Reloads, by outcome: ok or failed.");
     gauge!(IN_FLIGHT).set(0);
@@ -55,18 +49,6 @@ pub fn request_span(upstream: &str, headers: &HeaderMap) -> Span {
     span
 }
 
-/// Runs `work` in `span`, and records its duration and outcome.
-pub async fn observe(upstream: &str, span: Span, work: impl Future<Output = Response>) -> Response {
-    let start = Instant::now();
-    let response = work.instrument(span.clone()).await;
-    let outcome = response.extensions().get::<Rejected>().map_or("ok", |it| it.0);
-    span.record("outcome", outcome);
-    counter!(REQUESTS, "upstream" => upstream.to_owned(), "outcome" => outcome).increment(1);
-    histogram!(REQUEST_SECONDS, "upstream" => upstream.to_owned()).record(start.elapsed());
-    tracing::debug!(upstream, status = response.status().as_u16(), outcome, "responded");
-    response
-}
-
 /// Returns the `traceparent` header that makes `span` the parent, if traces are exported.
 pub fn traceparent(span: &Span) -> Option<HeaderValue> {
     let (context, mut headers) = ((!span.is_disabled()).then(|| span.context())?, HeaderMap::new());
@@ -74,15 +56,17 @@ pub fn traceparent(span: &Span) -> Option<HeaderValue> {
     headers.remove("traceparent")
 }
 
-pub fn count_call(upstream: &str, tool: &str, decision: &Decision) {
-    let decision = match decision {
-        Decision::Allowed { .. } => "allowed",
-        Decision::Pending { .. } => "pending",
-        Decision::Throttled { .. } => "throttled",
-        Decision::Denied { .. } => "denied",
-    };
-    let (upstream, tool) = (upstream.to_owned(), tool.to_owned());
-    counter!(CALLS, "upstream" => upstream, "tool" => tool, "decision" => decision).increment(1);
+pub fn record_latency(upstream: &str, latency: Duration) {
+    histogram!(REQUEST_SECONDS, "upstream" => upstream.to_owned()).record(latency);
+}
+
+pub fn count_request(upstream: &str, outcome: &'static str) {
+    counter!(REQUESTS, "upstream" => upstream.to_owned(), "outcome" => outcome).increment(1);
+}
+
+pub fn count_call(upstream: &str, tool: String, outcome: &'static str) {
+    counter!(CALLS, "upstream" => upstream.to_owned(), "tool" => tool, "outcome" => outcome)
+        .increment(1);
 }
 
 pub fn count_reload(is_ok: bool) {

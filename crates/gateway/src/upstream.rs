@@ -1,17 +1,19 @@
 //! An upstream as an OAuth resource: its metadata, its challenges and the verification of its
 //! tokens.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
-use authrai_client::{Caller, Error, ErrorKind, Transport, Verifier};
+use authrai_client::{Caller, Error, ErrorKind, Request, Transport, Verifier};
 use authrai_sys::log_limit::log_limited;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use serde_json::{Value, json};
 
 use crate::{
-    config::{Config, ConfigError},
+    config::{BodyLimit, Config, ConfigError},
     endpoint::Endpoint,
-    rejection::Rejection,
+    limits,
+    rejection::{Rejection, UNAVAILABLE},
+    token::{self, NoToken},
 };
 
 /// The path prefix of resource metadata (RFC 9728, section 3).
@@ -38,6 +40,11 @@ pub struct Upstream {
     pub first_verifier: Verifier,
     /// The RFC 9728 document.
     pub metadata: Value,
+    pub max_body: BodyLimit,
+    /// How long a call may take, including its response.
+    pub max_call: Duration,
+    pub forwards_identity: bool,
+    nodes: Transport,
     scopes: BTreeSet<String>,
     metadata_url: String,
 }
@@ -56,7 +63,14 @@ impl Upstream {
             let verifier = verifier.map_err(|error| ConfigError(error.to_string()))?;
             Ok::<_, ConfigError>(verifier.environment(config.authrai.environment))
         };
+
+        let own = &config.upstreams[&endpoint.name];
+        let max_call_s = own.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from);
         Ok(Self {
+            max_body: own.max_body_bytes,
+            max_call: Duration::from_secs(max_call_s.into()),
+            forwards_identity: own.forward_identity,
+            nodes: nodes.requests.clone(),
             verifier: verifier(&nodes.requests)?,
             stream_verifier: verifier(&nodes.background)?,
             first_verifier: verifier(&nodes.requests)?,
@@ -75,16 +89,14 @@ impl Upstream {
         })
     }
 
-    /// Returns the request's token. Stock API clients send it the way they would send the
-    /// upstream's own key: after another scheme, such as `token`, or in the upstream's header.
-    pub fn token<'a>(&self, headers: &'a HeaderMap) -> Result<&'a str, Rejection> {
-        let names = [&header::AUTHORIZATION, &self.endpoint.secret_header];
-        let values = names.into_iter().flat_map(|name| headers.get_all(name));
-        let mut tokens = values.map(|value| value.to_str().ok()?.rsplit(' ').next());
-        match tokens.next() {
-            Some(Some(token)) if tokens.all(|other| other == Some(token)) => Ok(token),
-            Some(_) => Err(self.invalid_token("The request must carry exactly one token.")),
-            None => {
+    /// Returns the request's token.
+    pub fn token<'a>(&self, headers: &'a HeaderMap) -> Result<Cow<'a, str>, Rejection> {
+        match token::find(headers, &self.endpoint.secret_header) {
+            Ok(token) => Ok(token),
+            Err(NoToken::Ambiguous) => {
+                Err(self.invalid_token("The request must carry exactly one token."))
+            }
+            Err(NoToken::Missing) => {
                 let detail = "Send an AuthRAI token in the Authorization: Bearer header.";
                 let rejection = Rejection::new(StatusCode::UNAUTHORIZED, "missing_token", detail);
                 Err(self.challenge(rejection, "", self.scopes.iter()))
@@ -108,6 +120,29 @@ impl Upstream {
             true => Ok(Arc::new(caller)),
             false => Err(self.insufficient_scope(&caller, None)),
         }
+    }
+
+    /// Returns forward auth's `X-AuthRAI-*` headers for a caller. Only a node knows what the
+    /// resource may learn about a person.
+    pub async fn identity(&self, caller: &Caller) -> Result<HeaderMap, Rejection> {
+        let target: String = url::form_urlencoded::byte_serialize(self.url.as_bytes()).collect();
+        let environment = json!(caller.environment);
+        let path = format!(
+            "/v1/forward-auth?target={target}&org={}&env={}",
+            caller.organization_id,
+            environment.as_str().unwrap_or_default()
+        );
+
+        let request = Request::new(Method::GET, path).access_token(caller.expose_token());
+        let response = self.nodes.send(request).await.map_err(|error| self.rejection(&error))?;
+        if response.status() != StatusCode::OK {
+            // If the token is to blame, the verification that follows says why.
+            return Err(unavailable());
+        }
+
+        let own =
+            response.headers().iter().filter(|(name, _)| name.as_str().starts_with("x-authrai-"));
+        Ok(own.map(|(name, value)| (name.clone(), value.clone())).collect())
     }
 
     /// Asks for `missing`, or else for every scope. Some hosts request exactly the scopes in the
@@ -186,7 +221,7 @@ impl Upstream {
 pub fn unavailable() -> Rejection {
     let detail =
         "The call has not run, because it cannot be authorized right now. Try again later.";
-    Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "authrai_unavailable", detail)
+    Rejection::new(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, detail)
         .with_header(header::RETRY_AFTER, 1)
 }
 

@@ -6,9 +6,9 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
-use authrai_client::{Caller, Verifier};
+use authrai_client::{Caller, ErrorKind, Verifier};
 use futures_util::future::join_all;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::watch;
 
 use crate::limits;
 
@@ -20,20 +20,38 @@ pub struct Watcher(Mutex<HashMap<String, Weak<Watch>>>);
 pub struct Watch {
     verifier: Verifier,
     caller: Arc<Caller>,
-    /// Canceled once the token is invalid, or no node can confirm that it is valid.
-    pub ended: CancellationToken,
+    status: watch::Sender<Status>,
+}
+
+/// The latest verdict on a watched token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Status {
+    Valid,
+    /// No node responded.
+    Unconfirmed,
+    Expired,
+    /// The token became invalid before it expired.
+    Revoked,
 }
 
 impl Watcher {
+    /// Watches a token that a node has just confirmed.
     pub fn watch(&self, verifier: &Verifier, caller: &Arc<Caller>) -> Arc<Watch> {
         let mut watches = self.watches();
-        let existing = watches.get(&caller.token_id).and_then(Weak::upgrade);
-        existing.filter(|it| !it.ended.is_cancelled()).unwrap_or_else(|| {
-            let (verifier, ended) = (verifier.clone(), CancellationToken::new());
-            let watch = Arc::new(Watch { verifier, caller: Arc::clone(caller), ended });
-            watches.insert(caller.token_id.clone(), Arc::downgrade(&watch));
-            watch
-        })
+        if let Some(watch) = watches.get(&caller.token_id).and_then(Weak::upgrade)
+            && !watch.has_ended()
+        {
+            watch.update(Status::Valid);
+            return watch;
+        }
+
+        let watch = Arc::new(Watch {
+            verifier: verifier.clone(),
+            caller: Arc::clone(caller),
+            status: watch::Sender::new(Status::Valid),
+        });
+        watches.insert(caller.token_id.clone(), Arc::downgrade(&watch));
+        watch
     }
 
     /// Runs forever. A verifier combines each round's concurrent verifications into batches.
@@ -49,7 +67,7 @@ impl Watcher {
     fn in_use(&self) -> Vec<Arc<Watch>> {
         let mut watches = self.watches();
         watches.retain(|_, watch| watch.strong_count() > 0);
-        watches.values().filter_map(Weak::upgrade).collect()
+        watches.values().filter_map(Weak::upgrade).filter(|watch| !watch.has_ended()).collect()
     }
 
     fn watches(&self) -> MutexGuard<'_, HashMap<String, Weak<Watch>>> {
@@ -57,10 +75,40 @@ impl Watcher {
     }
 }
 
+impl Status {
+    fn is_final(self) -> bool {
+        matches!(self, Self::Expired | Self::Revoked)
+    }
+}
+
 impl Watch {
+    /// Resolves once the token is revoked.
+    pub async fn revoked(&self) {
+        let _ = self.status.subscribe().wait_for(|status| *status == Status::Revoked).await;
+    }
+
+    /// Resolves once the token is not known to be valid.
+    pub async fn lapsed(&self) -> Status {
+        let mut changes = self.status.subscribe();
+        let lapsed = changes.wait_for(|status| *status != Status::Valid).await;
+        lapsed.map_or(Status::Revoked, |status| *status)
+    }
+
+    fn has_ended(&self) -> bool {
+        self.status.borrow().is_final()
+    }
+
     async fn recheck(&self) {
-        if self.verifier.authenticate(self.caller.expose_token()).await.is_err() {
-            self.ended.cancel();
-        }
+        self.update(match self.verifier.authenticate(self.caller.expose_token()).await {
+            Ok(_) => Status::Valid,
+            Err(error) if error.kind() != ErrorKind::InvalidToken => Status::Unconfirmed,
+            Err(error) if error.code() == Some("expired") => Status::Expired,
+            Err(_) => Status::Revoked,
+        });
+    }
+
+    fn update(&self, new: Status) {
+        self.status
+            .send_if_modified(|status| !status.is_final() && std::mem::replace(status, new) != new);
     }
 }

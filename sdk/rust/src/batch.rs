@@ -1,6 +1,6 @@
-//! Batches concurrent verifications into one request.
+//! Batches concurrent verifications, or concurrent calls, into one request.
 //!
-//! A batch is closed before it is sent. Each verification therefore reaches the node after it was
+//! A batch is closed before it is sent. Each item therefore reaches the node after it was
 //! started, and reflects every revocation confirmed before then.
 
 use std::{
@@ -23,16 +23,29 @@ use crate::{
     transport::Transport,
 };
 
-const QUESTIONS_MAX: usize = 100;
+const ITEMS_MAX: usize = 100;
 /// Nodes handle bodies over 128 KiB on a slower path.
 const BATCH_MAX_BYTES: usize = 120 << 10;
-/// While this many batches are in flight, the next one keeps growing.
-const REQUESTS_MAX: usize = 4;
+
+/// A route that takes a list of items, and returns one result for each.
+pub(crate) struct Route {
+    path: &'static str,
+    /// The name of the list.
+    field: &'static str,
+    /// While this many batches are in flight, the next one keeps growing.
+    requests_max: usize,
+}
+
+pub(crate) const VERIFICATIONS: Route =
+    Route { path: "/v1/tokens/verify/batch", field: "tokens", requests_max: 4 };
+/// Each batch costs a log entry, so a few large ones are faster than many small ones.
+pub(crate) const CALLS: Route = Route { path: "/v1/calls/batch", field: "calls", requests_max: 2 };
 
 pub(crate) struct Batcher {
+    route: Route,
     transport: Transport,
     timeout: Duration,
-    /// Whether callers retry failed verifications themselves.
+    /// Whether callers retry failed items themselves.
     is_once: bool,
     requests: Semaphore,
     /// The open batch. The sending task owns it, so a canceled caller does not affect the others.
@@ -41,45 +54,45 @@ pub(crate) struct Batcher {
 
 #[derive(Default)]
 struct Batch {
-    /// Each verification's JSON and its reply channel.
-    questions: Vec<(String, oneshot::Sender<Result<Value, Error>>)>,
+    /// Each item's JSON and its reply channel.
+    items: Vec<(String, oneshot::Sender<Result<Value, Error>>)>,
     bytes: usize,
     is_closed: bool,
 }
 
 impl Batch {
-    fn has_room_for(&self, question: &str) -> bool {
+    fn has_room_for(&self, item: &str) -> bool {
         !self.is_closed
-            && self.questions.len() < QUESTIONS_MAX
-            && self.bytes + question.len() <= BATCH_MAX_BYTES
+            && self.items.len() < ITEMS_MAX
+            && self.bytes + item.len() <= BATCH_MAX_BYTES
     }
 }
 
 impl Batcher {
-    pub fn new(transport: Transport, timeout: Duration, is_once: bool) -> Arc<Self> {
-        let requests = Semaphore::new(REQUESTS_MAX);
-        Arc::new(Self { transport, timeout, is_once, requests, newest: Mutex::default() })
+    pub fn new(route: Route, transport: Transport, timeout: Duration, is_once: bool) -> Arc<Self> {
+        let requests = Semaphore::new(route.requests_max);
+        Arc::new(Self { route, transport, timeout, is_once, requests, newest: Mutex::default() })
     }
 
-    /// Returns the verdict for `question`, which must be well-formed, since a node rejects a batch
+    /// Returns the result for `item`, which must be well-formed, since a node rejects a batch
     /// as a whole.
-    pub async fn ask(self: &Arc<Self>, question: &Value) -> Result<Value, Error> {
-        let (caller, verdict) = oneshot::channel();
-        self.add(question.to_string(), caller);
-        verdict.await.map_err(|_| Error::unavailable("the runtime is shutting down"))?
+    pub async fn ask(self: &Arc<Self>, item: String) -> Result<Value, Error> {
+        let (caller, result) = oneshot::channel();
+        self.add(item, caller);
+        result.await.map_err(|_| Error::unavailable("the runtime is shutting down"))?
     }
 
-    fn add(self: &Arc<Self>, question: String, caller: oneshot::Sender<Result<Value, Error>>) {
+    fn add(self: &Arc<Self>, item: String, caller: oneshot::Sender<Result<Value, Error>>) {
         let mut newest = lock(&self.newest);
         if let Some(batch) = newest.upgrade()
             && let mut batch = lock(&batch)
-            && batch.has_room_for(&question)
+            && batch.has_room_for(&item)
         {
-            batch.bytes += question.len();
-            return batch.questions.push((question, caller));
+            batch.bytes += item.len();
+            return batch.items.push((item, caller));
         }
-        let bytes = question.len();
-        let batch = Batch { questions: vec![(question, caller)], bytes, is_closed: false };
+        let bytes = item.len();
+        let batch = Batch { items: vec![(item, caller)], bytes, is_closed: false };
         let batch = Arc::new(Mutex::new(batch));
         *newest = Arc::downgrade(&batch);
         tokio::spawn(with_traceparent(trace::current(), self.clone().run(batch, Instant::now())));
@@ -91,30 +104,30 @@ impl Batcher {
         // Let callers that are ready to run join the batch.
         tokio::task::yield_now().await;
         let closed = Batch { is_closed: true, ..Batch::default() };
-        let Batch { questions, .. } = std::mem::replace(&mut *lock(&batch), closed);
-        let waiting = questions.into_iter().filter(|(_, caller)| !caller.is_closed());
-        let (questions, callers): (Vec<_>, Vec<_>) = waiting.unzip();
+        let Batch { items, .. } = std::mem::replace(&mut *lock(&batch), closed);
+        let waiting = items.into_iter().filter(|(_, caller)| !caller.is_closed());
+        let (items, callers): (Vec<_>, Vec<_>) = waiting.unzip();
         if callers.is_empty() {
             return;
         }
-        let mut verdicts = self.send(&questions, opened).await;
+        let mut results = self.send(&items, opened).await;
         for (at, caller) in callers.into_iter().enumerate() {
-            let verdict = verdicts.as_mut().map(|verdicts| verdicts[at].take());
-            let _ = caller.send(verdict.map_err(|error| error.clone()));
+            let result = results.as_mut().map(|results| results[at].take());
+            let _ = caller.send(result.map_err(|error| error.clone()));
         }
     }
 
-    /// Returns exactly one verdict per verification.
-    async fn send(&self, questions: &[String], opened: Instant) -> Result<Vec<Value>, Error> {
+    /// Returns exactly one result per item.
+    async fn send(&self, items: &[String], opened: Instant) -> Result<Vec<Value>, Error> {
         let request = Request {
-            json: Some(format!(r#"{{"tokens":[{}]}}"#, questions.join(",")).into()),
+            json: Some(format!(r#"{{"{}":[{}]}}"#, self.route.field, items.join(",")).into()),
             timeout: Some(self.timeout.saturating_sub(opened.elapsed())),
             is_once: self.is_once,
-            ..Request::new(Method::POST, "/v1/tokens/verify/batch")
+            ..Request::new(Method::POST, self.route.path)
         };
         match self.transport.call(request).await?.get_mut("results").map(Value::take) {
-            Some(Value::Array(verdicts)) if verdicts.len() == questions.len() => Ok(verdicts),
-            _ => Err(Error::unexpected("one verdict per token")),
+            Some(Value::Array(results)) if results.len() == items.len() => Ok(results),
+            _ => Err(Error::unexpected("one result per item")),
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use serde::Deserialize;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, value::RawValue};
 
 use crate::caller::Caller;
 
@@ -12,15 +12,27 @@ use crate::caller::Caller;
 #[must_use]
 pub struct Call<'a> {
     pub(crate) tool: &'a str,
-    pub(crate) arguments: &'a Value,
+    pub(crate) arguments: Arguments<'a>,
     pub(crate) call_id: Option<&'a str>,
     pub(crate) approval_id: Option<&'a str>,
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Arguments<'a> {
+    Parsed(&'a Value),
+    Raw(&'a RawValue),
 }
 
 impl<'a> Call<'a> {
     /// Describes a call. `arguments` is a JSON object, exactly as the tool will receive it.
     pub fn new(tool: &'a str, arguments: &'a Value) -> Self {
-        Self { tool, arguments, call_id: None, approval_id: None }
+        Self { tool, arguments: Arguments::Parsed(arguments), call_id: None, approval_id: None }
+    }
+
+    /// Like [`Call::new`], but keeps the order of members and the digits of every number.
+    pub fn raw(tool: &'a str, arguments: &'a RawValue) -> Self {
+        Self { tool, arguments: Arguments::Raw(arguments), call_id: None, approval_id: None }
     }
 
     /// Distinguishes calls with equal arguments, so that each needs its own approval.
@@ -95,8 +107,8 @@ pub struct HeldCall {
     pub status: ApprovalStatus,
     /// The tool's name.
     pub tool: String,
-    /// The arguments that the reviewer sees.
-    pub arguments: Value,
+    /// The arguments that the reviewer sees, for [`Call::raw`].
+    pub arguments: Box<RawValue>,
     /// The call's [`Call::call_id`], if it had one.
     pub call_id: Option<String>,
     /// The reviewer's reason for denying the call.

@@ -191,7 +191,7 @@ async fn ask_github(
     let request = transport.client_for(&url).get(url).bearer_auth(token.expose_secret());
     let response = transport.execute(built(request)?).await?;
     let status = response.status();
-    let body = json_of(response).await.unwrap_or_default();
+    let body: serde_json::Value = json_of(response).await.unwrap_or_default();
     body["value"].as_str().map(str::to_owned).ok_or_else(|| {
         Error::unavailable(format!("GitHub returned {status} without a token for this job"))
     })

@@ -8,6 +8,7 @@ mod batch;
 mod cache;
 mod call;
 mod caller;
+mod decider;
 mod error;
 mod http_clients;
 mod identity;

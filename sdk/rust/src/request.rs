@@ -17,6 +17,8 @@ pub struct Request {
     /// The serialized JSON body, which may contain a token.
     pub(crate) json: Option<SecretString>,
     pub(crate) timeout: Option<Duration>,
+    /// The least time that each attempt gets, within the timeout.
+    pub(crate) patience: Duration,
     pub(crate) is_once: bool,
     pub(crate) is_stream: bool,
 }
@@ -32,6 +34,7 @@ impl Request {
             access_token: None,
             json: None,
             timeout: None,
+            patience: Duration::ZERO,
             is_once: false,
             is_stream: false,
         }

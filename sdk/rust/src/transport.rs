@@ -14,6 +14,7 @@ use std::{
 use http::{HeaderMap, Method, header};
 use reqwest::{Client, RequestBuilder, Response};
 use secrecy::ExposeSecret;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use url::Url;
@@ -240,7 +241,8 @@ impl Transport {
             let Ok(prepared) = timeout_at(deadline, prepare(&nodes[turn.node])).await else {
                 break;
             };
-            let patience = if request.is_once { timeout } else { turn.patience };
+            let patience =
+                if request.is_once { timeout } else { turn.patience.max(request.patience) };
             let end = deadline.min(Instant::now() + patience);
             let (result, setback) = self.attempt(request, built(prepared?)?, end).await;
             let next = (turn.node + usize::from(setback.is_some())) % nodes.len();
@@ -354,13 +356,13 @@ async fn read(response: &mut Response) -> Result<Vec<u8>, Error> {
 }
 
 /// Returns a successful response's JSON, or converts an error response.
-pub(crate) async fn json_of(mut response: Response) -> Result<Value, Error> {
+pub(crate) async fn json_of<T: DeserializeOwned>(mut response: Response) -> Result<T, Error> {
     let body = read(&mut response).await?;
-    let json = if body.is_empty() { Ok(Value::Null) } else { serde_json::from_slice(&body) };
-    match response.status() {
-        status if status.is_success() => json.map_err(|_| Error::unexpected("JSON")),
-        status => {
-            Err(Error::refusal(status, retry_after(response.headers()), &json.unwrap_or_default()))
-        }
+    if !response.status().is_success() {
+        let problem = serde_json::from_slice(&body).unwrap_or_default();
+        return Err(Error::refusal(response.status(), retry_after(response.headers()), &problem));
     }
+
+    let json = if body.is_empty() { b"null" } else { body.as_slice() };
+    serde_json::from_slice(json).map_err(|_| Error::unexpected("JSON"))
 }

@@ -3,22 +3,22 @@
 use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use http::Method;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{
-    batch::Batcher,
-    call::{Call, Decision, HeldCall},
+    batch::{Batcher, VERIFICATIONS},
+    call::{Arguments, Call, Decision, HeldCall},
     caller::{Caller, Environment},
+    decider::Decider,
     error::Error,
     request::Request,
     system::{unique_id, variable},
     token::is_well_formed,
-    transport::{Options, Transport},
+    transport::{Options, Transport, json_of},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Nodes remember an admitted attempt for a minute. A later retry would be charged again.
-const DECIDE_TIMEOUT_MAX: Duration = Duration::from_secs(45);
 const STALENESS_MAX_S: u64 = 3_600;
 const SERVICE_MAX_CHARS: usize = 200;
 const SCOPES_MAX: usize = 64;
@@ -33,11 +33,28 @@ const SCOPE_MAX_BYTES: usize = 128;
 pub struct Verifier {
     transport: Transport,
     batcher: Arc<Batcher>,
+    decider: Arc<Decider>,
     timeout: Duration,
     service: Arc<str>,
     organization: Arc<str>,
     environment: Environment,
     max_staleness_s: Option<u64>,
+}
+
+/// The body of `POST /v1/calls`.
+#[derive(Serialize)]
+struct CallBody<'a> {
+    tool: &'a str,
+    arguments: Arguments<'a>,
+    attempt_id: String,
+    required_scope: BTreeSet<&'a str>,
+    target_service: &'a str,
+    organization_id: &'a str,
+    environment: Environment,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    call_id: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approval_id: Option<&'a str>,
 }
 
 impl Verifier {
@@ -65,7 +82,8 @@ impl Verifier {
         }
         let timeout = transport.options().timeout.unwrap_or(TIMEOUT);
         Ok(Self {
-            batcher: Batcher::new(transport.clone(), timeout, false),
+            batcher: Batcher::new(VERIFICATIONS, transport.clone(), timeout, false),
+            decider: Arc::new(Decider::new(transport.clone())),
             transport,
             timeout,
             service: service.into(),
@@ -96,7 +114,7 @@ impl Verifier {
     pub fn max_staleness(self, staleness: Duration) -> Self {
         Self {
             max_staleness_s: Some(staleness.as_secs().min(STALENESS_MAX_S)),
-            batcher: Batcher::new(self.transport.clone(), self.timeout / 5, true),
+            batcher: Batcher::new(VERIFICATIONS, self.transport.clone(), self.timeout / 5, true),
             ..self
         }
     }
@@ -124,7 +142,7 @@ impl Verifier {
 
     async fn ask(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Caller, Error> {
         let question = self.question(token, scopes)?;
-        let verdict = match self.batcher.ask(&question).await {
+        let verdict = match self.batcher.ask(question.to_string()).await {
             // A stale node fails the whole batch if any token in it is newer than the node's state.
             Err(_) if self.max_staleness_s.is_some() => {
                 let alone = Request::post("/v1/tokens/verify", &question);
@@ -166,7 +184,7 @@ impl Verifier {
     /// `scope` lists the space-separated scopes that the call needs. It may be empty if the resource
     /// lists the tool with its scope. If a response is lost, the request is retried as the same
     /// attempt, so the call is charged once. A decision is never stale, even with
-    /// [`Verifier::max_staleness`].
+    /// [`Verifier::max_staleness`]. Concurrent decisions share a request.
     ///
     /// # Errors
     /// As [`Verifier::verify`], or of kind `InvalidRequest` if the node rejects the tool's name or
@@ -183,19 +201,21 @@ impl Verifier {
         if !is_well_formed(token) {
             return Err(Error::verdict("malformed"));
         }
-        let mut body = json!({
-            "tool": call.tool, "arguments": call.arguments, "attempt_id": unique_id(),
-            "required_scope": scopes, "target_service": &*self.service,
-            "organization_id": &*self.organization, "environment": self.environment,
-        });
-        for (name, id) in [("call_id", call.call_id), ("approval_id", call.approval_id)] {
-            if let Some(id) = id {
-                body[name] = id.into();
-            }
-        }
-        let timeout = self.transport.timeout().min(DECIDE_TIMEOUT_MAX);
-        let request = Request::post("/v1/calls", &body).access_token(token).timeout(timeout);
-        self.decision(token, self.transport.call(request).await?)
+
+        let body = CallBody {
+            tool: call.tool,
+            arguments: call.arguments,
+            attempt_id: unique_id(),
+            required_scope: scopes,
+            target_service: &self.service,
+            organization_id: &self.organization,
+            environment: self.environment,
+            call_id: call.call_id,
+            approval_id: call.approval_id,
+        };
+        let body = serde_json::to_string(&body)
+            .map_err(|error| Error::configuration("the arguments are not JSON").caused_by(error))?;
+        self.decision(token, self.decider.decide(token, body).await?)
     }
 
     /// Returns the call that awaits or has this approval, or `None` if the holder of `token` has no
@@ -216,9 +236,11 @@ impl Verifier {
             return Ok(None);
         }
         let request = Request::new(Method::GET, format!("/v1/calls/{approval_id}"));
-        match self.transport.call(request.access_token(token).timeout(self.timeout)).await {
+        let response =
+            self.transport.send(request.access_token(token).timeout(self.timeout)).await?;
+        match json_of(response).await {
             Err(error) if error.code() == Some("not_found") => Ok(None),
-            held => serde_json::from_value(held?).map_err(|_| Error::unexpected("a held call")),
+            held => held.map(Some),
         }
     }
 

@@ -9,7 +9,7 @@ use authrai_cli::{
         items,
     },
 };
-use authrai_gateway::config::Config;
+use authrai_gateway::{config::Config, mcp::Pins};
 use authrai_sys::untrusted::{self, quoted};
 use authrai_token::target;
 use serde_json::Value;
@@ -33,12 +33,21 @@ impl FileKind {
             return Self::Gateway;
         }
 
-        let has_tools_name = path.to_string_lossy().ends_with(".tools.yaml");
-        if has_tools_name && has_any_key(documents, &["tools", "definitions", "operations"]) {
+        if has_tools_name(path) && has_any_key(documents, &["tools", "definitions", "operations"]) {
             return Self::Tools;
         }
         Self::Configuration
     }
+}
+
+/// Returns whether a file has pinned definitions, whose integers may be too large for a `Value`.
+pub fn has_pins(source: &Source) -> bool {
+    has_tools_name(&source.path)
+        && Pins::parse(&source.text, &source.path).is_ok_and(|pins| !pins.definitions.is_empty())
+}
+
+fn has_tools_name(path: &Path) -> bool {
+    path.to_string_lossy().ends_with(".tools.yaml")
 }
 
 fn has_any_key(documents: &[Value], keys: &[&str]) -> bool {

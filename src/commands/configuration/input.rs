@@ -31,6 +31,11 @@ impl Input {
         let mut gateway_files = Vec::new();
         let mut tools_files = Vec::new();
         for source in Source::read_all(flags)? {
+            if gateways::has_pins(&source) {
+                tools_files.push(source.path);
+                continue;
+            }
+
             let documents = source.documents()?;
             match FileKind::of(&source.path, &documents) {
                 FileKind::Configuration => files.add(source, documents)?,

@@ -28,8 +28,10 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
+    caveats::Caveats,
     config_text::{self, ConfigFlag, apply_command, invalid},
     draft::{self, Draft},
+    header_flags::HeaderFlags,
     pin::{self, read_if_present},
     resource::{self, Upstream},
     update::Update,
@@ -61,6 +63,8 @@ pub struct Add {
     /// The word before the key [default: Bearer in Authorization, otherwise none]
     #[arg(long, value_name = "WORD")]
     secret_scheme: Option<String>,
+    #[command(flatten)]
+    headers: HeaderFlags,
     /// Also trust the certificates in this PEM file for the upstream
     #[arg(long, value_name = "FILE")]
     upstream_ca_file: Option<PathBuf>,
@@ -197,6 +201,15 @@ impl Add {
     /// Returns the configuration file's text with this upstream.
     fn edit(&self, text: &str, default_scope: &[String]) -> Result<String, Failure> {
         let mut keys = self.connection_keys();
+        let headers = self.headers.parse(self.secret_header.as_deref())?;
+        if !headers.is_empty() {
+            let members: Vec<_> = headers
+                .iter()
+                .map(|(name, value)| format!("{}: {}", scalar(name), scalar(value)))
+                .collect();
+            keys.push(("headers", format!("{{{}}}", members.join(", "))));
+        }
+
         if self.allow_everyone {
             keys.push(("allowed_people", "everyone".to_owned()));
         } else if !self.allow_group.is_empty() {
@@ -243,20 +256,41 @@ impl Add {
                 output::note(&format!("warning: {warning}"));
             }
             old.clone().unwrap_or_else(|| Operations::example(name))
-        } else if let Some(text) = &old {
-            let pins = Pins::parse(text, &path).map_err(invalid)?;
-            let update = Update::new(name, &pins, pin::fetch(config, name).await?);
-            if update.is_empty() { text.clone() } else { update.pins.to_yaml() }
         } else {
-            pin::fetch(config, name).await?.to_yaml()
+            self.pinned_tools(config, old.as_deref()).await?
         };
 
-        if self.upstream_url.contains('?') {
-            output::note(
-                "warning: the URL's query is written to the file. Do not commit a key in it",
-            );
-        }
+        Caveats { config, name }.of_url();
         Ok(Draft { path, old, new })
+    }
+
+    /// Returns the text of an MCP server's tools file, given that of an `existing` one.
+    async fn pinned_tools(
+        &self,
+        config: &Config,
+        existing: Option<&str>,
+    ) -> Result<String, Failure> {
+        let name = &self.name;
+        let old = match existing {
+            Some(text) => Pins::parse(text, &config.tools_file(name)).map_err(invalid)?,
+            None => Pins::default(),
+        };
+
+        let (offered, capabilities) = pin::fetch(config, name).await?;
+        let (text, pins) = match existing {
+            Some(text) => {
+                let update = Update::new(name, &old, offered);
+                let is_current = update.is_empty() && old.definitions == update.pins.definitions;
+                let text = if is_current { text.to_owned() } else { update.pins.to_yaml() };
+                (text, update.pins)
+            }
+            None => (offered.to_yaml(), offered),
+        };
+
+        let caveats = Caveats { config, name };
+        caveats.of_tools(&old, &pins);
+        caveats.of_features(&capabilities, &pins);
+        Ok(text)
     }
 
     /// Some MCP hosts request no scope. Their users still see each one when they consent.

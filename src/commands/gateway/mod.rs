@@ -1,8 +1,10 @@
 //! `authrai gateway`: adds upstreams, pins their tools, and runs the gateway.
 
 mod add;
+mod caveats;
 mod config_text;
 mod draft;
+mod header_flags;
 mod pin;
 pub mod resource;
 mod run;

@@ -13,9 +13,11 @@ use authrai_gateway::{
     mcp::{Offer, Pins},
 };
 use clap::Args;
+use serde_json::Value;
 use similar::TextDiff;
 
 use super::{
+    caveats::Caveats,
     config_text::{ConfigFlag, FILE_MODE, apply_command, invalid},
     resource::Upstream,
     update::{ChangeKind, Update},
@@ -55,6 +57,9 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
             ProtocolName::Mcp => pin_server(&config, name, pin.check).await,
             ProtocolName::Http => pin_operations(&config, name, pin.check),
         };
+        if !pin.check {
+            Caveats { config: &config, name }.of_url();
+        }
         if let Err(failure) = pinned {
             exits.push(failure.exit);
             messages.push(format!("{name}: {}", failure.message));
@@ -76,15 +81,17 @@ pub fn read_if_present(path: &Path) -> Result<Option<String>, Failure> {
     }
 }
 
-/// Returns the pins for what the MCP server `name` offers now, and warns about rejected tools.
-pub async fn fetch(config: &Config, name: &str) -> Result<Pins, Failure> {
+/// Returns the pins for what the MCP server `name` offers now, and its capabilities. Warns about
+/// rejected tools.
+pub async fn fetch(config: &Config, name: &str) -> Result<(Pins, Value), Failure> {
     let offer = Offer::fetch(config, name).await.map_err(invalid)?;
+    let capabilities = offer.capabilities.clone();
 
     let (pins, warnings) = Pins::propose(name, offer);
     for warning in warnings {
         output::note(&format!("warning: {name}: {warning}"));
     }
-    Ok(pins)
+    Ok((pins, capabilities))
 }
 
 async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), Failure> {
@@ -95,16 +102,53 @@ async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), F
         None => Pins::default(),
     };
 
-    let update = Update::new(name, &old, fetch(config, name).await?);
-    if let Some(text) = file.filter(|_| update.is_empty()) {
-        return report_current(config, name, text);
-    }
+    let (offered, capabilities) = fetch(config, name).await?;
+    let update = Update::new(name, &old, offered);
+    let outcome = match file.filter(|_| update.is_empty()) {
+        // Some servers shuffle their output on each start, which must not fail a check.
+        Some(text) if is_check || old.definitions == update.pins.definitions => {
+            report_current(config, name, text)
+        }
+        Some(_) => pin_order(config, name, &update.pins),
+        None => pin_changes(config, name, &old, &update, is_check),
+    };
 
+    let caveats = Caveats { config, name };
+    caveats.of_tools(&old, &update.pins);
+    if !is_check {
+        caveats.of_features(&capabilities, &update.pins);
+    }
+    outcome
+}
+
+/// Writes pins that differ from their file only in order, or in how numbers are written.
+fn pin_order(config: &Config, name: &str, pins: &Pins) -> Result<(), Failure> {
+    let path = config.tools_file(name);
+    let new = pins.to_yaml();
+    Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
+
+    output::replace(&path, FILE_MODE, new.as_bytes())?;
+    print(&format!(
+        "{name}: no tool has changed, but {} now follows the server's order and notation. Reload \
+         the gateway with SIGHUP.\n",
+        path.display()
+    ))
+}
+
+/// Shows an update, and writes it unless `is_check`.
+fn pin_changes(
+    config: &Config,
+    name: &str,
+    old: &Pins,
+    update: &Update,
+    is_check: bool,
+) -> Result<(), Failure> {
+    let path = config.tools_file(name);
     let new = update.pins.to_yaml();
     Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
 
     let shown = path.display().to_string();
-    let old = old.to_yaml();
+    let old = update.baseline(old).to_yaml();
     let diff = TextDiff::from_lines(&old, &new).unified_diff().header(&shown, name).to_string();
     print(&format!("{name}: {}.\n\n{diff}\n", update.summary()))?;
     if is_check {
@@ -114,7 +158,7 @@ async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), F
     output::replace(&path, FILE_MODE, new.as_bytes())?;
     print(&format!(
         "{}Review {shown}. Then run `{}`, and reload the gateway with SIGHUP.\n",
-        describe(&update, &shown),
+        describe(update, &shown),
         apply_command(config)
     ))
 }

@@ -6,7 +6,7 @@ use authrai_cli::remote::configuration::{Files, Source};
 use authrai_gateway::{
     ToolSettings,
     config::Config,
-    mcp::{Offer, Pins},
+    mcp::{Definition, Offer, Pins},
 };
 use serde_json::{Value, json};
 
@@ -25,7 +25,8 @@ fn tool(name: &str, is_read_only: bool) -> Value {
 }
 
 fn offered(tools: Vec<Value>) -> Pins {
-    let (pins, warnings) = Pins::propose("up", Offer { instructions: None, tools });
+    let tools = tools.into_iter().map(Definition::from).collect();
+    let (pins, warnings) = Pins::propose("up", Offer { tools, ..Offer::default() });
     assert_eq!(warnings, [""; 0]);
     pins
 }

@@ -8,7 +8,7 @@ use authrai_cli::{
 };
 use authrai_gateway::{
     config::UpstreamConfig,
-    mcp::{Offer, escape_invisible, proposed_scope, scalar, title_of},
+    mcp::{Definition, Offer, escape_invisible, proposed_scope, scalar, title_of},
 };
 use authrai_sys::untrusted;
 use authrai_token::{call::check_tool_name, scope};
@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use super::{
     config_text::invalid,
+    header_flags::HeaderFlags,
     resource::{reduced_schema, storable_title},
 };
 
@@ -47,6 +48,8 @@ struct Tools {
     /// The word before the secret [default: Bearer in Authorization, otherwise none]
     #[arg(long, value_name = "WORD")]
     secret_scheme: Option<String>,
+    #[command(flatten)]
+    headers: HeaderFlags,
     /// Also trust the certificates in this PEM file for the server
     #[arg(long, value_name = "FILE")]
     upstream_ca_file: Option<PathBuf>,
@@ -71,6 +74,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
 
     let server = UpstreamConfig {
         url: tools.server_url,
+        headers: tools.headers.parse(tools.secret_header.as_deref())?,
         secret_env: tools.secret_env,
         secret_file: tools.secret_file,
         secret_header: tools.secret_header,
@@ -82,17 +86,17 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     print(&to_yaml(prefix, &offer.tools))
 }
 
-fn to_yaml(prefix: &str, definitions: &[Value]) -> String {
+fn to_yaml(prefix: &str, definitions: &[Definition]) -> String {
     let mut names = BTreeSet::new();
     let mut entries = String::new();
     for definition in definitions {
-        let name = definition["name"].as_str().unwrap_or_default();
+        let name = definition.name();
         if let Err(rule) = check_tool_name(name) {
             warn_skipped(name, &format!("its name {rule}"));
         } else if !names.insert(name) {
             warn_skipped(name, "another tool has the same name");
         } else {
-            entries += &entry(prefix, name, definition);
+            entries += &entry(prefix, name, definition.value());
         }
     }
 

@@ -179,6 +179,10 @@ class Client:
         """Calls a tool, and returns the response."""
         return self.request("tools/call", {"name": tool, "arguments": arguments or {}}, **options)
 
+    def resume(self, approval):
+        """Calls `authrai_resume`, and returns the response."""
+        return self.call("authrai_resume", {"approval_id": approval})
+
 
 def events(response):
     """Yields each JSON message of an event stream as it arrives."""

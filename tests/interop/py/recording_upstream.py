@@ -65,9 +65,9 @@ class Request(BaseHTTPRequestHandler):
     def event(self, message):
         self.chunk(f"event: message\ndata: {json.dumps(message)}\n\n".encode())
 
-    def hang(self):
+    def hang(self, timeout=TIMEOUT_S):
         """Sends nothing more, and returns whether the gateway then closed the connection."""
-        return bool(select.select([self.connection], [], [], TIMEOUT_S)[0])
+        return bool(select.select([self.connection], [], [], timeout)[0])
 
 
 class RecordingUpstream(ThreadingHTTPServer):
@@ -103,6 +103,10 @@ class RecordingUpstream(ThreadingHTTPServer):
         except queue.Empty:
             handler = self.handler
         handler(request)
+
+    def methods(self):
+        """Returns the JSON-RPC method of each request so far, or else its HTTP method."""
+        return [request.json.get("method", request.command) for request in self.requests]
 
     def calls(self):
         """Returns the tool and arguments of each `tools/call` so far."""

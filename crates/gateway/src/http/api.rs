@@ -2,62 +2,52 @@
 
 use std::collections::BTreeMap;
 
-use authrai_client::{Call, Decision};
+use authrai_client::Decision;
 use axum::{
-    body::Body,
     extract::Request,
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
     response::Response,
 };
-use futures_util::{StreamExt, stream};
 use serde_json::{Map, Value};
 use url::Url;
 
 use super::{
+    headers::HeaderPolicy,
+    idempotency,
     links::Links,
-    operations::{Operation, Operations},
-    target::Target,
+    operation::{Matched, Operation, Prepared},
+    operations::Operations,
+    pairs::{self, Pair, root_of},
+    target::{Target, split_slashes},
 };
 use crate::{
+    config::{Config, ConfigError, parse_yaml},
     declared::{DeclaredTool, ToolsFileError},
     endpoint::Outgoing,
     exchange::Exchange,
+    limits,
+    outcome::ToolName,
     rejection::{Rejection, quote},
     reply::Reply,
 };
 
-/// The request headers that are forwarded. Rules cannot see headers, so these only select a
-/// representation or add a precondition.
-const FORWARDED: [HeaderName; 7] = [
-    header::ACCEPT,
-    header::IF_MATCH,
-    header::IF_NONE_MATCH,
-    header::IF_MODIFIED_SINCE,
-    header::IF_UNMODIFIED_SINCE,
-    header::IF_RANGE,
-    header::RANGE,
-];
-
-/// The response headers that are relayed, besides those for rate limits.
-const RELAYED: [&str; 7] = [
-    "accept-ranges",
-    "content-disposition",
-    "content-language",
-    "content-range",
-    "etag",
-    "last-modified",
-    "x-request-id",
-];
-
 /// How many dots in a path's last segment are tried as the start of an extension.
 const DOTS_MAX: usize = 8;
+
+/// An operation, and the values of its path variables.
+type Found<'a> = (&'a Operation, Map<String, Value>);
 
 /// An HTTP upstream's operations, most specific first.
 pub struct Api(Vec<Operation>);
 
 impl Api {
-    pub(crate) fn new(file: Operations) -> Result<Self, ToolsFileError> {
-        file.compile().map(Self)
+    /// Compiles `text`, the tools file of the upstream `name`.
+    pub(crate) fn new(config: &Config, name: &str, text: &str) -> Result<Self, ToolsFileError> {
+        let headers = HeaderPolicy::new(&config.upstreams[name]).map_err(|why| {
+            ConfigError::at(config.path.display(), format!("upstreams.{name}.{why}"))
+        })?;
+        let file: Operations = parse_yaml(text, &config.tools_file(name))?;
+        file.compile(&headers).map(Self)
     }
 
     pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
@@ -81,98 +71,217 @@ impl Api {
     ) -> Result<Response, Rejection> {
         let (parts, body) = request.into_parts();
         let path = parts.uri.path().strip_prefix(&exchange.upstream.path).unwrap_or_default();
-        let target = Target::parse(path, parts.uri.query().unwrap_or_default());
-        let target = target.map_err(Rejection::bad_request)?;
-        let (operation, values) = self
-            .find(&parts.method, &target)
-            .ok_or_else(|| unlisted(&exchange.upstream.endpoint.name, &parts.method, path))?;
+        let query = parts.uri.query().unwrap_or_default();
+        exchange.is_long = query.len() > limits::SHORT_BODY_MAX_BYTES;
+        exchange.report.facts().tool = Some(ToolName::Unlisted(String::new()));
+
+        let target = Target::parse(path, query).map_err(Rejection::bad_request)?;
+        let Some((operation, values)) = self.find(&parts.method, &target.segments)? else {
+            return Err(unlisted(&exchange.upstream.endpoint.name, &parts.method, path));
+        };
+        exchange.report.facts().tool = Some(ToolName::Listed(operation.name.clone()));
+        if operation.settings.hidden {
+            let rejection = unlisted(&exchange.upstream.endpoint.name, &parts.method, path);
+            return Err(exchange.refuse(&operation.name, rejection).await);
+        }
         exchange.require(&operation.settings.scope)?;
-        let body = exchange.read_json(&parts.headers, body).await?;
-        let arguments = exchange.validate(|| operation.arguments(&values, &target, body)).await?;
-        let call = Call::new(&operation.name, &arguments);
-        admit(exchange.decide(&operation.name, &operation.settings.scope, call).await?)?;
 
-        let url =
-            url_of(&exchange.upstream.endpoint.url, &operation.template.render(&values), &target);
-        let json = arguments.get("body").map(Value::to_string);
-        drop(arguments);
-        let (method, headers) = (operation.method.clone(), forwarded(&parts.headers));
-        let reply = exchange.forward(Outgoing { method, url: url.clone(), headers, json }).await?;
-        self.relay(reply, &url).await
-    }
-
-    /// Returns the operation for a request, with the values of its path variables.
-    ///
-    /// An upstream may ignore case and file extensions. So if `/users/admin` is an operation,
-    /// `/users/ADMIN` and `/users/admin.json` must not match `/users/{id}`. They match nothing.
-    fn find(&self, method: &Method, target: &Target) -> Option<(&Operation, Map<String, Value>)> {
-        let fold = |it: &String| it.to_uppercase().to_lowercase();
-        let folded = Vec::from_iter(target.segments.iter().map(fold));
-        let (last, parents) = folded.split_last()?;
-        let dots = last.match_indices('.').map(|(at, _)| at).filter(|at| *at > 0).take(DOTS_MAX);
-        let ends = dots.chain([last.len()]);
-        let paths = Vec::from_iter(ends.map(|end| [parents, &[last[..end].to_owned()]].concat()));
-        let matches = |it: &&Operation| {
-            it.method == method && paths.iter().any(|path| it.lowercase.capture(path).is_some())
+        let base = &exchange.upstream.endpoint.url;
+        let url = url_of(base, &operation.template.render(&values), &target.query)?;
+        let received =
+            exchange.read(body, operation.max_body.unwrap_or(exchange.upstream.max_body)).await?;
+        let matched = Matched {
+            path: &values,
+            query: &target.query,
+            headers: &parts.headers,
+            body: &received,
+            token: exchange.caller.expose_token(),
         };
-        // A hidden operation keeps its route, so that its requests cannot reach a broader one.
-        let operation = self.0.iter().find(matches).filter(|found| !found.settings.hidden)?;
-        Some((operation, operation.template.capture(&target.segments)?))
-    }
+        let prepared = exchange.validate(|| operation.prepare(&matched)).await?;
+        // Escapes can make a form or text several times as long.
+        let longest =
+            prepared.arguments.json().len().max(prepared.body.as_ref().map_or(0, String::len));
+        exchange.charge(longest.saturating_sub(received.len()))?;
+        drop(received);
 
-    async fn relay(&self, mut reply: Reply, requested: &Url) -> Result<Response, Rejection> {
-        let length = reply.headers().get(header::CONTENT_LENGTH).map(HeaderValue::as_bytes);
-        let has_length = length.is_some_and(|it| it.iter().all(u8::is_ascii_digit))
-            && !reply.headers().contains_key(header::TRANSFER_ENCODING);
-        let mut response = reply.head(|name| {
-            RELAYED.contains(&name.as_str())
-                || name.as_str().trim_start_matches("x-").starts_with("ratelimit")
-                || (name == header::CONTENT_LENGTH && has_length)
-        });
-        response.headers_mut().extend(self.links(&reply, requested));
-        // The start is masked as a whole, in case the secret spans two of its chunks.
-        let start = match reply.is_short() || !reply.status().is_success() {
-            true => Some(Ok(reply.start().await?)),
-            false => None,
-        };
-        *response.body_mut() = Body::from_stream(stream::iter(start).chain(reply.into_chunks()));
+        let mut response = self.call(exchange, operation, url, prepared).await?;
+        idempotency::restore(&parts.headers, response.headers_mut());
         Ok(response)
     }
 
-    /// Returns the rewritten `Location` and `Link` headers.
-    fn links(&self, reply: &Reply, requested: &Url) -> Vec<(HeaderName, HeaderValue)> {
+    /// Has a valid request decided, forwards it, and relays the response.
+    async fn call(
+        &self,
+        mut exchange: Exchange,
+        operation: &Operation,
+        url: Url,
+        prepared: Prepared,
+    ) -> Result<Response, Rejection> {
+        let Prepared { arguments, mut headers, body, has_stray_token } = prepared;
+        idempotency::scope_to(&exchange.caller, &mut headers);
+        headers.extend(exchange.identity().await?);
+
+        let call = arguments.call(&operation.name);
+        admit(exchange.decide(&operation.name, &operation.settings.scope, call).await?)?;
+        drop(arguments);
+
+        let method = operation.method.clone();
+        let reply = exchange.forward(Outgoing { method, url: url.clone(), headers, body }).await?;
+        let mut response = reply.head();
+        response.headers_mut().extend(self.links(&reply, &url, has_stray_token)?);
+        response
+            .headers_mut()
+            .extend(length_of(&reply).map(|length| (header::CONTENT_LENGTH, length)));
+        *response.body_mut() = reply.into_body().await?;
+        Ok(response)
+    }
+
+    /// Returns the operation for a request, with the values of its path variables. A hidden one
+    /// keeps its route, so that its requests cannot reach a broader one.
+    fn find(&self, method: &Method, segments: &[String]) -> Result<Option<Found<'_>>, Rejection> {
+        let Some(operation) = self.best_match(method, segments) else { return Ok(None) };
+
+        if segments.iter().any(|segment| segment.contains('/'))
+            && let Some(other) = self.rival(operation, segments)
+        {
+            return Err(Rejection::bad_request(format!(
+                "The path is ambiguous: it is {} with %2F, but {} with a slash.",
+                operation.name, other.name
+            )));
+        }
+        Ok(operation.template.capture(segments).map(|values| (operation, values)))
+    }
+
+    /// Returns another operation that the upstream could run once the encoded slashes are decoded.
+    fn rival(&self, operation: &Operation, segments: &[String]) -> Option<&Operation> {
+        let rest = operation.template.rest().map_or(segments.len(), |(position, _)| position);
+        let forwarded = [&segments[..rest], &split_slashes(&segments[rest..])].concat();
+
+        [forwarded, split_slashes(segments)]
+            .iter()
+            .filter_map(|path| self.best_match(&operation.method, path))
+            .filter(|other| other.name != operation.name)
+            // A catch-all route matches any path, and so says nothing about the upstream.
+            .find(|other| {
+                other.template.rest().is_none() || other.precedence() < operation.precedence()
+            })
+    }
+
+    /// Returns the most specific operation that the upstream could take the request for.
+    ///
+    /// An upstream may ignore case and file extensions. So if `/users/admin` is an operation,
+    /// `/users/ADMIN` and `/users/admin.json` must not match `/users/{id}`.
+    fn best_match(&self, method: &Method, segments: &[String]) -> Option<&Operation> {
+        let folded: Vec<_> =
+            segments.iter().map(|segment| segment.to_uppercase().to_lowercase()).collect();
+        let (last, parents) = folded.split_last()?;
+
+        let dots = last.match_indices('.').map(|(at, _)| at).filter(|at| *at > 0).take(DOTS_MAX);
+        let mut paths: Vec<_> =
+            dots.map(|end| [parents, &[last[..end].to_owned()]].concat()).collect();
+        paths.push(folded);
+
+        self.0.iter().find(|operation| {
+            operation.method == method
+                && paths.iter().any(|path| operation.lowercase.capture(path).is_some())
+        })
+    }
+
+    fn can_get(&self, path: &str) -> bool {
+        let Ok(target) = Target::parse(path, "") else { return false };
+        let found = self.find(&Method::GET, &target.segments);
+        matches!(found, Ok(Some((operation, _))) if !operation.settings.hidden)
+    }
+
+    /// Returns the rewritten headers that hold URLs.
+    fn links(
+        &self,
+        reply: &Reply,
+        requested: &Url,
+        has_stray_token: bool,
+    ) -> Result<HeaderMap, Rejection> {
         let upstream = &reply.upstream;
         let links = Links { base: &upstream.endpoint.url, requested, public: &upstream.url };
-        let is_listed = |path: &str| {
-            Target::parse(path, "").is_ok_and(|it| self.find(&Method::GET, &it).is_some())
-        };
-        let rewrite = |(name, value): (&HeaderName, &HeaderValue)| {
-            let rewritten = match name.as_str() {
-                "location" => links.location(reply.masked(value).to_str().ok()?),
-                "link" => links.link(reply.masked(value).to_str().ok()?, is_listed),
-                _ => None,
-            };
-            Some((name.clone(), rewritten?.try_into().ok()?))
-        };
-        reply.headers().iter().filter_map(rewrite).collect()
+
+        let mut headers = HeaderMap::new();
+        for name in [header::LOCATION, header::CONTENT_LOCATION, header::LINK] {
+            for value in reply.headers().get_all(&name) {
+                let text = String::from_utf8_lossy(reply.masked(value).as_bytes()).into_owned();
+                if name == header::LOCATION && reply.status().is_redirection() {
+                    check_redirect(reply, &links, &text, has_stray_token)?;
+                }
+
+                let rewritten = if name == header::LINK {
+                    links.link(&text, |path| self.can_get(path))
+                } else {
+                    links.location(&text)
+                };
+                if let Some(value) = rewritten.and_then(|text| text.try_into().ok()) {
+                    headers.append(&name, value);
+                }
+            }
+        }
+        Ok(headers)
     }
 }
 
-/// Builds the upstream URL. It keeps any query of the base URL.
-fn url_of(base: &Url, path: &str, target: &Target) -> Url {
-    let mut url = base.clone();
-    url.set_path(&format!("{}{path}", base.path().trim_end_matches('/')));
-    let query =
-        Vec::from_iter(target.encoded_query().into_iter().chain(base.query().map(Into::into)));
-    url.set_query((!query.is_empty()).then(|| query.join("&")).as_deref());
-    url
+fn check_redirect(
+    reply: &Reply,
+    links: &Links<'_>,
+    location: &str,
+    has_stray_token: bool,
+) -> Result<(), Rejection> {
+    let problem = if has_stray_token && links.is_foreign(location) {
+        "on another origin, where your client would send its token. Send the token only in \
+         Authorization, or correct the upstream's url"
+    } else if links.location(location).is_none() {
+        "outside its url. Give the upstream a url that includes that path"
+    } else {
+        return Ok(());
+    };
+
+    let why =
+        format!("received the request, and redirects it ({}) to a URL {problem}", reply.status());
+    let without_query = location.split(['?', '#']).next().unwrap_or_default();
+    Err(reply
+        .upstream
+        .endpoint
+        .bad_gateway("redirect_not_relayed", &why)
+        .with_note(&format!("That URL is {}.", reply.upstream.endpoint.quote_text(without_query)))
+        .without_retry())
 }
 
-fn forwarded(headers: &HeaderMap) -> HeaderMap {
-    FORWARDED
-        .into_iter()
-        .filter_map(|name| Some((name.clone(), headers.get(name)?.clone())))
-        .collect()
+/// Returns the response's `Content-Length`, if it describes the body.
+fn length_of(reply: &Reply) -> Option<HeaderValue> {
+    let length = reply.headers().get(header::CONTENT_LENGTH)?;
+    let is_valid = length.as_bytes().iter().all(u8::is_ascii_digit)
+        && !reply.headers().contains_key(header::TRANSFER_ENCODING);
+    is_valid.then(|| reply.masked(length))
+}
+
+/// Builds the upstream URL. It keeps any query of the base URL, which callers cannot override.
+fn url_of(base: &Url, path: &str, query: &[Pair]) -> Result<Url, Rejection> {
+    for (index, (name, _)) in base.query_pairs().enumerate() {
+        if query.iter().any(|pair| root_of(&pair.name).eq_ignore_ascii_case(root_of(&name))) {
+            let detail = format!("The upstream's url already sets {}. Omit it.", quote(&name));
+            return Err(Rejection::invalid_arguments(detail));
+        }
+        if query.len() + index >= limits::PAIRS_MAX {
+            return Err(Rejection::bad_request(
+                "With the upstream's own, the query has too many pairs.",
+            ));
+        }
+    }
+
+    let query = format!("{}&{}", pairs::serialize(query), base.query().unwrap_or_default());
+    let mut url = base.clone();
+    url.set_path(&format!("{}{path}", base.path().trim_end_matches('/')));
+    url.set_query(Some(query.trim_matches('&')).filter(|query| !query.is_empty()));
+    if url.as_str().len() > limits::URL_MAX_BYTES {
+        let detail = format!("The encoded URL exceeds {} bytes.", limits::URL_MAX_BYTES);
+        return Err(Rejection::new(StatusCode::URI_TOO_LONG, "too_large", detail));
+    }
+    Ok(url)
 }
 
 fn unlisted(upstream: &str, method: &Method, path: &str) -> Rejection {

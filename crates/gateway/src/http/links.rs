@@ -26,20 +26,27 @@ impl Links<'_> {
         }
     }
 
+    /// Returns whether a URL leads to another origin than the upstream's.
+    pub fn is_foreign(&self, reference: &str) -> bool {
+        self.requested.join(reference).is_ok_and(|url| url.origin() != self.base.origin())
+    }
+
     /// Rewrites a `Link` header, dropping the links that [`Links::location`] does.
     ///
     /// A page link whose path is not `is_listed` keeps the requested path. GitHub, for example,
-    /// links from `/repos/acme/web/issues` to `/repositories/1/issues?page=2`.
+    /// links from `/repos/acme/web/issues` to `/repositories/1/issues?page=2`. So does one to
+    /// another origin, which clients would follow with their token.
     pub fn link(&self, header: &str, is_listed: impl Fn(&str) -> bool) -> Option<String> {
         let rewrite = |link: &str| {
             let (reference, parameters) = link.split_once('>')?;
             let mut words = parameters.split(|c: char| !c.is_ascii_alphabetic());
-            let is_page = words.any(|word| PAGES.contains(&word));
+            let is_page = words.any(|word| PAGES.contains(&word.to_ascii_lowercase().as_str()));
             let url = self.requested.join(reference).ok()?;
             let path = self.relative_path(&url).filter(|_| url.origin() == self.base.origin());
-            let target = match path.is_some_and(|path| is_page && !is_listed(path)) {
-                true => self.public_url(self.relative_path(self.requested)?, &url),
-                false => self.location(reference)?,
+            let target = if is_page && !path.is_some_and(&is_listed) {
+                self.public_url(self.relative_path(self.requested)?, &url)
+            } else {
+                self.location(reference)?
             };
             Some(format!("<{target}>{}", parameters.trim_end_matches([',', ' '])))
         };
@@ -60,7 +67,13 @@ impl Links<'_> {
         let (mut query, own) = (pairs(with_query_of), pairs(self.base));
         query.retain(|pair| !own.contains(pair));
         let query = Some(query.join("&")).filter(|it| !it.is_empty()).map(|it| format!("?{it}"));
-        format!("{}{path}{}", self.public, query.unwrap_or_default())
+        let fragment = with_query_of.fragment().map(|fragment| format!("#{fragment}"));
+        format!(
+            "{}{path}{}{}",
+            self.public,
+            query.unwrap_or_default(),
+            fragment.unwrap_or_default()
+        )
     }
 }
 

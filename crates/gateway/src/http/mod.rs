@@ -1,8 +1,16 @@
-//! HTTP upstreams. Each listed operation is a tool whose arguments are `path`, `query` and `body`.
+//! HTTP upstreams. Each listed operation is a tool whose arguments are `path`, `query`, `headers` and
+//! `body`.
 
 mod api;
+mod body;
+mod fields;
+mod header_names;
+pub(crate) mod headers;
+pub(crate) mod idempotency;
 mod links;
+pub(crate) mod operation;
 mod operations;
+pub(crate) mod pairs;
 pub(crate) mod target;
 pub(crate) mod template;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::target::encode;
+use super::pairs::encode;
 
 /// A parsed path template.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +72,14 @@ impl Template {
     /// Returns the names of the variables.
     pub(super) fn variables(&self) -> impl Iterator<Item = &String> {
         self.0.iter().filter_map(Segment::name)
+    }
+
+    /// Returns the position and name of its `{*name}`, if it has one.
+    pub(super) fn rest(&self) -> Option<(usize, &str)> {
+        match self.0.last()? {
+            Segment::Rest(name) => Some((self.0.len() - 1, name)),
+            Segment::Literal(_) | Segment::Variable { .. } => None,
+        }
     }
 
     /// Builds an encoded path from the result of [`Template::capture`].

@@ -1,24 +1,33 @@
 //! Forwards one message to an MCP server, within the caller's session.
 
-use authrai_sys::mint;
+use std::sync::Arc;
+
 use axum::{
     body::Body,
-    http::{HeaderMap, HeaderValue, Method, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use serde_json::Value;
+use tokio::time::{Instant, sleep};
+use tracing::Instrument;
 
 use super::{
     handshake::Handshake,
-    headers::VERSION,
+    headers::{ACCEPT, Param, SESSION, VERSION},
     message::Message,
-    relay::Relay,
+    peer::{Peer, random_id},
+    relay::{Relay, error_body},
     results::Envelope,
-    session::{SESSION, Seal, Sessions},
+    session::{Seal, Sessions},
+    streams::{Listener, Stream},
 };
-use crate::{endpoint::Outgoing, exchange::Exchange, rejection::Rejection, reply::Reply};
-
-pub const ACCEPT: HeaderValue = HeaderValue::from_static("application/json, text/event-stream");
+use crate::{
+    endpoint::Outgoing,
+    exchange::Exchange,
+    limits,
+    rejection::{Rejection, UPSTREAM_INVALID},
+    reply::Reply,
+};
 
 /// A caller's connection to an MCP server, for one message.
 ///
@@ -26,129 +35,258 @@ pub const ACCEPT: HeaderValue = HeaderValue::from_static("application/json, text
 /// resumed stream can replay another caller's results.
 pub struct Channel {
     pub exchange: Exchange,
+    pub sessions: Arc<Sessions>,
+    pub peer: Peer,
     seal: Seal,
-    /// The headers for the upstream.
-    pub headers: HeaderMap,
+}
+
+/// The upstream's unread response, and the start of the caller's.
+struct Sent {
+    head: Response,
+    reply: Reply,
+    peer: Peer,
 }
 
 impl Channel {
     /// Checks that any session in `incoming` is the caller's.
-    pub fn new(
+    pub async fn new(
         exchange: Exchange,
-        sessions: &Sessions,
+        sessions: &Arc<Sessions>,
         incoming: &HeaderMap,
     ) -> Result<Self, Rejection> {
         let seal = sessions.seal(&exchange.credential);
-        let mut headers = HeaderMap::from_iter([(header::ACCEPT, ACCEPT)]);
+        let mut headers = exchange.identity().await?;
+        headers.insert(header::ACCEPT, ACCEPT);
         headers.extend(seal.unwrap(incoming)?.map(|id| (SESSION, id)));
-        headers.extend(incoming.get(VERSION).map(|version| (VERSION, version.clone())));
-        Ok(Self { exchange, seal, headers })
+        // A clone would keep the connection's read buffer alive for as long as a stream is open.
+        let version = incoming.get(VERSION).and_then(|version| version.as_bytes().try_into().ok());
+        headers.extend(version.map(|version| (VERSION, version)));
+
+        let peer = Peer { upstream: Arc::clone(&exchange.upstream), headers };
+        Ok(Self { exchange, sessions: Arc::clone(sessions), peer, seal })
     }
 
     pub fn has_session(&self) -> bool {
-        self.headers.contains_key(SESSION)
+        self.peer.session().is_some()
     }
 
-    /// Sends what expects no response: a notification, a response, or the end of the session.
-    pub async fn notify(self, method: Method, json: Option<String>) -> Result<Response, Rejection> {
-        let (head, reply) = self.send(method, json).await?;
-        match head.status().is_success() {
-            true => Ok(head.status().into_response()),
-            false => unchanged(head, reply).await,
+    /// Sends a notification.
+    pub async fn notify(self, message: &Message) -> Result<Response, Rejection> {
+        let outgoing = self.peer.post(message, &[]);
+        self.send(outgoing).await?.without_body().await
+    }
+
+    /// Ends the session.
+    pub async fn close(self) -> Result<Response, Rejection> {
+        let sessions = Arc::clone(&self.sessions);
+        let caller = Arc::clone(self.exchange.caller_key());
+        let outgoing = self.peer.outgoing(Method::DELETE, None);
+        let sent = self.send(outgoing).await?;
+
+        if let Some(id) = sent.peer.session().filter(|_| sent.is_success()) {
+            sessions.open.remove(&caller, id);
         }
+        sent.without_body().await
     }
 
     /// Sends `initialize` or `server/discover`. Clients detect the protocol version from a
     /// rejection, so that is relayed unchanged.
     pub async fn handshake(
         self,
-        message: Message,
+        message: &Message,
         pinned: &Handshake,
     ) -> Result<Response, Rejection> {
-        let (head, reply) = self.send(Method::POST, Some(message.to_json())).await?;
-        if !head.status().is_success() {
-            return unchanged(head, reply).await;
+        let outgoing = self.peer.post(message, &[]);
+        let sent = if message.method == "initialize" {
+            // A caller who hangs up must not leave an uncounted session behind.
+            let opening = tokio::spawn(self.open_session(outgoing).in_current_span());
+            opening.await.map_err(|_| {
+                Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, "the gateway is stopping")
+            })??
+        } else {
+            self.send(outgoing).await?
+        };
+        if !sent.is_success() {
+            return sent.unchanged().await;
         }
-        let response = Relay::new(reply, Envelope::default(), None).into_response().await?;
-        Ok(finish(head, false, pinned.limit(&message.id, &response).to_string().into()))
+
+        let response =
+            Relay::new(sent.reply, Envelope::default(), sent.peer).into_response().await?;
+        Ok(finish(sent.head, false, pinned.limit(&message.id, &response).to_string().into()))
     }
 
-    /// Sends a request, and relays its notifications and its response.
+    async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+        let Self { exchange, sessions, peer, seal } = self;
+        exchange.credential.verify().await?;
+        let permit = sessions.open.reserve(&exchange, &peer).await?;
+        let mut sent = Sent::new(exchange.forward(outgoing).await?, peer)?;
+
+        match sent.session().filter(|_| sent.is_success()) {
+            Some(id) => {
+                sent.head.headers_mut().extend(seal.wrap(&id).map(|id| (SESSION, id)));
+                sessions.open.insert(id, permit);
+            }
+            None => sent.relay_session(&seal),
+        }
+        Ok(sent)
+    }
+
+    /// Sends a request, and relays its notifications and its response. `params` are its tool's.
     pub async fn request(
         self,
         mut message: Message,
+        params: &[Param],
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
         if !self.has_session() {
             // All callers then share one space of IDs, and some servers route responses by ID.
-            message.id = format!("{:032x}", u128::from_le_bytes(mint::salt())).into();
+            message.id = random_id();
         }
-        let (id, json) = (message.id.to_string(), message.to_json());
+        let outgoing = self.peer.post(&message, params);
+        let id = message.id.take();
         drop(message);
-        let (head, mut reply) = self.send(Method::POST, Some(json)).await?;
+
+        let Sent { head, mut reply, peer } = self.send(outgoing).await?;
         match head.status() {
             status if status.is_success() => {
-                relay(head, Relay::new(reply, envelope.clone(), None)).await
+                let relay = Relay::new(reply, envelope.clone(), peer);
+                Ok(finish(head, relay.is_stream(), relay.into_body().await?))
             }
             // A proxy in front of the upstream sends these if it breaks off.
             status if matches!(status.as_u16(), 502..=504) => {
-                Err(Rejection::outcome_unknown(status, &format!("it responded with {status}")))
+                let unknown =
+                    Rejection::outcome_unknown(status, &format!("it responded with {status}"));
+                Err(peer.upstream.endpoint.with_quote(unknown, &reply.start().await?))
             }
             _ => {
-                let body = reply.start().await?;
-                let body = String::from_utf8_lossy(&body).replace(&id, &envelope.id.to_string());
-                Ok(head.map(|_| body.into()))
+                let body = error_body(reply).await?;
+                let body = String::from_utf8_lossy(&body);
+                Ok(head.map(|_| body.replace(&id.to_string(), &envelope.id.to_string()).into()))
             }
         }
     }
 
-    /// Opens a stream of notifications: with `subscriptions/listen`, or else the session's own.
-    pub async fn listen(self, message: Option<Message>) -> Result<Response, Rejection> {
-        let stopping = self.exchange.shared.stopping.clone();
-        let method = if message.is_some() { Method::POST } else { Method::GET };
-        let (head, reply) = self.send(method, message.as_ref().map(Message::to_json)).await?;
-        if !head.status().is_success() {
-            return unchanged(head, reply).await;
-        }
-        let envelope =
-            Envelope { id: message.map_or(Value::Null, |it| it.id), ..Envelope::default() };
-        relay(head, Relay::new(reply, envelope, Some(stopping))).await
+    /// Opens a stream of notifications with `subscriptions/listen`.
+    pub async fn subscribe(self, message: Message) -> Result<Response, Rejection> {
+        let reply = self.exchange.open_stream(self.peer.post(&message, &[])).await?;
+        self.relay_stream(reply, message.id, None).await
     }
 
-    /// Returns the start of the caller's response, and the upstream's unread one.
-    async fn send(
+    /// Opens the session's own stream of notifications, or takes over its parked one.
+    pub async fn listen(self) -> Result<Response, Rejection> {
+        self.exchange.credential.verify().await?;
+        let lease = self.exchange.lease(None);
+        let session = self.peer.session().and_then(|id| self.seal.wrap(id));
+
+        if let Some(id) = &session
+            && let Some(mut stream) = self.sessions.parked.claim(id).await
+        {
+            stream.relay.reply.lease = lease;
+            return Ok(finish(Response::default(), true, self.listener(stream, session)));
+        }
+
+        // Most servers allow one stream per session, and another replica may have parked it.
+        let deadline = Instant::now() + limits::HANDOVER_TIMEOUT;
+        loop {
+            let reply = self.exchange.open_stream(self.peer.outgoing(Method::GET, None)).await?;
+            let may_be_parked = reply.status() == StatusCode::CONFLICT
+                && self.sessions.are_shared
+                && Instant::now() < deadline;
+            let should_retry = may_be_parked
+                && tokio::select! {
+                    () = sleep(limits::HANDOVER_INTERVAL) => true,
+                    () = self.exchange.shared.stopping.cancelled() => false,
+                    _ = lease.watch.lapsed() => false,
+                };
+            if !should_retry {
+                return self.relay_stream(reply, Value::Null, session).await;
+            }
+        }
+    }
+
+    async fn relay_stream(
         self,
-        method: Method,
-        json: Option<String>,
-    ) -> Result<(Response, Reply), Rejection> {
-        let Self { exchange, seal, headers } = self;
-        let url = exchange.upstream.endpoint.url.clone();
-        let reply = exchange.forward(Outgoing { method, url, headers, json }).await?;
+        reply: Reply,
+        id: Value,
+        session: Option<HeaderValue>,
+    ) -> Result<Response, Rejection> {
+        let mut sent = Sent::new(reply, self.peer.clone())?;
+        sent.relay_session(&self.seal);
+        if !sent.is_success() {
+            return sent.unchanged().await;
+        }
+
+        let mut relay = Relay::new(sent.reply, Envelope { id, ..Envelope::default() }, sent.peer);
+        if !relay.is_stream() {
+            relay.reply.lease.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
+            return Ok(finish(sent.head, false, relay.into_body().await?));
+        }
+        Ok(finish(sent.head, true, self.listener(Stream::new(relay), session)))
+    }
+
+    fn listener(&self, stream: Stream, session: Option<HeaderValue>) -> Body {
+        stream.relay.reply.complete(false);
+        let stopping = self.exchange.shared.stopping.clone();
+        Listener { stream, stopping, parked: self.sessions.parked.clone(), session }.into_body()
+    }
+
+    async fn send(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+        let mut sent = Sent::new(self.exchange.forward(outgoing).await?, self.peer)?;
+        sent.relay_session(&self.seal);
+        Ok(sent)
+    }
+}
+
+impl Sent {
+    fn new(reply: Reply, peer: Peer) -> Result<Self, Rejection> {
         if reply.status().is_redirection() {
             let why = "redirects, which the gateway does not follow. Update its url";
-            return Err(reply.upstream.endpoint.bad_gateway("upstream_invalid", why));
+            return Err(reply.upstream.endpoint.bad_gateway(UPSTREAM_INVALID, why));
         }
-        let mut head = reply.head(|_| false);
-        let session = reply.headers().get(SESSION).and_then(|id| seal.wrap(&reply.masked(id)));
-        head.headers_mut().extend(session.map(|id| (SESSION, id)));
-        Ok((head, reply))
+
+        // The gateway asks for no compression, and could not inspect a compressed body.
+        let mut head = reply.head();
+        head.headers_mut().remove(header::CONTENT_ENCODING);
+        Ok(Self { head, reply, peer })
     }
-}
 
-/// Relays an error response. Clients take no result from one.
-async fn unchanged(head: Response, mut reply: Reply) -> Result<Response, Rejection> {
-    let body = reply.start().await?;
-    Ok(head.map(|_| body.into()))
-}
+    fn is_success(&self) -> bool {
+        self.head.status().is_success()
+    }
 
-async fn relay(head: Response, relay: Relay) -> Result<Response, Rejection> {
-    Ok(finish(head, relay.is_stream(), relay.into_body().await?))
+    fn session(&self) -> Option<HeaderValue> {
+        self.reply.headers().get(SESSION).map(|id| self.reply.masked(id))
+    }
+
+    /// Repeats the session of the request. Only `initialize` starts one, so that all are counted.
+    fn relay_session(&mut self, seal: &Seal) {
+        let Some(id) = self.session() else { return };
+        if self.peer.session() == Some(&id) {
+            self.head.headers_mut().extend(seal.wrap(&id).map(|id| (SESSION, id)));
+        } else if !self.is_success() {
+            // The Python SDK opens a session even for a request that it rejects.
+            tokio::spawn(self.peer.in_session(id).close());
+        }
+    }
+
+    async fn without_body(self) -> Result<Response, Rejection> {
+        if !self.is_success() {
+            return self.unchanged().await;
+        }
+        self.reply.complete(false);
+        Ok(self.head.status().into_response())
+    }
+
+    /// Relays an error response.
+    async fn unchanged(self) -> Result<Response, Rejection> {
+        let body = error_body(self.reply).await?;
+        Ok(self.head.map(|_| body.into()))
+    }
 }
 
 /// Adds a body that the gateway has written.
 fn finish(mut head: Response, is_stream: bool, body: Body) -> Response {
     let media_type = if is_stream { "text/event-stream" } else { "application/json" };
     head.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
-    head.headers_mut().remove(header::CONTENT_ENCODING);
     head.map(|_| body)
 }

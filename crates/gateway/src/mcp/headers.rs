@@ -3,6 +3,7 @@
 //! The gateway decides on the body. It rejects headers that disagree, and writes the upstream's
 //! headers itself.
 
+use authrai_token::arguments::canonical_number;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
@@ -11,6 +12,9 @@ use super::message::{CAPABILITIES_KEY, Kind, MODERN, Message, VERSIONS, invalid_
 use crate::rejection::{Rejection, quote};
 
 pub const VERSION: HeaderName = HeaderName::from_static("mcp-protocol-version");
+pub const SESSION: HeaderName = HeaderName::from_static("mcp-session-id");
+/// The value of `Accept` in every request.
+pub const ACCEPT: HeaderValue = HeaderValue::from_static("application/json, text/event-stream");
 const METHOD: HeaderName = HeaderName::from_static("mcp-method");
 const NAME: HeaderName = HeaderName::from_static("mcp-name");
 const PARAM_PREFIX: &str = "mcp-param-";
@@ -120,7 +124,11 @@ fn agrees(header: &HeaderValue, value: &Value) -> bool {
 }
 
 fn encode(value: &Value) -> Option<HeaderValue> {
-    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let text = match value {
+        Value::String(text) => text.clone(),
+        Value::Number(number) => canonical_number(&number.to_string()).into_owned(),
+        other => other.to_string(),
+    };
     let is_plain = text.bytes().all(|c| matches!(c, b' '..=b'~'))
         && text.trim() == text
         && !text.starts_with("=?");

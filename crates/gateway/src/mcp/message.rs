@@ -4,13 +4,15 @@
 //! `inputResponses` carries input past the rules. Unknown `_meta` keys are dropped, since hosts add
 //! their own.
 
+use authrai_token::verbatim::compact;
 use axum::http::StatusCode;
-use serde_json::{Map, Value, json};
+use serde::Deserialize;
+use serde_json::{Map, Value, json, value::RawValue};
 
 use crate::{
+    arguments::Arguments,
     limits,
     rejection::{Rejection, quote},
-    schema,
 };
 
 /// The first version without a handshake.
@@ -116,6 +118,8 @@ pub struct Message {
     pub kind: Kind,
     /// An object.
     pub params: Value,
+    /// The parameter `arguments` as the caller wrote it, without whitespace. It is what is forwarded.
+    pub arguments: Option<String>,
 }
 
 /// What a client has sent.
@@ -123,18 +127,17 @@ pub struct Message {
 pub enum Incoming {
     /// A request or notification that the gateway allows.
     Message(Message),
-    /// The response to a server's `ping`, or the refusal of another request.
-    Response(Value),
-    /// A notification about a capability that the gateway strips.
+    /// A notification about a capability that the gateway strips, or an empty response. The
+    /// gateway relays no request that a response could belong to.
     Ignored,
 }
 
 impl Incoming {
-    /// Parses a request body.
+    /// Reads a request `body`, which was parsed from `text`.
     ///
     /// # Errors
     /// If it is not exactly one JSON-RPC message with an allowed method and parameters.
-    pub fn parse(body: Value) -> Result<Self, Rejection> {
+    pub fn parse(body: Value, text: &str) -> Result<Self, Rejection> {
         let id = id_of(&body);
         let Value::Object(mut members) = body else {
             return Err(Rejection::bad_request(
@@ -162,7 +165,8 @@ impl Incoming {
                 let params = parameters(params, names)?;
                 let is_of_resource = params["ref"]["type"] == "ref/resource";
                 let kind = if is_of_resource { Kind::Browse(Feature::Resources) } else { kind };
-                Ok(Self::Message(Message { id, method, kind, params }))
+                let arguments = params.get("arguments").map(|_| arguments_in(text)).transpose()?;
+                Ok(Self::Message(Message { id, method, kind, params, arguments }))
             }
             None if id.is_null() => Ok(Self::Ignored),
             None => Err(method_not_found(&name, "the gateway does not relay it")),
@@ -171,6 +175,11 @@ impl Incoming {
 }
 
 impl Message {
+    /// Builds one of the gateway's own messages.
+    pub fn own(id: Value, method: &'static str, params: Value) -> Self {
+        Self { id, method, kind: Kind::Plain, params, arguments: None }
+    }
+
     /// Returns the version in `_meta`, which only modern requests have.
     pub fn version(&self) -> Option<&str> {
         self.params["_meta"][VERSION_KEY].as_str()
@@ -179,8 +188,41 @@ impl Message {
     /// Serializes the message for the upstream.
     pub fn to_json(&self) -> String {
         let id = if self.id.is_null() { String::new() } else { format!(r#""id":{},"#, self.id) };
-        format!(r#"{{"jsonrpc":"2.0",{id}"method":"{}","params":{}}}"#, self.method, self.params)
+        let params = self.params_json(|_| true);
+        format!(r#"{{"jsonrpc":"2.0",{id}"method":"{}","params":{params}}}"#, self.method)
     }
+
+    /// Serializes some of the parameters as an object.
+    pub fn params_json(&self, is_wanted: impl Fn(&str) -> bool) -> String {
+        let params = self.params.as_object().into_iter().flatten();
+        let members: Vec<_> = params
+            .filter(|(name, _)| is_wanted(name))
+            .map(|(name, value)| match &self.arguments {
+                Some(json) if name == "arguments" => format!(r#""{name}":{json}"#),
+                Some(_) | None => format!(r#""{name}":{value}"#),
+            })
+            .collect();
+        format!("{{{}}}", members.join(","))
+    }
+}
+
+/// Returns the text of a message's `params.arguments`, without whitespace.
+fn arguments_in(text: &str) -> Result<String, Rejection> {
+    #[derive(Deserialize)]
+    struct Body<'a> {
+        #[serde(borrow)]
+        params: Params<'a>,
+    }
+
+    #[derive(Deserialize)]
+    struct Params<'a> {
+        #[serde(borrow)]
+        arguments: &'a RawValue,
+    }
+
+    let body: Body<'_> = serde_json::from_str(text)
+        .map_err(|_| invalid_params("The parameter arguments is invalid."))?;
+    Ok(compact(body.params.arguments.get()))
 }
 
 /// Returns a message's ID, or null if it has no valid one.
@@ -205,12 +247,10 @@ fn is_id(value: &Value) -> bool {
 fn response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
     let mut members = members.iter().filter(|_| !id.is_null());
     match (members.next(), members.next()) {
-        (Some((name, result)), None) if name == "result" && *result == json!({}) => {
-            Ok(Incoming::Response(json!({"jsonrpc": "2.0", "id": id, "result": {}})))
-        }
-        (Some((name, _)), None) if name == "error" => {
-            let error = json!({"code": -32601, "message": "The client rejected the request."});
-            Ok(Incoming::Response(json!({"jsonrpc": "2.0", "id": id, "error": error})))
+        (Some((name, value)), None)
+            if name == "error" || (name == "result" && *value == json!({})) =>
+        {
+            Ok(Incoming::Ignored)
         }
         _ => Err(Rejection::bad_request(
             "The message needs a method. The gateway does not relay sampling, elicitation or roots.",
@@ -257,9 +297,9 @@ fn sanitize(name: &str, value: &mut Value) -> Result<(), Rejection> {
         "uri" => value.as_str().is_some_and(is_plain_uri),
         "requestId" => is_id(value),
         "arguments" | "notifications" => value.is_object(),
-        "argument" | "context" => schema::normalize(value).is_ok(),
+        "argument" | "context" => Arguments::new(value.to_string()).is_ok(),
         "ref" => {
-            schema::normalize(value).is_ok()
+            Arguments::new(value.to_string()).is_ok()
                 && (value["type"] == "ref/prompt" || value["type"] == "ref/resource")
         }
         _ => value.is_string(),

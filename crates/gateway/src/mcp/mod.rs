@@ -4,10 +4,15 @@
 //! that carry their metadata in each request *modern*.
 
 mod channel;
+mod definition;
+mod diagnosis;
 mod handshake;
 mod headers;
+mod inspector;
 pub(crate) mod message;
 mod offer;
+mod open_sessions;
+mod peer;
 mod pins;
 mod relay;
 mod results;
@@ -15,8 +20,10 @@ mod resume;
 mod scanner;
 mod server;
 mod session;
+mod streams;
 mod tool;
 
+pub use definition::Definition;
 pub use offer::Offer;
 pub use pins::{
     Pins, escape_invisible, flow_list, is_read_only, proposed_scope, scalar, title_of, withheld,

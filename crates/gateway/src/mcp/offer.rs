@@ -1,31 +1,41 @@
 //! Fetches what an MCP server offers, for `authrai gateway add`, `pin` and `resource tools`.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
+use authrai_token::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use serde_json::{Value, json};
 
 use super::{
-    channel::ACCEPT,
-    headers::{self, VERSION},
-    message::{CAPABILITIES_KEY, CLIENT_KEY, Kind, MODERN, Message, VERSION_KEY, VERSIONS},
+    definition::Definition,
+    diagnosis,
+    headers::{self, ACCEPT, SESSION, VERSION},
+    message::{CAPABILITIES_KEY, CLIENT_KEY, MODERN, Message, VERSION_KEY, VERSIONS},
     scanner::Scanner,
-    session::SESSION,
 };
 use crate::{
     config::{Config, ConfigError, UpstreamConfig},
     endpoint::{Endpoint, Outgoing},
     limits,
-    rejection::{Rejection, quote},
+    rejection::Rejection,
+    url_keys,
 };
+
+/// The JSON-RPC errors with which a modern server rejects `initialize`: unsupported protocol
+/// version, and method not found.
+const MODERN_ONLY: [i64; 2] = [-32022, -32601];
+/// How long to wait for the first event of a server that may use the HTTP+SSE transport.
+const SSE_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a server shows to a model.
 #[derive(Debug, Clone, Default)]
 pub struct Offer {
     /// The server's usage instructions.
     pub instructions: Option<String>,
-    /// The tools' definitions.
-    pub tools: Vec<Value>,
+    /// The tools' definitions, in the server's order.
+    pub tools: Vec<Definition>,
+    /// The `capabilities` of its handshake.
+    pub capabilities: Value,
 }
 
 impl Offer {
@@ -53,7 +63,34 @@ impl Offer {
             // The server expires the session anyway.
             let _ = client.send(Method::DELETE, None).await;
         }
-        offer.map_err(|rejection| client.endpoint.setup_error(rejection))
+
+        offer.map_err(|rejection| {
+            let ConfigError(message) = client.endpoint.setup_error(rejection);
+            ConfigError(url_keys::mask(&client.endpoint.url, &message))
+        })
+    }
+}
+
+/// A server's response, read up to the end of its JSON-RPC result or error.
+struct Received {
+    status: StatusCode,
+    headers: HeaderMap,
+    body: Vec<u8>,
+    /// An object with only that result or error, and with the secret masked.
+    json: String,
+    /// The same, parsed.
+    message: Value,
+}
+
+impl Received {
+    fn result(&self) -> Option<&Value> {
+        self.message.get("result").filter(|_| self.status.is_success())
+    }
+
+    fn tools(&self) -> Option<Vec<Definition>> {
+        let message = Verbatim::parse(&self.json)?;
+        let Verbatim::Array(tools) = message.get("result")?.get("tools")? else { return None };
+        tools.iter().map(Definition::new).collect()
     }
 }
 
@@ -69,15 +106,22 @@ struct Client {
 impl Client {
     async fn offer(&mut self) -> Result<Offer, Rejection> {
         let handshake = self.connect().await?;
-        let instructions = handshake["instructions"].as_str().map(str::to_owned);
-        let (mut offer, mut params) = (Offer { instructions, tools: Vec::new() }, json!({}));
-        if handshake["capabilities"].get("tools").is_none() {
+        let mut offer = Offer {
+            instructions: handshake["instructions"].as_str().map(str::to_owned),
+            tools: Vec::new(),
+            capabilities: handshake["capabilities"].clone(),
+        };
+        if offer.capabilities.get("tools").is_none() {
             return Ok(offer);
         }
+
+        let mut params = json!({});
         for _ in 0..limits::TOOL_LIST_PAGES_MAX {
             let page = self.request("tools/list", params).await?;
-            offer.tools.extend(page["tools"].as_array().into_iter().flatten().cloned());
-            match page["nextCursor"].as_str().filter(|it| !it.is_empty()) {
+            let result = page.result().ok_or_else(|| self.explain("tools/list", &page))?;
+            offer.tools.extend(page.tools().unwrap_or_default());
+
+            match result["nextCursor"].as_str().filter(|cursor| !cursor.is_empty()) {
                 Some(cursor) => params = json!({"cursor": cursor}),
                 None => return Ok(offer),
             }
@@ -90,41 +134,72 @@ impl Client {
         let info = json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")});
         let params =
             json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": info});
-        let error = match self.request("initialize", params).await {
-            Ok(result) => {
-                let version = result["protocolVersion"].as_str().and_then(|it| it.parse().ok());
-                self.headers.extend(version.map(|version| (VERSION, version)));
-                let initialized = self.message(Value::Null, "notifications/initialized", json!({}));
-                self.send(Method::POST, Some(&initialized)).await?;
-                return Ok(result);
-            }
-            Err(error) if error.code == "upstream_invalid" => error,
-            Err(error) => return Err(error),
-        };
+        let legacy = self.request("initialize", params).await?;
+        if let Some(result) = legacy.result() {
+            let version = result["protocolVersion"].as_str().and_then(|text| text.parse().ok());
+            self.headers.extend(version.map(|version| (VERSION, version)));
+
+            let initialized = self.message(Value::Null, "notifications/initialized", json!({}));
+            self.send(Method::POST, Some(&initialized)).await?;
+            return Ok(result.clone());
+        }
+
         self.headers.insert(VERSION, HeaderValue::from_static(MODERN));
         self.meta = Some(json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: {}, CLIENT_KEY: info}));
-        self.request("server/discover", json!({})).await.map_err(|_| error)
+        let modern = self.request("server/discover", json!({})).await;
+        if let Some(result) = modern.as_ref().ok().and_then(Received::result) {
+            return Ok(result.clone());
+        }
+
+        let code = legacy.message["error"]["code"].as_i64();
+        if code.is_some_and(|code| MODERN_ONLY.contains(&code)) {
+            return Err(self.explain("server/discover", &modern?));
+        }
+        if self.uses_legacy_sse(&legacy).await {
+            return Err(self.failed(
+                "uses the deprecated HTTP+SSE transport at this URL. Use its Streamable HTTP \
+                 endpoint, which is often /mcp, or put it behind a bridge such as mcp-proxy",
+            ));
+        }
+        Err(self.explain("initialize", &legacy))
+    }
+
+    /// Detects the old transport as MCP clients do: with a `GET` after a rejected `initialize`.
+    async fn uses_legacy_sse(&mut self, rejected: &Received) -> bool {
+        if !matches!(rejected.status.as_u16(), 400 | 404 | 405) {
+            return diagnosis::is_legacy_sse(&rejected.body);
+        }
+
+        let probe = tokio::time::timeout(SSE_PROBE_TIMEOUT, self.exchange(Method::GET, None)).await;
+        matches!(probe, Ok(Ok(stream)) if diagnosis::is_legacy_sse(&stream.body))
     }
 
     fn message(&self, id: Value, method: &'static str, mut params: Value) -> Message {
         if let Some(meta) = &self.meta {
             params["_meta"] = meta.clone();
         }
-        Message { id, method, kind: Kind::Plain, params }
+        Message::own(id, method, params)
     }
 
-    async fn request(&mut self, method: &'static str, params: Value) -> Result<Value, Rejection> {
+    async fn request(
+        &mut self,
+        method: &'static str,
+        params: Value,
+    ) -> Result<Received, Rejection> {
         let message = self.message(self.bytes.into(), method, params);
-        let response = self.send(Method::POST, Some(&message)).await?;
+        self.exchange(Method::POST, Some(&message)).await
+    }
+
+    async fn exchange(
+        &mut self,
+        method: Method,
+        message: Option<&Message>,
+    ) -> Result<Received, Rejection> {
+        let response = self.send(method, message).await?;
         self.headers.extend(response.headers().get(SESSION).map(|id| (SESSION, id.clone())));
-        let (status, location) =
-            (response.status(), response.headers().get(header::LOCATION).cloned());
+
         let read = tokio::time::timeout(self.endpoint.timeout, self.read(response)).await;
-        let mut reply = read.map_err(|_| self.endpoint.silent())??;
-        match reply.get_mut("result").filter(|it| it.is_object() && status.is_success()) {
-            Some(result) => Ok(result.take()),
-            None => Err(self.failed(&self.explain(method, status, location, &reply))),
-        }
+        read.map_err(|_| self.endpoint.silent())?
     }
 
     async fn send(
@@ -133,50 +208,72 @@ impl Client {
         message: Option<&Message>,
     ) -> Result<reqwest::Response, Rejection> {
         let mut headers = self.headers.clone();
-        headers.extend(message.map(|it| headers::mirror(it, &[])).unwrap_or_default());
-        let (url, json) = (self.endpoint.url.clone(), message.map(Message::to_json));
-        self.endpoint.send(Outgoing { method, url, headers, json }).await
+        headers.extend(message.map(|message| headers::mirror(message, &[])).unwrap_or_default());
+
+        let url = self.endpoint.url.clone();
+        let body = message.map(Message::to_json);
+        self.endpoint.send(Outgoing { method, url, headers, body }).await
     }
 
-    async fn read(&mut self, mut response: reqwest::Response) -> Result<Value, Rejection> {
+    async fn read(&mut self, mut response: reqwest::Response) -> Result<Received, Rejection> {
         let mut scanner = Scanner::new(response.headers());
+        let mut body = Vec::<u8>::new();
         while !scanner.is_done()
-            && let Some(chunk) = response.chunk().await.map_err(|it| self.endpoint.broken(&it))?
+            && !diagnosis::is_legacy_sse(&body)
+            && let Some(chunk) =
+                response.chunk().await.map_err(|error| self.endpoint.broken(&error))?
         {
             self.bytes += chunk.len();
             if self.bytes > limits::TOOL_LIST_MAX_BYTES {
                 return Err(self.failed("sent more than 8 MiB"));
             }
             scanner.push(&chunk);
+            body.extend_from_slice(&chunk);
         }
-        Ok(scanner.response().and_then(|it| self.endpoint.mask_json(&it)).unwrap_or_default())
+
+        // Rewriting the JSON removes any escapes that would hide the secret.
+        let json = format!("{{{}}}", String::from_utf8_lossy(&scanner.member));
+        let rewritten = Verbatim::parse(&json).unwrap_or(Verbatim::Null).to_string();
+        let json = self.masked(rewritten.as_bytes());
+        Ok(Received {
+            status: response.status(),
+            headers: response.headers().clone(),
+            body,
+            message: serde_json::from_str(&json).unwrap_or_default(),
+            json,
+        })
     }
 
-    fn explain(
-        &self,
-        method: &str,
-        status: StatusCode,
-        location: Option<HeaderValue>,
-        reply: &Value,
-    ) -> String {
-        if let Some(location) = location.filter(|_| status.is_redirection()) {
-            let location = self.endpoint.mask(location.as_bytes().to_vec().into());
-            return format!(
-                "redirects to {}. Use that URL",
-                quote(&String::from_utf8_lossy(&location))
-            );
+    /// Reports a response to `method` that has no result.
+    fn explain(&self, method: &str, received: &Received) -> Rejection {
+        let status = received.status;
+        if status.is_redirection()
+            && let Some(location) = received.headers.get(header::LOCATION)
+        {
+            let location = self.endpoint.quote_text(&self.masked(location.as_bytes()));
+            return self.failed(&format!(
+                "redirects to {location}. Use that URL. If it is a sign-in page, check the secret \
+                 (--secret-env)"
+            ));
         }
-        match (reply["error"]["message"].as_str(), status) {
-            (Some(message), _) => format!("rejected {method} ({status}): {}", quote(message)),
-            (None, StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST) => format!(
-                "rejected {method} ({status}). Check its secret, and which host names it accepts"
-            ),
-            (None, _) => format!(
-                "did not respond to {method} as an MCP server ({status}). Check the URL's path, \
-                 which is often /mcp. Put a stdio or SSE server behind a bridge such as mcp-proxy, \
-                 and add an HTTP API with --http"
-            ),
+
+        let is_rpc_error = received.message["error"]["message"].is_string();
+        let mut why = if status.is_success() && !is_rpc_error {
+            format!("did not respond to {method} as an MCP server ({status})")
+        } else {
+            format!("rejected {method} ({status})")
+        };
+
+        let body = if is_rpc_error { received.json.as_bytes() } else { received.body.as_slice() };
+        let gist = diagnosis::gist(&self.masked(body));
+        if !gist.is_empty() {
+            why = format!("{why}: {}", self.endpoint.quote_text(&gist));
         }
+        self.failed(&format!("{why}. {}", diagnosis::fix(status, is_rpc_error)))
+    }
+
+    fn masked(&self, bytes: &[u8]) -> String {
+        String::from_utf8_lossy(&self.endpoint.mask(bytes.to_vec().into())).into_owned()
     }
 
     fn failed(&self, why: &str) -> Rejection {

@@ -7,7 +7,12 @@ use authrai_sys::untrusted;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{message::Feature, offer::Offer, tool::Tool};
+use super::{
+    definition::{Definition, Yaml},
+    message::Feature,
+    offer::Offer,
+    tool::Tool,
+};
 use crate::{
     config::{ConfigError, or_empty, parse_yaml},
     declared::{DeclaredTool, ToolSettings, ToolsFileError},
@@ -23,11 +28,9 @@ const HEADER: &str = "\
 # A tool can also have a `summary`, `units` and `audit_arguments`.";
 
 /// The content of an MCP upstream's tools file.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pins {
     /// Each tool's settings. A tool without any is hidden.
-    #[serde(default, deserialize_with = "or_empty")]
     pub tools: BTreeMap<String, ToolSettings>,
     /// Who can list and read resources. By default, nobody.
     pub resources: Option<ToolSettings>,
@@ -35,9 +38,21 @@ pub struct Pins {
     pub prompts: Option<ToolSettings>,
     /// The server's usage instructions.
     pub instructions: Option<String>,
-    /// The tools' definitions.
+    /// The tools' definitions, in the server's order.
+    pub definitions: Vec<Definition>,
+}
+
+/// [`Pins`] whose number literals have not been looked up yet.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PinsFile {
     #[serde(default, deserialize_with = "or_empty")]
-    pub definitions: Vec<Value>,
+    tools: BTreeMap<String, ToolSettings>,
+    resources: Option<ToolSettings>,
+    prompts: Option<ToolSettings>,
+    instructions: Option<String>,
+    #[serde(default, deserialize_with = "or_empty")]
+    definitions: Vec<Yaml>,
 }
 
 impl Pins {
@@ -46,19 +61,33 @@ impl Pins {
     /// # Errors
     /// If it is malformed.
     pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        parse_yaml(text, path)
+        // A byte order mark must not shift the positions of literals.
+        let text = text.trim_start_matches('\u{feff}');
+        let PinsFile { tools, resources, prompts, instructions, definitions } =
+            parse_yaml(text, path)?;
+
+        let definitions = definitions
+            .iter()
+            .map(|yaml| Definition::new(&yaml.to_json(text)))
+            .collect::<Option<_>>()
+            .ok_or_else(|| ConfigError::at(path.display(), "a definition is not valid JSON"))?;
+        Ok(Self { tools, resources, prompts, instructions, definitions })
     }
 
     /// Returns the first pins for what the upstream `name` offers, and a warning for each tool that
     /// is rejected. Tools that are marked read-only get `NAME.read`, and the rest `NAME.write`.
-    pub fn propose(name: &str, mut offer: Offer) -> (Self, Vec<String>) {
+    pub fn propose(name: &str, offer: Offer) -> (Self, Vec<String>) {
         let mut pins = Self { instructions: offer.instructions, ..Self::default() };
         let mut warnings = Vec::new();
 
-        offer.tools.sort_by_cached_key(|tool| tool["name"].to_string());
-        for definition in offer.tools {
-            let tool = name_of(&definition);
-            let scope = proposed_scope(name, &definition);
+        // Which of two similar names is rejected must not depend on the server's order.
+        let mut by_name: Vec<_> = offer.tools.into_iter().enumerate().collect();
+        by_name.sort_by(|(_, left), (_, right)| left.name().cmp(right.name()));
+
+        let mut by_position = BTreeMap::new();
+        for (position, definition) in by_name {
+            let tool = definition.name();
+            let scope = proposed_scope(name, definition.value());
             if let Err(why) = pins.check_addition(&definition, &scope) {
                 let why = untrusted::line(&untrusted::shortened(&why, QUOTE_MAX_CHARS));
                 warnings.push(format!("rejected the tool {}: {why}", quote(tool)));
@@ -66,20 +95,23 @@ impl Pins {
             }
 
             pins.tools.insert(tool.to_owned(), ToolSettings::new(scope));
-            pins.definitions.push(definition);
+            by_position.insert(position, definition);
         }
+
+        pins.definitions = by_position.into_values().collect();
         (pins, warnings)
     }
 
     /// Checks that a definition can be stored and compiled, and is distinct from the others.
-    fn check_addition(&self, definition: &Value, scope: &str) -> Result<(), String> {
+    fn check_addition(&self, definition: &Definition, scope: &str) -> Result<(), String> {
         let alone = Self { definitions: vec![definition.clone()], ..Self::default() };
         if Self::parse(&alone.to_yaml(), Path::new("")) != Ok(alone) {
-            return Err("its definition is nested too deeply, or has too long a name".to_owned());
+            let why = "its definition is nested too deeply, or has a duplicate or overlong name";
+            return Err(why.to_owned());
         }
 
         Tool::new(definition, scope)?;
-        if self.tools.keys().any(|other| other.eq_ignore_ascii_case(name_of(definition))) {
+        if self.tools.keys().any(|other| other.eq_ignore_ascii_case(definition.name())) {
             return Err("another tool has the same name".to_owned());
         }
         Ok(())
@@ -87,7 +119,7 @@ impl Pins {
 
     /// Returns the definition of `tool` that the gateway serves.
     pub fn definition(&self, tool: &str) -> Option<&Value> {
-        self.definitions.iter().rfind(|definition| definition["name"] == tool)
+        self.definitions.iter().rfind(|definition| definition.name() == tool).map(Definition::value)
     }
 
     /// Returns the settings of every tool that has a line or a definition. One whose line has been
@@ -95,7 +127,7 @@ impl Pins {
     pub fn settings(&self, upstream: &str) -> BTreeMap<String, ToolSettings> {
         let mut all = self.tools.clone();
         for definition in &self.definitions {
-            all.entry(name_of(definition).to_owned()).or_insert_with(|| withheld(upstream));
+            all.entry(definition.name().to_owned()).or_insert_with(|| withheld(upstream));
         }
         all
     }
@@ -170,10 +202,6 @@ impl Pins {
 /// Returns the settings of a tool of `upstream` that nobody has reviewed.
 pub fn withheld(upstream: &str) -> ToolSettings {
     ToolSettings { hidden: true, ..ToolSettings::new(format!("{upstream}.write")) }
-}
-
-fn name_of(definition: &Value) -> &str {
-    definition["name"].as_str().unwrap_or_default()
 }
 
 /// Returns a tool's title. Before MCP 2025-06-18, only its annotations had one.
@@ -255,7 +283,8 @@ mod tests {
     }
 
     fn propose(tools: Vec<Value>) -> (Pins, Vec<String>) {
-        Pins::propose("up", Offer { instructions: None, tools })
+        let tools = tools.into_iter().map(Definition::from).collect();
+        Pins::propose("up", Offer { tools, ..Offer::default() })
     }
 
     #[test]
@@ -272,10 +301,26 @@ mod tests {
     #[test]
     fn a_tool_that_could_be_mistaken_for_another_is_rejected() {
         let names =
-            ["Get", "get", "authrai_resume", "AuthRAI_Resume", "resources/read", "g\u{435}t"];
+            ["get", "Get", "authrai_resume", "AuthRAI_Resume", "resources/read", "g\u{435}t"];
         let (pins, warnings) = propose(names.map(|it| tool(it, true)).into());
         assert_eq!(Vec::from_iter(pins.tools.into_keys()), ["Get"]);
         assert_eq!(warnings.len(), 5);
+    }
+
+    #[test]
+    fn order_and_literals_survive_the_file() {
+        let written = [
+            r#"{"name":"z","inputSchema":{"minimum":1e-07,"maximum":18446744073709552000}}"#,
+            r#"{"title":"é","name":"a","inputSchema":{"default":1.0}}"#,
+        ];
+        let file = format!("\u{feff}definitions: [{}]", written.join(","));
+        let tools = Pins::parse(&file, Path::new("")).unwrap().definitions;
+        let (pins, _) = Pins::propose("up", Offer { tools, ..Offer::default() });
+
+        let tools = Pins::parse(&pins.to_yaml(), Path::new("")).unwrap().definitions;
+        let served: Vec<_> =
+            tools.iter().map(|tool| Tool::new(tool, "up.read").unwrap().definition).collect();
+        assert_eq!(served, written);
     }
 
     proptest! {
@@ -289,7 +334,8 @@ mod tests {
         ) {
             let mut definition = tool(&name, false);
             definition["_meta"] = json!({&text: [text, number, u64::MAX, null, {}, []]});
-            let offer = Offer { instructions: Some(text.clone()), tools: vec![definition] };
+            let tools = vec![definition.into()];
+            let offer = Offer { instructions: Some(text.clone()), tools, ..Offer::default() };
             let (mut pins, _) = Pins::propose("up", offer);
             pins.prompts = Some(ToolSettings {
                 summary: Some(text.clone()),

@@ -1,23 +1,30 @@
 //! Relays the body of an MCP server's response, in envelopes that the gateway writes itself.
 
+use authrai_token::{call::folded, json};
 use axum::{
     body::{Body, Bytes},
     http::StatusCode,
 };
 use futures_util::{StreamExt, stream};
-use serde_json::{Value, json};
-use tokio_util::sync::CancellationToken;
+use serde::Deserialize;
+use serde_json::{Value, json, value::RawValue};
+use tokio::task::JoinHandle;
 
 use super::{
+    inspector::ASKED_FOR_INPUT,
+    peer::Peer,
     results::Envelope,
     scanner::{Progress, Scanner},
 };
-use crate::{limits, rejection::Rejection, reply::Reply};
+use crate::{
+    limits,
+    rejection::{Rejection, UPSTREAM_INVALID},
+    reply::Reply,
+};
 
 /// What a server can send to a client. The tool list is pinned, so it does not change on the
 /// server's word, and the client's sampling, elicitation and roots are withheld.
-const RELAYED: [&str; 7] = [
-    "ping",
+const RELAYED: [&str; 6] = [
     "notifications/progress",
     "notifications/message",
     "notifications/resources/updated",
@@ -26,20 +33,36 @@ const RELAYED: [&str; 7] = [
     "notifications/subscriptions/acknowledged",
 ];
 
+/// A server's request or notification.
+#[derive(Deserialize)]
+struct ServerMessage<'a> {
+    id: Option<Box<RawValue>>,
+    method: String,
+    #[serde(borrow)]
+    params: Option<&'a RawValue>,
+}
+
 /// A successful response in transit.
 pub struct Relay {
-    reply: Reply,
+    pub reply: Reply,
+    /// How many pings the upstream has sent.
+    pub pings: u64,
     scanner: Scanner,
     envelope: Envelope,
-    /// Set for a stream of notifications, which may stay silent, and ends at shutdown.
-    stopping: Option<CancellationToken>,
+    peer: Peer,
+    pongs: Vec<JoinHandle<()>>,
 }
 
 impl Relay {
-    pub fn new(mut reply: Reply, envelope: Envelope, stopping: Option<CancellationToken>) -> Self {
+    pub fn new(mut reply: Reply, envelope: Envelope, peer: Peer) -> Self {
         let scanner = Scanner::new(reply.headers());
         reply.discard_headers();
-        Self { scanner, reply, envelope, stopping }
+        Self { reply, pings: 0, scanner, envelope, peer, pongs: Vec::new() }
+    }
+
+    /// Returns whether this is a stream of notifications, which may stay silent.
+    fn is_listening(&self) -> bool {
+        self.is_stream() && self.reply.lease.deadline.is_none()
     }
 
     pub fn is_stream(&self) -> bool {
@@ -73,8 +96,6 @@ impl Relay {
     async fn next_events(mut self) -> Option<(Bytes, Option<Self>)> {
         match self.next().await {
             Ok(events) => Some((events?, Some(self))),
-            // The client reconnects.
-            Err(_) if self.stopping.is_some() => None,
             Err(rejection) => {
                 let message = self.envelope.message(&rejection);
                 // The blank line ends any partial event.
@@ -83,43 +104,78 @@ impl Relay {
         }
     }
 
-    async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
-        let chunk = match (self.scanner.progress, &self.stopping) {
-            (Progress::Complete, _) => {
+    /// Returns more of the caller's body. Canceling this loses nothing.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
+        let chunk = match self.scanner.progress {
+            Progress::Complete => {
                 self.reply.drain().await;
                 return Ok(None);
             }
-            (Progress::Truncated, _) => None,
-            (Progress::Waiting, Some(stopping)) if self.scanner.is_stream => {
-                stopping.run_until_cancelled(self.reply.next_event()).await.unwrap_or(Ok(None))?
-            }
-            (Progress::Waiting | Progress::Reading, _) => self.reply.next().await?,
+            Progress::Truncated | Progress::Refused(_) => None,
+            Progress::Waiting if self.is_listening() => self.reply.next_event().await?,
+            Progress::Waiting | Progress::Reading => self.reply.next().await?,
         };
-        let cause = "its reply ended without a complete MCP response";
         let chunk =
-            chunk.ok_or_else(|| Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause))?;
+            chunk.ok_or_else(|| failed("its reply ended without a complete MCP response"))?;
+
         let was_waiting = self.scanner.progress == Progress::Waiting;
-        self.scanner.push(&chunk);
-        // The server would otherwise wait for a reply that never comes.
-        if self.stopping.is_none()
-            && !self.scanner.is_done()
-            && self.scanner.messages.iter().any(|it| asks_for_input(it))
-        {
-            let cause =
-                "it asked for sampling, elicitation or roots, which the gateway does not relay";
-            return Err(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause));
-        }
+        self.scan(&chunk)?;
+        let notifications = self.take_notifications()?;
+
         // A stream that no request opened has no response.
         let is_forged = self.envelope.id.is_null() && self.scanner.progress != Progress::Waiting;
-        Ok((!is_forged).then(|| self.output(was_waiting)))
+        Ok((!is_forged).then(|| self.output(notifications, was_waiting)))
     }
 
-    /// Renders what the scanner has found since the last call.
-    fn output(&mut self, was_waiting: bool) -> Bytes {
-        let Scanner { is_stream, progress, messages, member, .. } = &mut self.scanner;
+    fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
+        self.scanner.push(chunk);
+        match self.scanner.progress {
+            Progress::Refused(cause) => return Err(failed(cause)),
+            Progress::Complete => self.reply.complete(self.scanner.is_error()),
+            Progress::Waiting | Progress::Reading | Progress::Truncated => {}
+        }
+        Ok(())
+    }
+
+    /// Handles the server's own messages so far, and returns those for the caller as events.
+    fn take_notifications(&mut self) -> Result<String, Rejection> {
+        let mut events = String::new();
+        for json in std::mem::take(&mut self.scanner.messages) {
+            let Ok(ServerMessage { id, method, params }) = serde_json::from_slice(&json) else {
+                continue;
+            };
+
+            match id {
+                Some(id) if method == "ping" => self.answer_ping(id),
+                // The server would otherwise wait for a reply that never comes.
+                Some(_) if !self.is_listening() && !self.scanner.is_done() => {
+                    return Err(failed(ASKED_FOR_INPUT));
+                }
+                _ if RELAYED.contains(&method.as_str()) => {
+                    let params =
+                        params.map(|json| format!(r#","params":{json}"#)).unwrap_or_default();
+                    let message = format!(r#"{{"jsonrpc":"2.0","method":"{method}"{params}}}"#);
+                    events += &format!("event: message\ndata: {message}\n\n");
+                }
+                _ => {}
+            }
+        }
+        Ok(events)
+    }
+
+    /// The caller could not respond once its token has expired, which would cost it the session.
+    fn answer_ping(&mut self, id: Box<RawValue>) {
+        self.pings += 1;
+        self.pongs.retain(|pong| !pong.is_finished());
+        if self.pongs.len() < limits::PINGS_MAX {
+            self.pongs.push(tokio::spawn(self.peer.clone().pong(id)));
+        }
+    }
+
+    /// Appends to `text` what the scanner has found of the response since the last call.
+    fn output(&mut self, mut text: String, was_waiting: bool) -> Bytes {
+        let Scanner { is_stream, progress, member, .. } = &mut self.scanner;
         let (start, end) = if *is_stream { ("event: message\ndata: ", "\n\n") } else { ("", "") };
-        let messages = std::mem::take(messages).into_iter().filter_map(|json| relayed(&json));
-        let mut text: String = messages.map(|message| format!("{start}{message}{end}")).collect();
         match progress {
             // An empty comment passes on a keep-alive.
             Progress::Waiting if *is_stream && text.is_empty() => text += ":\n\n",
@@ -143,30 +199,48 @@ impl Relay {
             && self.scanner.member.len() <= limits::MESSAGE_MAX_BYTES
             && let Some(chunk) = self.reply.next().await?
         {
-            self.scanner.push(&chunk);
+            self.scan(&chunk)?;
             self.scanner.messages.clear();
         }
         self.reply.drain().await;
         let why = "did not respond as an MCP server. Check its url";
         let response =
             self.scanner.response().and_then(|it| self.reply.upstream.endpoint.mask_json(&it));
-        response.ok_or_else(|| self.reply.upstream.endpoint.bad_gateway("upstream_invalid", why))
+        response.ok_or_else(|| self.reply.upstream.endpoint.bad_gateway(UPSTREAM_INVALID, why))
     }
 }
 
-fn asks_for_input(json: &[u8]) -> bool {
-    let message = serde_json::from_slice::<Value>(json).unwrap_or_default();
-    !message["id"].is_null() && message["method"].as_str().is_some_and(|it| it != "ping")
+/// Reads the body of a response with an error status. Clients take no result from one, but they do
+/// act on its error.
+pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
+    let body = reply.start().await?;
+    let endpoint = &reply.upstream.endpoint;
+    let parsed = json::parse(&body, limits::BODY_JSON).unwrap_or_default();
+    let is_text = !Scanner::new(reply.headers()).is_stream
+        && body
+            .trim_ascii()
+            .first()
+            .is_none_or(|first| first.is_ascii_alphanumeric() || b"<\"".contains(first));
+    if body.len() > limits::READ_AHEAD_BYTES || !(parsed.is_object() || is_text) {
+        let why = format!("responded with {}, and a body that cannot be checked", reply.status());
+        return Err(endpoint.with_quote(endpoint.bad_gateway(UPSTREAM_INVALID, &why), &body));
+    }
+
+    // Rewriting each member removes its escapes, and any case that a client would ignore.
+    for (name, value) in parsed.as_object().into_iter().flatten() {
+        let mut scanner = Scanner::default();
+        scanner.push(json!({folded(name): value}).to_string().as_bytes());
+        if let Progress::Refused(cause) = scanner.progress
+            && (cause == ASKED_FOR_INPUT || parsed.get("jsonrpc").is_some())
+        {
+            return Err(failed(cause));
+        }
+    }
+
+    reply.complete(true);
+    Ok(body)
 }
 
-/// Rebuilds a server's request or notification, if it is allowed.
-fn relayed(json: &[u8]) -> Option<Value> {
-    let mut theirs = serde_json::from_slice::<Value>(json).ok()?;
-    let method = RELAYED.into_iter().find(|it| theirs["method"] == *it)?;
-    let member = if method == "ping" { "id" } else { "params" };
-    let mut message = json!({"jsonrpc": "2.0", "method": method});
-    if let Some(value) = theirs.get_mut(member) {
-        message[member] = value.take();
-    }
-    Some(message)
+fn failed(cause: &str) -> Rejection {
+    Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause)
 }

@@ -34,7 +34,7 @@ impl Envelope {
             INVALID_ARGUMENTS => format!("The call has not run. {}", rejection.detail),
             _ => rejection.detail.clone(),
         };
-        if self.is_tool_call && is_for_model(rejection) {
+        if self.is_tool_call && self.is_for_model(rejection) {
             let content = json!([{"type": "text", "text": text}]);
             return self.result(&format!(r#""content":{content},"isError":true"#));
         }
@@ -43,30 +43,31 @@ impl Envelope {
     }
 
     pub fn reject(&self, mut rejection: Rejection) -> Response {
+        let message = self.message(&rejection);
         // In a legacy version, a 404 would mean that the session has ended.
         let is_in_band = (rejection.code == "method_not_found" && !self.is_modern)
-            || (is_for_model(&rejection) && !self.id.is_null());
+            || (self.is_for_model(&rejection) && !self.id.is_null());
         if is_in_band {
             rejection.status = StatusCode::OK;
         }
-        let message = self.message(&rejection);
         rejection.respond(message)
     }
-}
 
-/// Returns whether a rejection concerns the call rather than the connection. An error status would
-/// hide it from the model, and could make a client or load balancer repeat the request.
-fn is_for_model(rejection: &Rejection) -> bool {
-    matches!(
-        rejection.code,
-        INVALID_ARGUMENTS
+    /// Returns whether a rejection concerns the call rather than the connection. An error status
+    /// would hide it from the model, and could make a client or load balancer repeat the request.
+    fn is_for_model(&self, rejection: &Rejection) -> bool {
+        match rejection.code {
+            INVALID_ARGUMENTS
             | OUTCOME_UNKNOWN
             | "approval_required"
             | "call_denied"
             | "call_throttled"
             | "rate_limited"
-            | "resource_not_registered"
-    )
+            | "resource_not_registered" => true,
+            "too_many_requests" => self.is_tool_call,
+            _ => self.is_tool_call && rejection.status.is_server_error(),
+        }
+    }
 }
 
 /// JSON-RPC 2.0, section 5.1, and the MCP schema.
@@ -77,6 +78,8 @@ fn rpc_code(rejection: &Rejection) -> i32 {
         "invalid_params" | "unknown_tool" | INVALID_ARGUMENTS => -32602,
         "header_mismatch" => -32020,
         "unsupported_version" => -32022,
+        // Hosts start a new session after this code, which the TypeScript SDK uses.
+        "session_not_found" => -32001,
         _ => -32000,
     }
 }
@@ -102,7 +105,7 @@ pub fn denied(message: &str) -> Rejection {
     Rejection::new(StatusCode::OK, "call_denied", text)
 }
 
-pub fn pending(url: &str, next_step: &str) -> Rejection {
+fn pending(url: &str, next_step: &str) -> Rejection {
     let text = format!(
         "The call has not run, because a person must approve it. Show the user this link: \
          {url}\n{next_step}"
@@ -110,7 +113,7 @@ pub fn pending(url: &str, next_step: &str) -> Rejection {
     Rejection::new(StatusCode::OK, "approval_required", text)
 }
 
-pub fn resume_hint(approval_id: &str) -> String {
+fn resume_hint(approval_id: &str) -> String {
     format!(r#"Then call the tool {RESUME} with {{"approval_id": "{approval_id}"}} to run it."#)
 }
 

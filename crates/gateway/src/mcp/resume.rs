@@ -1,12 +1,85 @@
 //! `authrai_resume`, which runs an approved call so that a model need not reproduce its arguments.
 
+use std::{
+    collections::HashSet,
+    hash::BuildHasher,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
 use authrai_client::{ApprovalStatus, HeldCall};
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::results::{self, RESUME};
-use crate::{exchange::Exchange, limits, rejection::Rejection};
+use super::{
+    message::Message,
+    peer::{Peer, ProbeError},
+    results::{self, RESUME},
+};
+use crate::{
+    exchange::Exchange,
+    limits,
+    rejection::{Rejection, UNREACHABLE},
+    shared::CallerKey,
+};
+
+/// The hashes of the calls that this replica has seen held. Repeating one may spend an approval,
+/// just as resuming it does.
+#[derive(Default)]
+pub struct PendingCalls(Mutex<HashSet<u64>>);
+
+impl PendingCalls {
+    pub fn contains(&self, caller: &CallerKey, call: &Message) -> bool {
+        let calls = self.lock();
+        !calls.is_empty() && calls.contains(&hash(&calls, caller, call))
+    }
+
+    pub fn insert(&self, caller: &CallerKey, call: &Message) {
+        let mut calls = self.lock();
+        if calls.len() >= limits::PENDING_CALLS_MAX {
+            calls.clear();
+        }
+        let hash = hash(&calls, caller, call);
+        calls.insert(hash);
+    }
+
+    pub fn remove(&self, caller: &CallerKey, call: &Message) {
+        let mut calls = self.lock();
+        let hash = hash(&calls, caller, call);
+        calls.remove(&hash);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashSet<u64>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn hash(calls: &HashSet<u64>, caller: &CallerKey, call: &Message) -> u64 {
+    calls.hasher().hash_one((caller, &call.params["name"], &call.params["arguments"]))
+}
+
+/// Checks that a call could run now, before its approval is spent on it.
+pub async fn check_upstream(exchange: &Exchange, peer: &Peer) -> Result<(), Rejection> {
+    exchange.admit_undecided().await?;
+
+    let mut rejection = match peer.probe().await {
+        Ok(()) => return Ok(()),
+        Err(ProbeError::Down(rejection)) => rejection,
+        Err(ProbeError::SessionEnded(status, body)) => {
+            let detail = "The upstream has ended this session, so reconnect to the server first.";
+            let rejection = if status == StatusCode::NOT_FOUND {
+                Rejection::new(status, "session_not_found", detail)
+            } else {
+                Rejection::new(StatusCode::BAD_GATEWAY, UNREACHABLE, detail)
+            };
+            peer.upstream.endpoint.with_quote(rejection, &body)
+        }
+    };
+    let start = "The call has not run. The approval has not been used by this request, so you can \
+                 try again. ";
+    rejection.detail.insert_str(0, start);
+    Err(rejection)
+}
 
 pub fn definition() -> Value {
     json!({
@@ -44,7 +117,14 @@ pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Re
         held = look_up(exchange, id).await?;
     }
     Err(match held.status {
-        ApprovalStatus::Pending => results::pending(&held.approval_url, &results::resume_hint(id)),
+        ApprovalStatus::Pending => {
+            let text = format!(
+                "Nobody has decided yet, so the call has not run. It is still waiting at {}\nCall \
+                 {RESUME} again to keep waiting, or tell the user and continue once it is approved.",
+                held.approval_url
+            );
+            Rejection::new(StatusCode::OK, "approval_required", text)
+        }
         ApprovalStatus::Approved => {
             let text = format!(
                 "The call is approved, but has not run yet. Call {RESUME} again with the same \
@@ -53,13 +133,15 @@ pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Re
             Rejection::new(StatusCode::OK, "approval_required", text)
         }
         ApprovalStatus::Denied => results::denied(&match &held.reason {
-            Some(reason) => format!("A reviewer denied this request: {}.", json!(reason)),
+            Some(reason) => format!("A reviewer denied this request: {}", json!(reason)),
             None => "A reviewer denied this request.".to_owned(),
         }),
         ApprovalStatus::Expired => results::denied("The approval for this call has expired."),
         ApprovalStatus::Canceled => results::denied("The approval for this call was canceled."),
         ApprovalStatus::Consumed => {
-            let text = "This approval was already used, so the call was not run again.";
+            let text = "This approval was already used by an earlier request, so nothing was sent \
+                        now. Only that request's result says whether the call ran. If you did not \
+                        get it, check the call's effect before you ask for a new approval.";
             Rejection::new(StatusCode::OK, "call_denied", text)
         }
     })

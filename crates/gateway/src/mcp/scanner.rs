@@ -8,7 +8,8 @@
 use axum::http::HeaderMap;
 use serde_json::Value;
 
-use crate::{exchange::has_type, limits};
+use super::inspector::Inspector;
+use crate::{limits, media_type::has_type};
 
 const DATA: &[u8] = b"data:";
 /// The members that make a message a response.
@@ -23,6 +24,8 @@ pub enum Progress {
     Complete,
     /// Its event ended before it did.
     Truncated,
+    /// It must not be relayed, for this reason.
+    Refused(&'static str),
 }
 
 /// An incremental parser that tracks only lines, strings and nesting.
@@ -38,6 +41,7 @@ pub struct Scanner {
     field: Vec<u8>,
     is_after_cr: bool,
     message: Partial,
+    inspector: Inspector,
 }
 
 /// The current message.
@@ -58,7 +62,12 @@ impl Scanner {
 
     /// Returns whether the rest of the body is irrelevant.
     pub fn is_done(&self) -> bool {
-        matches!(self.progress, Progress::Complete | Progress::Truncated)
+        matches!(self.progress, Progress::Complete | Progress::Truncated | Progress::Refused(_))
+    }
+
+    /// Returns whether the response reports a failure.
+    pub fn is_error(&self) -> bool {
+        self.inspector.is_error || self.inspector.is_tool_error
     }
 
     /// Parses a complete response that nothing has been taken from.
@@ -105,7 +114,16 @@ impl Scanner {
         if is_member && let Some(name) = self.message.outcome() {
             self.member.extend(name.bytes().chain(*b":"));
             self.progress = Progress::Reading;
+            self.inspector.is_error = name.contains("error");
         }
+        if self.progress == Progress::Reading
+            && let Err(why) =
+                self.inspector.push(byte, self.message.depth - 1, self.message.is_in_string)
+        {
+            self.progress = Progress::Refused(why);
+            return;
+        }
+
         self.message.track(byte);
         if self.progress == Progress::Reading {
             self.member.push(byte);
@@ -161,6 +179,26 @@ mod tests {
                 "{newline:?} {size}"
             );
             assert_eq!(scanner.messages, [br#"{"method":"x"}"#]);
+        }
+    }
+
+    #[test]
+    fn a_response_that_asks_for_input_is_never_completed() {
+        for (json, is_refused) in [
+            (r#"{"result":{"content":[{"a":"}"}], "resultType" : "input_required"}}"#, true),
+            (r#"{"result":{"resultType":"complete","\u0072esultType":"task"}}"#, true),
+            (r#"{"result":{"result_type":["complete"]}}"#, true),
+            (r#"{"result":{"InputRequests":{}}}"#, true),
+            (r#"{"result":{"requestState":"x"}}"#, true),
+            (r#"{"error":{"message":"x","code":-32042}}"#, true),
+            (r#"{"error":{"code":-3.2042e4}}"#, true),
+            (r#"{"error":{"code":1,"data":{"elicitations":[]}}}"#, true),
+            (r#"{"result":{"resultType":"complete","requestState":null,"code":"x"}}"#, false),
+            (r#"{"result":{"structuredContent":{"resultType":"vector","elicitations":1}}}"#, false),
+            (r#"{"error":{"code":-32602,"data":{"code":"x"}}}"#, false),
+        ] {
+            let progress = scan(false, json, 1).progress;
+            assert_eq!(matches!(progress, Progress::Refused(_)), is_refused, "{json}");
         }
     }
 

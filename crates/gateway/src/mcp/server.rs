@@ -1,9 +1,13 @@
 //! Serves an MCP upstream: what each method needs before it is forwarded.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use authrai_client::{Call, HeldCall};
+use authrai_client::{Decision, HeldCall};
 use axum::{
+    body::Body,
     extract::Request,
     http::{HeaderMap, Method, StatusCode, header},
     response::{IntoResponse, Response},
@@ -22,17 +26,23 @@ use super::{
     tool::Tool,
 };
 use crate::{
+    arguments::{Arguments, as_text, parse_json},
     config::check_scope,
     declared::{ToolSettings, ToolsFileError},
     exchange::Exchange,
+    media_type::{JSON, MediaType, unsupported},
+    outcome::ToolName,
     rejection::{Rejection, json_response, quote},
-    schema,
+    reply::holding,
     upstream::may_request,
 };
 
 /// An MCP server's pinned tools and open features.
 pub struct Server {
+    /// The callable tools.
     tools: BTreeMap<String, Tool>,
+    /// The names of all pinned tools, in the order of their definitions.
+    pinned: Vec<String>,
     /// The scopes of resources and prompts, unless they are closed.
     resources: Option<String>,
     prompts: Option<String>,
@@ -42,8 +52,13 @@ pub struct Server {
 impl Server {
     pub(crate) fn new(pins: &Pins) -> Result<Self, ToolsFileError> {
         let mut tools = BTreeMap::new();
+        let mut pinned = Vec::new();
+        let mut seen = BTreeSet::new();
         for definition in &pins.definitions {
-            let name = definition["name"].as_str().unwrap_or_default();
+            let name = definition.name();
+            if seen.insert(name) {
+                pinned.push(name.to_owned());
+            }
             let Some(settings) = pins.tools.get(name).filter(|tool| !tool.hidden) else { continue };
 
             let tool = Tool::new(definition, &settings.scope).map_err(|why| {
@@ -59,7 +74,7 @@ impl Server {
         capabilities.extend(resources.iter().flat_map(|_| ["resources", "completions"]));
         capabilities.extend(prompts.iter().flat_map(|_| ["prompts", "completions"]));
         let handshake = Handshake { instructions: pins.instructions.clone(), capabilities };
-        Ok(Self { tools, resources, prompts, handshake })
+        Ok(Self { tools, pinned, resources, prompts, handshake })
     }
 
     pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
@@ -79,7 +94,7 @@ impl Server {
     pub(crate) async fn serve(
         &self,
         exchange: Exchange,
-        sessions: &Sessions,
+        sessions: &Arc<Sessions>,
         request: Request,
     ) -> Response {
         let is_modern = request.headers().get(VERSION).is_some_and(|it| it == MODERN);
@@ -91,76 +106,107 @@ impl Server {
     /// Handles a request, and fills in `envelope` as it is parsed.
     async fn receive(
         &self,
-        exchange: Exchange,
-        sessions: &Sessions,
+        mut exchange: Exchange,
+        sessions: &Arc<Sessions>,
         request: Request,
         envelope: &mut Envelope,
     ) -> Result<Response, Rejection> {
         let (parts, body) = request.into_parts();
-        let mut channel = Channel::new(exchange, sessions, &parts.headers)?;
-        match parts.method {
-            Method::POST => {}
-            // Without a session, the stream could carry other callers' messages.
-            Method::GET if channel.has_session() => return channel.listen(None).await,
-            Method::DELETE if channel.has_session() => {
-                return channel.notify(Method::DELETE, None).await;
+        let incoming = match parts.method {
+            Method::POST => Some(self.read(&mut exchange, &parts.headers, body, envelope).await?),
+            _ => None,
+        };
+
+        let channel = Channel::new(exchange, sessions, &parts.headers).await?;
+        let caller = channel.exchange.caller_key();
+        let in_use = channel.peer.session().and_then(|id| sessions.open.touch(caller, id));
+
+        let response = match (incoming, parts.method) {
+            (Some(Incoming::Message(message)), _) => {
+                headers::check(&parts.headers, &message, self.params_of(&message))?;
+                self.handle(channel, message, envelope).await?
             }
-            _ => {
+            (Some(Incoming::Ignored), _) => StatusCode::ACCEPTED.into_response(),
+            // Without a session, the stream could carry other callers' messages.
+            (None, Method::GET) if channel.has_session() => Box::pin(channel.listen()).await?,
+            (None, Method::DELETE) if channel.has_session() => {
+                return Box::pin(channel.close()).await;
+            }
+            (None, _) => {
                 let detail = "Send MCP messages with POST. GET and DELETE need a session.";
                 let rejection =
                     Rejection::new(StatusCode::METHOD_NOT_ALLOWED, "bad_request", detail);
                 return Err(rejection.with_header(header::ALLOW, "POST"));
             }
+        };
+        Ok(holding(response, in_use))
+    }
+
+    async fn read(
+        &self,
+        exchange: &mut Exchange,
+        headers: &HeaderMap,
+        body: Body,
+        envelope: &mut Envelope,
+    ) -> Result<Incoming, Rejection> {
+        let body = exchange.read(body, exchange.upstream.max_body).await?;
+        if MediaType::of(headers)?.is_some_and(|sent| sent.essence != JSON) {
+            return Err(unsupported(
+                "The body must be JSON. Send it with Content-Type: application/json.",
+            ));
         }
-        let body = channel.exchange.read_json(&parts.headers, body).await?.unwrap_or_default();
-        envelope.id = id_of(&body);
-        match Incoming::parse(body)? {
-            Incoming::Message(message) => {
-                envelope.is_tool_call = message.kind == Kind::CallTool;
-                self.handle(channel, &parts.headers, message, envelope).await
+
+        let parsing = exchange.validate(|| {
+            let text = as_text(&body)?;
+            let json = parse_json(text)?;
+            envelope.id = id_of(&json);
+            envelope.is_tool_call = json["method"] == "tools/call";
+            if let Some(name) = json["params"]["name"].as_str().filter(|_| envelope.is_tool_call) {
+                self.report_tool(exchange, name);
             }
-            Incoming::Response(response) if channel.has_session() => {
-                channel.notify(Method::POST, Some(response.to_string())).await
-            }
-            Incoming::Response(_) | Incoming::Ignored => Ok(StatusCode::ACCEPTED.into_response()),
-        }
+            Incoming::parse(json, text)
+        });
+        parsing.await
+    }
+
+    fn report_tool(&self, exchange: &Exchange, name: &str) {
+        let is_listed = self.tools.contains_key(name)
+            || name == RESUME
+            || self.pinned.iter().any(|pinned| pinned == name);
+        let name = name.to_owned();
+        exchange.report.facts().tool =
+            Some(if is_listed { ToolName::Listed(name) } else { ToolName::Unlisted(name) });
     }
 
     async fn handle(
         &self,
         mut channel: Channel,
-        incoming: &HeaderMap,
         mut message: Message,
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
-        headers::check(incoming, &message, self.params_of(&message))?;
-        let (has_session, exchange) = (channel.has_session(), &mut channel.exchange);
         match message.kind {
-            Kind::Notification if !has_session => {
-                return Ok(StatusCode::ACCEPTED.into_response());
+            Kind::CallTool => self.call(channel, message, envelope).await,
+            Kind::ListTools => Ok(self.list_tools(&channel.exchange, envelope)),
+            Kind::Handshake => Box::pin(channel.handshake(&message, &self.handshake)).await,
+            Kind::Plain => channel.request(message, &[], envelope).await,
+            Kind::Notification if channel.has_session() => channel.notify(&message).await,
+            Kind::Notification => Ok(StatusCode::ACCEPTED.into_response()),
+            Kind::Listen => {
+                self.limit_subscriptions(&channel.exchange, &mut message);
+                Box::pin(channel.subscribe(message)).await
             }
-            Kind::Handshake | Kind::Plain | Kind::Notification => {}
-            Kind::Listen => self.limit_subscriptions(exchange, &mut message),
-            Kind::ListTools => return Ok(self.list_tools(exchange, envelope)),
-            Kind::CallTool => self.admit_call(exchange, &mut message).await?,
             Kind::Browse(feature) => {
+                let Exchange { caller, upstream, .. } = &channel.exchange;
                 let scope = self.open(feature, &message)?;
                 // No approval is asked for, so a scope that needs one does not count.
-                if !exchange.caller.has_scope(scope) {
-                    return Err(exchange
-                        .upstream
-                        .insufficient_scope(&exchange.caller, Some(scope)));
+                if !caller.has_scope(scope) {
+                    return Err(upstream.insufficient_scope(caller, Some(scope)));
                 }
+                channel.request(message, &[], envelope).await
             }
-            Kind::Read(feature) => self.admit_read(exchange, feature, &mut message).await?,
-        }
-        channel.headers.extend(headers::mirror(&message, self.params_of(&message)));
-        match message.kind {
-            Kind::Handshake => channel.handshake(message, &self.handshake).await,
-            Kind::Notification => channel.notify(Method::POST, Some(message.to_json())).await,
-            Kind::Listen => channel.listen(Some(message)).await,
-            Kind::Plain | Kind::ListTools | Kind::CallTool | Kind::Browse(_) | Kind::Read(_) => {
-                channel.request(message, envelope).await
+            Kind::Read(feature) => {
+                self.admit_read(&mut channel.exchange, feature, &message).await?;
+                channel.request(message, &[], envelope).await
             }
         }
     }
@@ -171,63 +217,79 @@ impl Server {
     }
 
     fn list_tools(&self, exchange: &Exchange, envelope: &Envelope) -> Response {
-        let usable = self.tools.values().filter(|it| may_request(&exchange.caller, &it.scope));
+        let usable = self
+            .pinned
+            .iter()
+            .filter_map(|name| self.tools.get(name))
+            .filter(|tool| may_request(&exchange.caller, &tool.scope));
         let own = resume::definition().to_string();
         let tools = Vec::from_iter(usable.map(|it| it.definition.as_str()).chain([own.as_str()]));
         let members = format!(r#""tools":[{}],"cacheScope":"private","ttlMs":0"#, tools.join(","));
         json_response(StatusCode::OK, envelope.result(&members))
     }
 
-    /// Validates and decides a tool call. A resumed call takes the place of `authrai_resume` in the
-    /// message, and is then treated like any other.
-    async fn admit_call(
+    /// Validates, decides and forwards a tool call. A resumed call takes the place of
+    /// `authrai_resume` in the message, and is then treated like any other.
+    async fn call(
+        &self,
+        mut channel: Channel,
+        mut message: Message,
+        envelope: &Envelope,
+    ) -> Result<Response, Rejection> {
+        let mut resumed = None;
+        if message.params["name"] == RESUME {
+            resumed = Some(Box::pin(self.resume(&mut channel.exchange, &mut message)).await?);
+        }
+
+        let name = message.params["name"].as_str().unwrap_or_default();
+        let Some(tool) = self.tools.get(name) else {
+            let detail = format!("Unknown tool {}. Only listed tools can be called.", quote(name));
+            let rejection = Rejection::new(StatusCode::OK, "unknown_tool", detail);
+            // A node knows these two as tools, and would allow them.
+            if [Feature::Resources.tool(), Feature::Prompts.tool()].contains(&name) {
+                return Err(rejection);
+            }
+            return Err(channel.exchange.refuse(name, rejection).await);
+        };
+
+        admit_call(&mut channel, tool, &message, resumed).await?;
+        channel.request(message, &tool.params, envelope).await
+    }
+
+    /// Replaces a call to `authrai_resume` with the approved call that it names.
+    async fn resume(
         &self,
         exchange: &mut Exchange,
         message: &mut Message,
-    ) -> Result<(), Rejection> {
-        let params = &mut message.params;
-        let mut resumed = None;
-        if params["name"] == RESUME {
-            let id = approval_id(&params["arguments"])?;
-            let HeldCall { tool, arguments, call_id, .. } =
-                resume::approved_call(exchange, &id).await?;
-            (params["name"], params["arguments"]) = (tool.into(), arguments);
-            exchange.is_long = true;
-            resumed = Some((id, call_id));
-        }
-        let name = params["name"].as_str().unwrap_or_default();
-        let tool = self.tools.get(name).ok_or_else(|| {
-            let detail = format!("Unknown tool {}. Only listed tools can be called.", quote(name));
-            Rejection::new(StatusCode::OK, "unknown_tool", detail)
-        })?;
-        exchange.require(&tool.scope)?;
-        let arguments = &mut params["arguments"];
-        if arguments.is_null() {
-            *arguments = json!({});
-        }
-        schema::normalize(arguments)?;
-        exchange.validate(|| tool.schema.check("arguments", arguments)).await?;
-        let mut call = Call::new(&tool.name, arguments);
-        if let Some((approval_id, call_id)) = &resumed {
-            call = call_id.as_ref().map_or(call, |id| call.call_id(id)).approval_id(approval_id);
-        }
-        results::admit(exchange.decide(&tool.name, &tool.scope, call).await?, true)
+    ) -> Result<Resumed, Rejection> {
+        let approval_id = approval_id(&message.params["arguments"])?;
+        let HeldCall { tool, arguments, call_id, .. } =
+            resume::approved_call(exchange, &approval_id).await?;
+
+        self.report_tool(exchange, &tool);
+        exchange.charge(arguments.get().len())?;
+        exchange.charge_parsing(arguments.get().as_bytes())?;
+        message.params["name"] = tool.into();
+        message.params["arguments"] = parse_json(arguments.get())?;
+        message.arguments = Some(arguments.get().to_owned());
+        Ok(Resumed { approval_id, call_id })
     }
 
     /// Decides `resources/read` or `prompts/get` as a call whose arguments are the parameters.
     async fn admit_read(
         &self,
-        exchange: &Exchange,
+        exchange: &mut Exchange,
         feature: Feature,
-        message: &mut Message,
+        message: &Message,
     ) -> Result<(), Rejection> {
+        exchange.report.facts().tool = Some(ToolName::Listed(feature.tool().to_owned()));
         let scope = self.open(feature, message)?;
         exchange.require(scope)?;
-        if let Some(arguments) = message.params.get_mut("arguments") {
-            schema::normalize(arguments)?;
-        }
-        let arguments = pick(&message.params, &["uri", "name", "arguments"]);
-        let call = Call::new(feature.tool(), &arguments);
+
+        let json = message.params_json(|name| name != "_meta");
+        let arguments = exchange.validate(|| Arguments::new(json)).await?;
+        arguments.check_free_of(exchange.caller.expose_token())?;
+        let call = arguments.call(feature.tool());
         results::admit(exchange.decide(feature.tool(), scope, call).await?, false)
     }
 
@@ -248,6 +310,48 @@ impl Server {
         names.extend(can_use(Feature::Prompts).then_some("promptsListChanged"));
         message.params["notifications"] = pick(&message.params["notifications"], &names);
     }
+}
+
+/// What identifies a held call, besides its tool and arguments.
+struct Resumed {
+    approval_id: String,
+    call_id: Option<String>,
+}
+
+async fn admit_call(
+    channel: &mut Channel,
+    tool: &Tool,
+    message: &Message,
+    resumed: Option<Resumed>,
+) -> Result<(), Rejection> {
+    let Channel { exchange, sessions, peer, .. } = channel;
+    exchange.require(&tool.scope)?;
+    let validation = exchange.validate(|| {
+        let arguments = Arguments::new(message.arguments.as_deref().unwrap_or("{}").to_owned())?;
+        tool.schema.check("arguments", message.params.get("arguments").unwrap_or(&json!({})))?;
+        arguments.check_free_of(exchange.caller.expose_token())?;
+        Ok(arguments)
+    });
+    let arguments = validation.await?;
+
+    let was_held = resumed.is_some() || sessions.pending.contains(exchange.caller_key(), message);
+    if was_held {
+        Box::pin(resume::check_upstream(exchange, peer)).await?;
+    }
+
+    let call = match &resumed {
+        Some(held) => arguments
+            .call_with_id(&tool.name, held.call_id.as_deref())
+            .approval_id(&held.approval_id),
+        None => arguments.call(&tool.name),
+    };
+    let decision = exchange.decide(&tool.name, &tool.scope, call).await?;
+    if matches!(decision, Decision::Pending { .. }) {
+        sessions.pending.insert(exchange.caller_key(), message);
+    } else if was_held {
+        sessions.pending.remove(exchange.caller_key(), message);
+    }
+    results::admit(decision, true)
 }
 
 /// Returns the scope that opens a feature, unless it is closed or hidden.

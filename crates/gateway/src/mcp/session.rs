@@ -7,13 +7,16 @@
 use std::sync::Arc;
 
 use authrai_sys::mint;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use hmac::{Hmac, KeyInit, Mac};
 use secrecy::ExposeSecret;
 use serde_json::json;
 use sha2::Sha256;
 
+use super::{
+    headers::SESSION, open_sessions::OpenSessions, resume::PendingCalls, streams::ParkedStreams,
+};
 use crate::{
     config::{Config, ConfigError, read_secret},
     credential::Credential,
@@ -21,10 +24,15 @@ use crate::{
     rejection::Rejection,
 };
 
-pub const SESSION: HeaderName = HeaderName::from_static("mcp-session-id");
-
-/// The session key.
-pub struct Sessions(Hmac<Sha256>);
+/// What a replica knows about its MCP callers. It survives a reload.
+pub struct Sessions {
+    key: Hmac<Sha256>,
+    /// Whether the key is configured, so that other replicas may serve the same sessions.
+    pub are_shared: bool,
+    pub open: OpenSessions,
+    pub parked: ParkedStreams,
+    pub pending: PendingCalls,
+}
 
 /// The session key, for one resource and caller.
 pub struct Seal {
@@ -42,16 +50,25 @@ impl Sessions {
             None => [mint::salt(), mint::salt()].concat(),
         };
         let mac = Hmac::new_from_slice(&key).ok().filter(|_| key.len() >= SESSION_KEY_MIN_BYTES);
-        mac.map(Self).ok_or_else(|| {
+        let key = mac.ok_or_else(|| {
             ConfigError(format!(
                 "the session key must have at least {SESSION_KEY_MIN_BYTES} characters. Generate \
                  one with `openssl rand -hex 32`"
             ))
+        })?;
+
+        let are_shared = variable.is_some() || file.is_some();
+        Ok(Self {
+            key,
+            are_shared,
+            open: OpenSessions::new(config.sessions_per_caller(), are_shared),
+            parked: ParkedStreams::default(),
+            pending: PendingCalls::default(),
         })
     }
 
     pub fn seal(&self, credential: &Arc<Credential>) -> Seal {
-        Seal { key: self.0.clone(), credential: Arc::clone(credential) }
+        Seal { key: self.key.clone(), credential: Arc::clone(credential) }
     }
 }
 

@@ -1,16 +1,15 @@
 //! A pinned tool, compiled for validating its calls.
 
 use authrai_token::call::check_tool_name;
-use serde_json::Value;
 
-use super::{headers::Param, message::Feature, results::RESUME};
+use super::{definition::Definition, headers::Param, message::Feature, results::RESUME};
 use crate::{config::check_scope, schema::Schema};
 
 /// A tool that callers can use.
 pub struct Tool {
     pub name: String,
     pub scope: String,
-    /// The definition as JSON.
+    /// The definition as compact JSON, with its pinned member order and number literals.
     pub definition: String,
     pub schema: Schema,
     /// The arguments that modern requests mirror in headers.
@@ -19,15 +18,16 @@ pub struct Tool {
 
 impl Tool {
     /// Compiles a definition. An error is a clause about the tool.
-    pub fn new(definition: &Value, scope: &str) -> Result<Self, String> {
-        let name = definition["name"].as_str().unwrap_or_default();
+    pub fn new(definition: &Definition, scope: &str) -> Result<Self, String> {
+        let name = definition.name();
         check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
         let reserved = [RESUME, Feature::Resources.tool(), Feature::Prompts.tool()];
-        if reserved.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+        if reserved.iter().any(|own| own.eq_ignore_ascii_case(name)) {
             return Err("its name is reserved for the gateway".to_owned());
         }
         check_scope(scope)?;
-        let schema = definition.get("inputSchema").filter(|it| it.is_object());
+
+        let schema = definition.value().get("inputSchema").filter(|schema| schema.is_object());
         let schema = schema.ok_or("it has no inputSchema")?;
         Ok(Self {
             name: name.to_owned(),

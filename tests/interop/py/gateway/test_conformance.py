@@ -23,8 +23,10 @@ TOOL_CHANGES = {"sep-2575-server-sends-tools-list-changed-on-subscription"}
 LEGACY_INPUT = {"tools-call-elicitation", "tools-call-sampling"}
 MODERN_INPUT = {
     "sep-2322-elicitation-complete",
+    "sep-2322-elicitation-incomplete",
     "sep-2322-ignore-unexpected-params",
     "sep-2322-missing-response-rerequests",
+    "sep-2322-result-type-included",
 }
 # A server's event IDs could fetch other callers' results, so streams cannot be resumed.
 RESUMPTION = {"server-sse-priming-event", "server-sse-retry-field", "server-sse-disconnect-resume"}

@@ -28,6 +28,8 @@ LIMIT, COST = 10, 3
 ROUNDS = 3
 #: What a caller sees when a tool has run, a budget is spent, an approval is used, or a token is revoked.
 RAN, THROTTLED, CONSUMED, REVOKED = '"ran ', "exceeds a limit", "already used", "invalid_token"
+#: What a caller sees when no node decides: in a tool result, or in a 503 if its call was not parsed yet.
+UNAVAILABLE = "cannot be authorized right now"
 
 
 def unique():
@@ -57,6 +59,7 @@ class Deployment:
         self.addresses, self.gateways = [f"127.0.0.1:{free_port()}" for _ in range(2)], {}
         #: How often the gateways responded with each status. `None` counts broken connections.
         self.statuses = Counter()
+        self.unavailable = 0
         self.restart()
 
     def api(self, method, path, key=None, also=None, **body):
@@ -78,6 +81,7 @@ class Deployment:
             self.statuses[None] += 1
             return ""
         self.statuses[response.status_code] += 1
+        self.unavailable += UNAVAILABLE in response.text
         return response.text
 
     def kill_nodes(self, urls):
@@ -210,14 +214,14 @@ def inject_faults(deployment, load, workers):
     make_progress()
     # Which gateways and nodes die together. Node 0 is the leader.
     for gateways, nodes in [([0], []), ([], [0]), ([1], [1]), ([0], [0]), ([], [0, 1, 2])]:
-        urls, unavailable = deployment.cluster.leader_first(), deployment.statuses[503]
+        urls, unavailable = deployment.cluster.leader_first(), deployment.unavailable
         for at in gateways:
             deployment.gateways[at].kill()
         deployment.kill_nodes([urls[at] for at in nodes])
         if len(nodes) < len(urls):
             make_progress()
         else:
-            wait_until(lambda before=unavailable: deployment.statuses[503] > before)
+            wait_until(lambda before=unavailable: deployment.unavailable > before)
         deployment.restart()
         make_progress()
 
@@ -254,6 +258,6 @@ def test_the_upstream_sees_only_what_was_allowed_while_gateways_and_nodes_are_ki
     assert not ran.keys() & load.too_late, "a call ran after its token's revocation"
     assert max(payments.values()) == LIMIT // COST, "a budget was exceeded, or none was used up"
     # A 404 would be a session that the other gateway, or a restarted one, does not accept.
-    assert set(deployment.statuses) == {200, 401, 503, None}
+    assert set(deployment.statuses) - {503} == {200, 401, None}
     least = 10 * ROUNDS
     assert min(len(refunds), len(payments), len(load.too_late), *load.rounds.values()) >= least, load.rounds

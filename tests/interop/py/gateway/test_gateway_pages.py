@@ -1,4 +1,4 @@
-"""Follows the gateway's two guides as a reader would, and compares docs/gateway.md with the binary."""
+"""Follows the gateway's two guides as a reader would, and compares its reference pages with the binary."""
 
 import json
 import re
@@ -13,7 +13,9 @@ from person import CONSENT_URL, consent, open_link, press
 from programs import DOCS, blocks
 from recording_upstream import RecordingUpstream
 
-REFERENCE = (DOCS / "gateway.md").read_text()
+REFERENCE_PAGES = ["gateway.md", "gateway-tools.md", "gateway-operations.md"]
+#: How many blocks at the end of the HTTP guide are about Stripe.
+STRIPE_STEPS = 3
 
 
 def test_the_mcp_guide_leads_to_a_protected_call_and_an_approval(node, page, tmp_path):
@@ -68,22 +70,40 @@ def test_the_http_guide_keeps_the_key_from_a_stock_client(node, tmp_path):
         assert_shows("Hello!", guide.shell("python renewing.py"))
         guide.run()
         guide.run()
-        assert not guide.steps
+        assert len(guide.steps) == STRIPE_STEPS
     assert [it.json["model"] for it in openai.requests] == ["gpt-5", "gpt-5", "gpt-5-mini"]
     sent = {(it.path, it.headers["Authorization"]) for it in openai.requests}
     assert sent == {("/v1/chat/completions", f"Bearer {SECRET}")}
 
 
-def documented(heading, column=0):
+@pytest.mark.nightly
+def test_the_http_guide_holds_large_and_full_stripe_refunds(node, tmp_path):
+    with (
+        RecordingUpstream(handler=lambda request: request.reply({"object": "refund", "id": "re_1"})) as stripe,
+        Guide("gateway-http.md", node, tmp_path, {"https://api.stripe.com": stripe.url}) as guide,
+    ):
+        del guide.steps[:-STRIPE_STEPS]
+        (tmp_path / "stripe.secret").write_text(f"{SECRET}\n")
+        guide.run()
+        stripe.reset()
+
+        (tmp_path / "refund.py").write_text(guide.take("python")[0])
+        with Gateway(node, tmp_path).running():
+            guide.run()
+    assert [request.body for request in stripe.requests] == [b"charge=ch_1&amount=500"]
+
+
+def documented(heading, column=0, page="gateway.md"):
     """Returns the names in one column of the first table under a heading of the reference."""
-    table = re.search(r"^\| --- .*?\n\n", REFERENCE.split(f"# {heading}\n")[1], re.MULTILINE | re.DOTALL)[0]
+    section = (DOCS / page).read_text().split(f"# {heading}\n")[1]
+    table = re.search(r"^\| --- .*?\n\n", section, re.MULTILINE | re.DOTALL)[0]
     return {name for row in table.strip().splitlines() for name in re.findall("`(.+?)`", row.split("|")[column + 1])}
 
 
 @pytest.fixture
 def example(node, tmp_path):
     """The reference's example files, for this node."""
-    config, grafana, github = blocks("yaml", "gateway.md")
+    config, grafana, github = (blocks("yaml", page)[0] for page in REFERENCE_PAGES)
     config = config.replace("[https://auth.example.com]", f"[{node.url}]")
     for name, text in {"gateway": config, "grafana.tools": grafana, "github.tools": github}.items():
         (tmp_path / f"{name}.yaml").write_text(text)
@@ -107,13 +127,15 @@ def test_the_reference_has_every_key(example):
     nested = {f"{it}.{key}" for it in ("tls", "authrai") for key in accepted_keys(example, "gateway.yaml", it)}
     assert documented("gateway.yaml") == accepted_keys(example, "gateway.yaml") - {"tls", "authrai"} | nested
     assert documented("Upstreams") == accepted_keys(example, "gateway.yaml", "upstreams", "github")
-    assert documented("MCP tools") == accepted_keys(example, "grafana.tools.yaml")
-    assert documented("HTTP operations") == accepted_keys(example, "github.tools.yaml", "operations", "read_file")
+    assert documented("The tools file", page="gateway-tools.md") == accepted_keys(example, "grafana.tools.yaml")
+    operation = accepted_keys(example, "github.tools.yaml", "operations", "read_file")
+    assert documented("The tools file", page="gateway-operations.md") == operation
 
 
 def test_the_reference_has_every_error_code_and_metric():
     files = (ROOT / "crates/gateway/src").rglob("*.rs")
     source = "".join(it.read_text().partition("#[cfg(test)]")[0] for it in files if it.name != "tests.rs")
-    before = r"(?:StatusCode::\w+,\s*|bad_gateway\(|(?:OUTCOME_UNKNOWN|INVALID_ARGUMENTS|CREDENTIAL_REJECTED): &str = )"
+    constants = "OUTCOME_UNKNOWN|INVALID_ARGUMENTS|CREDENTIAL_REJECTED|UNREACHABLE|UPSTREAM_INVALID|UNAVAILABLE"
+    before = rf"(?:StatusCode::\w+,\s*|bad_gateway\(|(?:{constants}): &str = )"
     assert documented("Errors", 1) == set(re.findall(rf'{before}"([a-z_]+)"', source))
     assert documented("Monitoring") == set(re.findall(r'"(authrai_gateway_\w+)"', source))

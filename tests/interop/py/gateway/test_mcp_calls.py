@@ -59,10 +59,6 @@ def approved(pay, client, *call, **options):
     return approval
 
 
-def resume(client, approval):
-    return client.call("authrai_resume", {"approval_id": approval})
-
-
 def oauth(pay, **form):
     response = requests.post(f"{pay.node.url}/oauth/token", form, timeout=TIMEOUT_S)
     assert response.ok, response.text
@@ -117,7 +113,7 @@ AFTER_REVOCATION = {
     "a call": lambda client: client.call("lookup"),
     "an invalid call": lambda client: client.call("lookup", {"unlisted": 1}),
     "an unknown tool": lambda client: client.call("unknown"),
-    "a resume": lambda client: resume(client, "apr_1"),
+    "a resume": lambda client: client.resume("apr_1"),
     "the tool list": lambda client: client.request("tools/list"),
     "a ping": lambda client: client.request("ping"),
     "a handshake": lambda client: client.initialize(),
@@ -184,8 +180,8 @@ def test_a_pending_call_returns_a_link_and_runs_once_when_resumed(pay, upstream,
     assert f'authrai_resume with {{"approval_id": "{approval}"}}' in text
     review(pay.node, approval)
     assert not upstream.requests
-    assert tool_text(resume(client, approval)) == "ran refund"
-    assert "already used" in tool_text(resume(client, approval), is_error=True)
+    assert tool_text(client.resume(approval)) == "ran refund"
+    assert "already used" in tool_text(client.resume(approval), is_error=True)
     assert upstream.calls() == [("refund", LARGE)]
 
 
@@ -196,7 +192,7 @@ def test_repeating_exactly_the_approved_call_runs_it_once(pay, client, upstream)
     assert hold(client, "refund", LARGE | {"cents": 20001}) != approval
     assert tool_text(client.call("refund", LARGE)) == "ran refund"
     assert hold(client) != approval
-    assert "already used" in tool_text(resume(client, approval), is_error=True)
+    assert "already used" in tool_text(client.resume(approval), is_error=True)
     assert upstream.calls() == [("refund", LARGE)]
 
 
@@ -204,7 +200,7 @@ def test_racing_resumes_and_repeats_on_two_replicas_run_the_call_once(pay, clien
     approval = approved(pay, client)
     with pay.replica() as move, ThreadPoolExecutor(8) as pool:
         clients = [client, move(client)] * 2
-        sent = [pool.submit(resume, it, approval) for it in clients]
+        sent = [pool.submit(it.resume, approval) for it in clients]
         sent += [pool.submit(it.call, "refund", LARGE) for it in clients]
         assert sum("ran refund" in it.result().text for it in sent) == 1
     assert upstream.calls() == [("refund", LARGE)]
@@ -213,26 +209,28 @@ def test_racing_resumes_and_repeats_on_two_replicas_run_the_call_once(pay, clien
 def test_a_resumed_call_has_its_own_mirrored_headers(pay, upstream, rule):
     rule(effect="require_approval", tools=["query"])
     client = pay.client(MODERN)
-    tool_text(resume(client, approved(pay, client, "query", {"region": "eu"}, headers={"Mcp-Param-Region": "eu"})))
-    assert [(it.headers["Mcp-Name"], it.headers["Mcp-Param-Region"]) for it in upstream.requests] == [("query", "eu")]
+    tool_text(client.resume(approved(pay, client, "query", {"region": "eu"}, headers={"Mcp-Param-Region": "eu"})))
+    names = ("Mcp-Method", "Mcp-Name", "Mcp-Param-Region")
+    sent = [[request.headers[name] for name in names] for request in upstream.requests]
+    assert sent == [["server/discover", None, None], ["tools/call", "query", "eu"]]
 
 
 def test_a_request_that_has_waited_is_never_forwarded(pay, client, upstream):
     approval = hold(client)
     with pay.replica_behind_relay() as (move, relay), ThreadPoolExecutor(1) as pool:
-        waiting = pool.submit(resume, move(client), approval)
+        waiting = pool.submit(move(client).resume, approval)
         # A second lookup shows that the first found the approval pending.
         eventually(lambda: sum(approval in it.path for it in relay.requests) > 1, lambda: relay.requests)
         review(pay.node, approval)
         assert "approved, but has not run yet" in tool_text(waiting.result(), is_error=True)
     assert not upstream.requests
-    assert tool_text(resume(client, approval)) == "ran refund"
+    assert tool_text(client.resume(approval)) == "ran refund"
 
 
 @pytest.mark.nightly
 def test_a_resume_stops_waiting_and_repeats_the_link(client, upstream):
     approval = hold(client)
-    assert approval_id(tool_text(resume(client, approval), is_error=True)) == approval
+    assert approval_id(tool_text(client.resume(approval), is_error=True)) == approval
     assert not upstream.requests
 
 
@@ -240,29 +238,29 @@ def test_a_resume_stops_waiting_and_repeats_the_link(client, upstream):
 def test_a_call_that_a_reviewer_denied_never_runs(pay, client, upstream, was_approved):
     approval = approved(pay, client) if was_approved else hold(client)
     review(pay.node, approval, "deny", reason="Never paid")
-    for response in (resume(client, approval), client.call("refund", LARGE)):
+    for response in (client.resume(approval), client.call("refund", LARGE)):
         text = tool_text(response, is_error=True)
-        assert text.startswith("The call was denied") and "Never paid" in text
-    assert not upstream.requests
+        assert text.startswith("The call was denied") and text.endswith('"Never paid"')
+    assert upstream.methods() == ["ping"]
 
 
 def test_only_the_caller_can_resume_its_call_and_only_unchanged(pay, agent, client, upstream):
     approval = approved(pay, client)
     for other in (pay.client(), pay.client(url=pay.docs_url, agent_id=agent)):
-        assert "no held call" in tool_text(resume(other, approval), is_error=True)
+        assert "no held call" in tool_text(other.resume(approval), is_error=True)
     for wrong in ("", "..", "../session", f"{approval}?x", f"x/../{approval}", approval[:-1]):
-        assert "no held call" in tool_text(resume(client, wrong), is_error=True), wrong
+        assert "no held call" in tool_text(client.resume(wrong), is_error=True), wrong
     for arguments in ({}, {"approval_id": 1}, {"approval_id": approval, "cents": 1}):
         assert "only argument" in tool_text(client.call("authrai_resume", arguments), is_error=True)
     assert not upstream.requests
-    tool_text(resume(client, approval))
+    tool_text(client.resume(approval))
 
 
 def test_a_resumed_call_is_decided_again(pay, client, upstream, rule):
     approval = approved(pay, client)
     rule(effect="deny", tools=["refund"], message="Refunds are paused.")
-    assert "Refunds are paused." in tool_text(resume(client, approval), is_error=True)
-    assert not upstream.requests
+    assert "Refunds are paused." in tool_text(client.resume(approval), is_error=True)
+    assert upstream.methods() == ["ping"]
 
 
 def test_a_call_that_was_held_past_the_gateway_is_validated_when_resumed(pay, client, upstream):
@@ -271,7 +269,7 @@ def test_a_call_that_was_held_past_the_gateway_is_validated_when_resumed(pay, cl
     body = call | tenant | {"target_service": pay.url, "required_scope": ["pay.write"]}
     approval = pay.node.call("POST", "/v1/calls", client.token, json=body).json()["approval_id"]
     review(pay.node, approval)
-    assert "arguments/notify" in tool_text(resume(client, approval), is_error=True)
+    assert "arguments/notify" in tool_text(client.resume(approval), is_error=True)
     assert not upstream.requests
 
 
@@ -290,7 +288,7 @@ def test_a_held_read_runs_when_it_is_repeated(pay, upstream, rule):
     text = message(client.request("resources/read", {"uri": "a"}))["error"]["message"]
     assert "repeat the request" in text
     review(pay.node, approval_id(text))
-    assert "error" in message(resume(client, approval_id(text))) and not upstream.requests
+    assert "error" in message(client.resume(approval_id(text))) and not upstream.requests
     assert "result" in message(client.request("resources/read", {"uri": "a"}))
 
 
@@ -300,12 +298,13 @@ def test_a_session_and_an_approval_survive_a_refresh_but_belong_to_one_person(pa
     client = pay.in_session(Client(pay.url, tokens["access_token"]))
     approval = approved(pay, client)
     colleague = Client(pay.url, connect(pay, host)["access_token"])
-    assert "no held call" in tool_text(resume(colleague, approval), is_error=True)
+    assert "no held call" in tool_text(colleague.resume(approval), is_error=True)
     assert colleague.call("lookup", headers={"Mcp-Session-Id": client.session}).status_code == 404
     refresh = {"grant_type": "refresh_token", "client_id": host, "refresh_token": tokens["refresh_token"]}
     client.token = oauth(pay, **refresh)["access_token"]
-    assert tool_text(resume(client, approval)) == "ran refund"
-    assert [it.headers["Mcp-Session-Id"] for it in upstream.requests] == [client.session.partition(".")[2]]
+    assert tool_text(client.resume(approval)) == "ran refund"
+    assert [it.headers["Mcp-Session-Id"] for it in upstream.requests] == [client.session.partition(".")[2]] * 2
+    assert upstream.methods() == ["ping", "tools/call"]
 
 
 def test_a_delegated_token_cannot_use_its_parents_session(pay, upstream):
@@ -332,4 +331,4 @@ def test_a_scope_that_asks_each_time_is_listed_and_needs_an_approval(pay, upstre
     assert "tag" in [it["name"] for it in message(client.request("tools/list"))["result"]["tools"]]
     approval = approved(pay, client, "tag", {})
     assert not upstream.requests
-    assert tool_text(resume(client, approval)) == "ran tag"
+    assert tool_text(client.resume(approval)) == "ran tag"

@@ -186,3 +186,74 @@ def test_add_reads_every_page_of_a_server_that_is_only_modern(gateway, upstream)
 
     upstream.handler = modern_only
     assert registered(gateway, gateway.add("files", upstream.url)).keys() == {"get", "put"}
+
+
+def test_tools_are_listed_with_the_servers_order_and_number_literals(gateway, upstream):
+    number = '{"type":"number","minimum":1e-07,"maximum":18446744073709552000,"default":1.0}'
+    schema = f'{{"type":"object","properties":{{"z":{number},"a":{{}}}}}}'
+    tools = f'{{"name":"z","inputSchema":{schema}}},{{"name":"a","inputSchema":{schema}}}'
+
+    def serve_literals(request):
+        if request.json.get("method") != "tools/list":
+            return upstream.serve_mcp(request)
+        request.reply(f'{{"jsonrpc":"2.0","id":{request.json["id"]},"result":{{"tools":[{tools}]}}}}'.encode())
+
+    upstream.handler = serve_literals
+    url = gateway.add("files", upstream.url)
+    assert "up to date" in gateway.command("pin")
+    gateway.cli("apply", "-f", ".")
+    with gateway.running():
+        assert tools in Client(url, gateway.token(url)).request("tools/list").text
+
+
+def test_a_new_order_is_pinned_but_is_not_a_change(gateway, upstream):
+    gateway.add("files", upstream.url)
+    before = pinned(gateway)
+    upstream.tools = [dict(reversed(definition.items())) for definition in (PUT, GET)]
+    assert "up to date" in gateway.command("pin", "--check") and pinned(gateway) == before
+
+    assert "no tool has changed" in gateway.command("pin")
+    pins = yaml.safe_load(pinned(gateway))
+    assert repr(pins["definitions"]) == repr(upstream.tools)
+    assert pins["tools"] == yaml.safe_load(before)["tools"]
+
+    upstream.tools = [GET, PUT, tool("new")]
+    assert "\n- " not in gateway.command("pin", "--check", status=1)
+
+
+def test_headers_are_saved_and_sent_with_every_request(gateway, upstream):
+    flags = ("--header", "X-Tenant: acme: #1", "--header", "X-Version:2")
+    gateway.cli("resource", "tools", upstream.url, *flags)
+    url = gateway.add("files", upstream.url, *flags)
+    gateway.command("pin", "--check")
+    with gateway.running():
+        tool_text(Client(url, gateway.token(url)).call("get"))
+
+    sent = {(request.headers["X-Tenant"], request.headers["X-Version"]) for request in upstream.requests}
+    assert sent == {("acme: #1", "2")}
+
+
+def test_add_and_pin_warn_about_what_will_not_work_until_it_is_settled(gateway, upstream):
+    upstream.tools += [
+        tool("chart") | {"_meta": {"ui": {"resourceUri": "ui://chart"}}},
+        tool("map") | {"_meta": {"ui/resourceUri": "ui://map"}},
+        tool("widget") | {"_meta": {"openai/outputTemplate": "ui://widget"}},
+        tool("research") | {"execution": {"taskSupport": "required"}},
+        tool("search") | {"execution": {"taskSupport": "optional"}},
+    ]
+    for output in (gateway.command("add", "files", upstream.url), gateway.command("pin")):
+        assert "ui:// view of chart, map, widget" in output and "calls to research will fail" in output
+        assert "`resources: {scope: files.read}`" in output and "`prompts: {scope: files.read}`" in output
+
+    with gateway.editing("files.tools.yaml") as pins:
+        pins["resources"] = {"scope": "files.read"}
+        pins["prompts"] = {"scope": "files.read", "hidden": True}
+        pins["tools"]["research"]["hidden"] = True
+    assert "warning" not in gateway.command("pin")
+
+
+@pytest.mark.parametrize("flags", [(), ("--http",)])
+def test_add_and_pin_warn_about_a_key_in_the_path_without_printing_it(gateway, upstream, flags):
+    added = gateway.command("add", "files", f"{upstream.url}/s/{SECRET}/mcp", *flags)
+    for output in (added, gateway.command("pin")):
+        assert "contains a key" in output and SECRET not in output

@@ -26,10 +26,6 @@ def upstream(pay):
     return pay.upstream
 
 
-def methods(upstream):
-    return [it.json.get("method", it.command) for it in upstream.requests]
-
-
 @pytest.mark.parametrize("version", ["2025-03-26", "2025-06-18", LEGACY, None])
 def test_a_legacy_session_works_from_handshake_to_deletion(pay, upstream, version):
     client = pay.client(version)
@@ -39,7 +35,7 @@ def test_a_legacy_session_works_from_handshake_to_deletion(pay, upstream, versio
     assert tool_text(client.call("lookup")) == "ran lookup"
     assert "private" in tool_text(client.call("lookup", {"uid": "secret"}), is_error=True)
     assert client.send("DELETE").ok
-    assert methods(upstream) == ["initialize", "notifications/initialized", "ping", "tools/call", "DELETE"]
+    assert upstream.methods() == ["initialize", "notifications/initialized", "ping", "tools/call", "DELETE"]
     sent = {(it.headers["MCP-Protocol-Version"], it.headers["Mcp-Session-Id"]) for it in upstream.requests[1:]}
     assert sent == {(version, client.session.partition(".")[2])}
 
@@ -51,7 +47,7 @@ def test_a_modern_client_needs_no_session(pay, upstream):
     assert tool_text(client.call("lookup")) == "ran lookup"
     for own in (client.request("tools/list"), client.call("lookup", {"uid": "secret"})):
         assert message(own)["result"]["resultType"] == "complete"
-    assert methods(upstream) == ["server/discover", "tools/call"]
+    assert upstream.methods() == ["server/discover", "tools/call"]
     assert {it.headers["MCP-Protocol-Version"] for it in upstream.requests} == {MODERN}
 
 
@@ -162,7 +158,7 @@ def test_only_listed_notifications_are_forwarded_and_only_within_a_session(pay, 
     assert [stranger.send(method).status_code for method in ("GET", "DELETE", "PUT")] == [405] * 3
     assert not upstream.requests
     member.request("notifications/cancelled", {"requestId": 1})
-    assert methods(upstream) == ["notifications/cancelled"]
+    assert upstream.methods() == ["notifications/cancelled"]
 
 
 def test_client_capabilities_and_unlisted_metadata_are_stripped(pay, upstream):
@@ -191,7 +187,7 @@ def test_a_clients_response_cannot_carry_input_that_rules_do_not_see(pay, upstre
     )
     statuses = [client.send(json={"jsonrpc": "2.0", "id": 5} | it).status_code for it in bodies]
     assert statuses == [400, 202, 202]
-    assert [b"secret" in it.body for it in upstream.requests] == [False, False]
+    assert not upstream.requests
 
 
 FEATURES = {
@@ -215,7 +211,7 @@ def test_an_open_feature_needs_its_own_scope(pay, upstream, version, held):
     for scope, requests_ in FEATURES.items():
         for method, params in requests_.items():
             assert client.request(method, params).status_code == (200 if scope == held else 403), method
-    assert methods(upstream) == list(FEATURES[held])
+    assert upstream.methods() == list(FEATURES[held])
 
 
 def test_a_subscription_covers_only_the_features_that_the_caller_can_use(pay, upstream):
@@ -334,16 +330,16 @@ def test_a_revocation_ends_the_tokens_open_streams_and_no_others(pay, upstream):
 
 def test_open_streams_are_verified_in_one_batch_and_end_when_no_node_confirms_them(pay):
     with pay.replica_behind_relay() as (move, relay):
-        clients = [move(pay.client()) for _ in range(3)]
+        clients = [move(pay.client(MODERN)) for _ in range(3)]
         closed = [pay.hold_stream() for _ in clients]
-        streams = [it.call("lookup", stream=True) for it in clients]
+        streams = [client.request("subscriptions/listen", {"notifications": {}}, stream=True) for client in clients]
 
         def has_batch():
             return any(all(it.token.encode() in request.body for it in clients) for request in relay.requests)
 
         eventually(has_batch, lambda: relay.requests)
         relay.handler = lambda request: request.reply(b"not a verdict")
-        assert all("outcome is unknown" in tool_text(it, is_error=True) for it in streams)
+        assert [list(events(stream)) for stream in streams] == [[notification()]] * 3
         assert all(it.wait(TIMEOUT_S) for it in closed)
 
 

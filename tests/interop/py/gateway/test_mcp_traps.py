@@ -105,7 +105,7 @@ def test_an_envelope_member_in_another_case_is_rejected(client, upstream, body):
 
 @pytest.mark.parametrize(
     "arguments",
-    [{"cents": it} for it in ("999", True, 1.5, [999], None, 2**53)]
+    [{"cents": it} for it in ("999", True, 1.5, [999], None)]
     + [{"cents": 1, "notify": it} for it in ("yes", "true", 1)]
     + [{"cents": 1, "note": 7}],
     ids=json.dumps,
@@ -113,6 +113,12 @@ def test_an_envelope_member_in_another_case_is_rejected(client, upstream, body):
 def test_a_value_that_a_server_could_coerce_is_rejected(client, upstream, arguments):
     text = tool_text(client.call("refund", arguments), is_error=True)
     assert text.startswith("The call has not run. arguments") and list(arguments)[-1] in text
+    assert not upstream.requests
+
+
+@pytest.mark.parametrize("cents", [2**53, 2**64 + 1, -(2**64) + 20000])
+def test_an_integer_that_a_server_could_round_or_wrap_does_not_pass_a_rule(client, upstream, cents):
+    assert "has not run" in tool_text(client.call("refund", {"cents": cents}), is_error=True)
     assert not upstream.requests
 
 
@@ -161,13 +167,18 @@ def test_a_compressed_body_is_a_400(client, upstream, coding, encode):
 
 def test_a_body_must_be_json_of_at_most_one_mebibyte(client, upstream):
     assert client.send(data=envelope(), headers={"Content-Type": "text/plain"}).status_code == 415
+    assert client.send(data=envelope(), headers={"Content-Type": "application/json; charset=utf-7"}).status_code == 415
     assert client.send(data=envelope().ljust(2**20 + 1)).status_code == 413
     assert not upstream.requests
 
 
 def test_the_upstream_receives_the_values_that_rules_saw(client, upstream):
     tool_text(client.send(data=with_arguments('{ "c\\u0065nts" : 1.0e3, "note": "\\u0041" }', "refund")))
-    assert b'"arguments":{"cents":1000,"note":"A"}' in upstream.requests[0].body
+    assert b'"arguments":{"c\\u0065nts":1.0e3,"note":"\\u0041"}' in upstream.requests.pop().body
+
+    assert "must approve" in client.send(data=with_arguments('{"c\\u0065nts":1.0e5}', "refund")).text
+    assert "private" in client.send(data=with_arguments('{"u\\u0069d":"s\\u0065cret"}')).text
+    assert not upstream.requests
 
 
 MIRRORED = {"Mcp-Param-Region": "eu", "Mcp-Param-Limit": "5"}
@@ -256,7 +267,7 @@ def test_another_callers_session_is_a_404(pay, upstream):
 
 
 @pytest.mark.parametrize("name", ["initialize", "call", "listen"])
-def test_an_upstream_401_is_a_502_that_names_the_credential(pay, upstream, name):
+def test_an_upstream_401_is_an_error_that_names_the_credential(pay, upstream, name):
     client = pay.in_session(pay.client())
     send = {
         "initialize": client.initialize,
@@ -265,7 +276,8 @@ def test_an_upstream_401_is_a_502_that_names_the_credential(pay, upstream, name)
     }
     upstream.next(lambda it: it.reply({"error": f"bad key {SECRET}"}, 401, {"WWW-Authenticate": "Bearer"}))
     response = send[name]()
-    assert response.status_code == 502 and "WWW-Authenticate" not in response.headers
+    assert tool_text(response, is_error=True) if name == "call" else response.status_code == 502
+    assert "WWW-Authenticate" not in response.headers
     assert "upstream credential" in response.text and "UPSTREAM_SECRET" in response.text
     assert SECRET not in response.text and len(upstream.requests) == 1
 
@@ -274,7 +286,7 @@ def test_an_upstream_401_is_a_502_that_names_the_credential(pay, upstream, name)
 def test_a_redirect_is_neither_followed_nor_relayed(client, upstream, status):
     upstream.next(lambda it: it.reply(status=status, headers={"Location": f"{upstream.url}/elsewhere"}))
     response = client.call("lookup")
-    assert response.status_code == 502 and "Location" not in response.headers
+    assert "redirects" in tool_text(response, is_error=True) and "Location" not in response.headers
     assert len(upstream.requests) == 1
 
 
@@ -305,7 +317,7 @@ def test_only_allowed_request_headers_reach_the_upstream(client, upstream):
         X-Forwarded-For X-Forwarded-Host X-Original-URL X-Grafana-URL Host Keep-Alive TE Trailer Upgrade Referer
         User-Agent Accept Accept-Encoding Last-Event-ID Range Baggage Tracestate"""
     headers = dict.fromkeys(names.split(), "smuggled") | {"Connection": "Authorization, smuggled"}
-    headers |= {"Origin": "https://app.example", "Content-Type": "application/json; charset=smuggled"}
+    headers |= {"Origin": "https://app.example", "Content-Type": "application/json; note=smuggled"}
     tool_text(client.call("lookup", headers=headers))
     (received,) = upstream.requests
     allowed = {"host", "accept", "authorization", "user-agent", "content-type", "content-length"}
@@ -315,8 +327,8 @@ def test_only_allowed_request_headers_reach_the_upstream(client, upstream):
 
 
 @pytest.mark.parametrize("status", [200, 403])
-def test_only_allowed_response_headers_reach_the_caller(client, upstream, status):
-    names = "Set-Cookie WWW-Authenticate Location Link Refresh Alt-Svc Server Access-Control-Allow-Origin Cache-Control"
+def test_cookies_challenges_links_and_origin_policies_do_not_reach_the_caller(client, upstream, status):
+    names = "Set-Cookie WWW-Authenticate Location Link Refresh Alt-Svc Access-Control-Allow-Origin Cache-Control"
     upstream.next(lambda it: it.reply(it.result({}), status, dict.fromkeys(names.split(), "smuggled")))
     response = client.call("lookup")
     assert response.status_code == status and "smuggled" not in str(response.headers)
@@ -376,15 +388,15 @@ def test_nothing_is_forwarded_when_no_node_responds(pay, client, upstream):
 def test_nothing_is_forwarded_when_the_decision_is_lost(pay, client, upstream):
     with pay.replica_behind_relay() as (move, relay):
         relay.handler = lambda request: request.path == "/v1/calls" or pay.relay(request)
-        assert move(client).call("lookup").status_code == 503
+        assert "may have been charged" in tool_text(move(client).call("lookup"), is_error=True)
     # The gateway's readiness probes pass through the relay too, at any time.
     assert "/v1/calls" in [it.path for it in relay.requests] and not upstream.requests
 
 
-def test_an_unreachable_upstream_is_a_502_that_says_nothing_was_sent(pay, client):
+def test_an_unreachable_upstream_is_a_tool_error_that_says_nothing_was_sent(pay, client):
     with pay.replica(lambda config: config["upstreams"]["pay"].update(url=f"http://127.0.0.1:{free_port()}")) as move:
         response = move(client).call("lookup")
-    assert response.status_code == 502 and "nothing was sent" in response.json()["error"]["message"]
+    assert "nothing was sent" in tool_text(response, is_error=True)
 
 
 def half_a_body(request):

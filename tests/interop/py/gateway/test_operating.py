@@ -194,6 +194,14 @@ def test_requests_to_other_machines_pass_the_outbound_proxy(gateway, upstream, t
 
 
 def test_without_a_node_the_gateway_is_alive_but_not_ready_and_forwards_nothing(upstream, tmp_path):
+    may_finish = threading.Event()
+
+    def finish_later(request):
+        request.start_stream()
+        may_finish.wait(2 * TIMEOUT_S)
+        request.chunk(b"done")
+        request.chunk()
+
     with ExitStack() as stack, ThreadPoolExecutor() as pool:
         with running_node(tmp_path) as node:
             gateway = Gateway(node, tmp_path)
@@ -201,17 +209,22 @@ def test_without_a_node_the_gateway_is_alive_but_not_ready_and_forwards_nothing(
             process = stack.enter_context(gateway.running())
             wait_for_readiness(process, 200)
             assert both.get().status_code == 202 and tool_text(both.mcp.call("echo"))
-            upstream.next(lambda request: (request.start_stream(), request.event(1), request.hang()))
+            upstream.next(finish_later)
             stream = both.get(stream=True)
         upstream.reset()
         sent = [pool.submit(it) for it in (both.get, both.mcp.initialize, lambda: both.mcp.call("echo"))]
         wait_for_readiness(process, 503)
         assert get(f"{gateway.url}/healthz").status_code == 200
-        for rejected in (it.result() for it in sent):
+        http, handshake, call = (future.result() for future in sent)
+        for rejected in (http, handshake):
             assert (rejected.status_code, "Retry-After" in rejected.headers) == (503, True)
             assert "has not run" in rejected.text and node.url not in rejected.text
-        with pytest.raises(requests.exceptions.ChunkedEncodingError):
-            list(stream.iter_lines())
+        assert "has not run" in tool_text(call, is_error=True) and node.url not in call.text
+        assert "may have been charged" in http.text and "may have been charged" in call.text
+
+        may_finish.set()
+        assert stream.text == "done"
+
         # Only the first cause is logged, and this gateway may have seen the node stopping.
         process.wait_for("no node is ready; check authrai.urls")
         with gateway.replica() as late:
@@ -232,8 +245,8 @@ def test_metrics_count_decisions_under_labels_that_callers_cannot_choose(gateway
         metrics = get(f"http://{address}/metrics").text
     assert "chosen" not in metrics
     assert {
-        'calls_total{upstream="api",tool="get_item",decision="allowed"} 2',
-        'calls_total{upstream="api",tool="get_item",decision="denied"} 1',
+        'calls_total{upstream="api",tool="get_item",outcome="ok"} 2',
+        'calls_total{upstream="api",tool="get_item",outcome="call_denied"} 1',
         'requests_total{upstream="api",outcome="ok"} 2',
         'requests_total{upstream="api",outcome="operation_not_listed"} 1',
         'requests_total{upstream="tools",outcome="unknown_tool"} 1',

@@ -12,19 +12,21 @@ from raw_server import certificate, response, serve
 from recording_upstream import RecordingUpstream, tool
 
 WITH_SECRET = ("--secret-env", "UPSTREAM_SECRET")
+USAGE_ERROR = 64
 CONFIG_ERROR = 78
 
 
-def assert_fails(gateway, arguments, *words, **env):
-    """Asserts that a command fails with these words, and changes no file."""
+def assert_fails(gateway, arguments, *words, status=CONFIG_ERROR, **env):
+    """Asserts that a command fails with these words, and changes no file. Returns its output."""
 
     def files():
         return {it.name: it.read_bytes() for it in gateway.folder.iterdir()}
 
     before = files()
-    output = gateway.command(*arguments, status=CONFIG_ERROR, **env)
+    output = gateway.command(*arguments, status=status, **env)
     assert all(it in output for it in words) and SECRET not in output, output
     assert files() == before
+    return output
 
 
 @pytest.fixture(scope="module")
@@ -69,6 +71,67 @@ def test_add_explains_a_wrong_url(new, upstream):
         assert_fails(new, ("add", "tools", url, *WITH_SECRET), *words)
 
 
+def test_add_quotes_the_server_and_suggests_the_fix_for_its_status(new):
+    said = f"{SECRET} needs X-Tenant"
+    escaped = said.replace("-", r"\u002d")
+    for status, body, fix in (
+        (400, f"{said}\x1b[2J{'.' * 9000}", "--header 'Name: value'"),
+        (403, f"<html><style>{'p {} ' * 200}</style><p>{said}</p></html>", "--header"),
+        (406, f'{{"error": "bad", "hint": "{escaped}"}}', "--header"),
+        (422, f'{{"detail": [{{"msg": "{said}"}}]}}', "--header"),
+        (200, f'{{"id": 0, "error": {{"code": 1, "message": "Invalid", "data": "{escaped}"}}}}', "--header"),
+        (200, said, "URL's path"),
+        (401, said, "Check the secret"),
+        (405, said, "URL's path"),
+        (421, said, "host name"),
+        (429, said, "try again later"),
+        (503, said, "Check its log"),
+    ):
+        url = serve(response(body.encode(), f"{status} Status"))
+        output = assert_fails(new, ("add", "tools", url, *WITH_SECRET), str(status), "*** needs X-Tenant", fix)
+        assert ("path" in output) == ("path" in fix) and "\x1b" not in output and len(output) < 1500, output
+
+
+def test_add_reports_the_handshake_that_the_server_supports(new):
+    with RecordingUpstream(handler=lambda request: request.reply(b"Missing X-Tenant", 400)) as modern:
+        modern.next(lambda request: request.reply({"error": {"code": -32022, "message": "Too old"}}, 400))
+        assert_fails(new, ("add", "tools", modern.url), "server/discover", "Missing X-Tenant")
+
+
+@pytest.mark.parametrize("methods", [{"GET"}, {"GET", "POST"}])
+def test_add_recognizes_the_old_sse_transport(new, methods):
+    def serve_sse(request):
+        if request.command not in methods:
+            return request.reply(status=405)
+        request.start_stream()
+        request.chunk(b"event: endpoint\r\ndata: /messages\r\n\r\n")
+        request.hang()
+
+    with RecordingUpstream(handler=serve_sse) as old:
+        assert_fails(new, ("add", "tools", old.url), "HTTP+SSE", "mcp-proxy")
+
+
+def test_an_error_does_not_repeat_a_key_in_the_url(new):
+    path = f"/s/{SECRET}/mcp"
+    for status in ("307 Temporary Redirect", "401 Unauthorized", "404 Not Found"):
+        url = serve(response(f"Cannot POST {path}".encode(), status, f"Location: {path}/\r\n"))
+        assert_fails(new, ("add", "tools", url + path), "/s/***")
+
+
+def test_add_rejects_a_secret_or_malformed_header(new, upstream):
+    for header, *words in (
+        (f"Authorization: {SECRET}", "--secret-env"),
+        (f"X-Api-Key: {SECRET}", "--secret-header X-Api-Key"),
+        (f"X-Upstream: Bearer {SECRET}", "looks like a credential"),
+        (SECRET, "'Name: value'"),
+        ("X-Team: a\nb", "'Name: value'"),
+        ("Content-Length: 0", "automatically"),
+        ("x-tenant: other", "already set"),
+    ):
+        flags = ("--header", "X-Tenant: acme", "--header", header)
+        assert_fails(new, ("add", "tools", upstream.url, *flags), *words, status=USAGE_ERROR)
+
+
 def test_add_explains_a_wrong_url_or_certificate_of_an_http_api(new, tmp_path):
     foreign = serve(response(b""), certificate(tmp_path, "foreign", certificate(tmp_path, "stranger")))
     for url, *words in ((f"http://127.0.0.1:{free_port()}", "was refused"), (foreign, "--upstream-ca-file")):
@@ -88,9 +151,10 @@ def test_add_explains_a_wrong_secret(new, upstream):
         ((*WITH_SECRET, "--secret-header", f"X-Api-Key: {SECRET}"), "header", "name"),
     ):
         assert_fails(new, ("add", "tools", upstream.url, *flags), *words)
+    locked = serve(response(b"Missing key", "401 Unauthorized"))
+    assert_fails(new, ("add", "tools", locked), "requires an upstream credential", "--secret-env", "Missing key")
     echo = f'{{"jsonrpc": "2.0", "id": 0, "error": {{"code": 1, "message": "{SECRET} has expired"}}}}'.encode()
     for status, flags, *words in (
-        ("401 Unauthorized", (), "requires an upstream credential", "--secret-env"),
         ("401 Unauthorized", WITH_SECRET, "rejected", "Check the secret in UPSTREAM_SECRET"),
         ("403 Forbidden", WITH_SECRET, "403", "*** has expired"),
     ):

@@ -50,6 +50,7 @@ impl<'de> Visitor<'de> for Outline {
     }
 
     scalars!(visit_bool(bool) visit_i64(i64) visit_u64(u64) visit_f64(f64) visit_str(&str) visit_unit() visit_none());
+    scalars!(visit_i128(i128) visit_u128(u128));
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
         while let Some(item) = items.next_element::<Spanned<Self>>()? {

@@ -4,29 +4,26 @@
 //! pass unlisted names on, so a rule on the listed names would miss what the tool receives. Where a
 //! schema lists properties, other names are therefore rejected unless it explicitly allows more.
 //! Even then, no name may differ from a listed one only by case.
+//!
+//! It is more lenient in one way: models often send `null` for an optional argument, and the server
+//! gets to judge that.
+
+mod place;
 
 use authrai_sys::untrusted;
 use authrai_token::{
-    arguments::Arguments,
     call::folds_to,
     json::{self, Limits},
 };
 use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Map, Value};
 
+pub use self::place::Place;
+use self::place::{REFERENCES, in_place, subschemas};
 use crate::{
     limits,
     rejection::{Rejection, quote},
 };
-
-/// Keywords whose subschemas describe the same value as their parent.
-const IN_PLACE: [&str; 5] = ["allOf", "anyOf", "oneOf", "then", "else"];
-/// Keywords whose subschemas describe an array's items.
-const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
-/// Keywords that allow unlisted names, unless they are `false`.
-const MORE: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
-
-const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
 /// A compiled schema.
 pub struct Schema {
@@ -34,12 +31,6 @@ pub struct Schema {
     validator: Validator,
     /// The largest invalid value whose error is explained.
     explained: Limits,
-}
-
-/// Rejects arguments that two parsers could read differently.
-pub fn normalize(arguments: &mut Value) -> Result<(), Rejection> {
-    let checked = Arguments::parse(&arguments.to_string()).map(drop);
-    checked.map_err(|error| Rejection::invalid_arguments(format!("{error}.")))
 }
 
 impl Schema {
@@ -89,16 +80,33 @@ impl Schema {
         nested
     }
 
+    /// Returns the place of the whole value.
+    pub fn place(&self) -> Place<'_> {
+        Place::root(&self.root)
+    }
+
     /// Validates `value`, which errors call `name`. They never quote values.
     pub fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
         let invalid = |why: String| {
             let why = untrusted::line(&untrusted::shortened(&why, 2 * limits::QUOTE_MAX_CHARS));
             Rejection::invalid_arguments(format!("{name}{why}."))
         };
-        self.check_names(&self.expand(vec![&self.root]), value, true).map_err(invalid)?;
+        check_names(&self.place(), value).map_err(invalid)?;
         if self.validator.is_valid(value) {
             return Ok(());
         }
+
+        let value = &mut value.clone();
+        if omit_nulls(&self.place(), value, Nulls::NeverRequired) && self.validator.is_valid(value)
+        {
+            return Ok(());
+        }
+        // A name that one alternative requires can still be optional in the one that applies.
+        let bare = &mut value.clone();
+        if omit_nulls(&self.place(), bare, Nulls::All) && self.validator.is_valid(bare) {
+            return Ok(());
+        }
+
         let is_small = json::fits(value, self.explained)
             && value.to_string().len() <= limits::EXPLAINED_MAX_BYTES;
         let error = is_small.then(|| self.validator.validate(value).err());
@@ -107,79 +115,70 @@ impl Schema {
             None => ": the value does not match its schema".to_owned(),
         }))
     }
+}
 
-    /// Checks the names in `value`, which any of `schemas` may describe. An error starts with a
-    /// JSON Pointer.
-    fn check_names(&self, schemas: &[&Value], value: &Value, is_root: bool) -> Result<(), String> {
-        match value {
-            Value::Object(members) => self.check_members(schemas, members, is_root),
-            Value::Array(items) => {
-                let inner = self.expand(subschemas(schemas, &ITEMS).collect());
-                items.iter().zip(0..).try_for_each(|(item, index)| {
-                    self.check_names(&inner, item, false).map_err(|why| format!("/{index}{why}"))
-                })
+/// Checks the names in `value`. An error starts with a JSON Pointer.
+fn check_names(place: &Place<'_>, value: &Value) -> Result<(), String> {
+    match value {
+        Value::Object(members) => {
+            for (name, member) in members {
+                check_name(place, name)?;
+                if member.is_object() || member.is_array() {
+                    check_names(&place.member(name), member)
+                        .map_err(|why| format!("/{name}{why}"))?;
+                }
             }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(()),
         }
+        Value::Array(items) => {
+            let inner = place.item();
+            for (index, item) in items.iter().enumerate() {
+                check_names(&inner, item).map_err(|why| format!("/{index}{why}"))?;
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
+    Ok(())
+}
 
-    fn check_members(
-        &self,
-        schemas: &[&Value],
-        members: &Map<String, Value>,
-        is_root: bool,
-    ) -> Result<(), String> {
-        let maps = |keyword| schemas.iter().filter_map(move |it| it.get(keyword)?.as_object());
-        let mut more: Vec<_> = subschemas(schemas, &MORE).filter(|it| **it != false).collect();
-        more.extend(maps("patternProperties").flat_map(Map::values));
-        // Some generators describe a free-form nested object with an empty list.
-        let is_closed = more.is_empty() && maps("properties").any(|it| is_root || !it.is_empty());
-        for (name, value) in members {
-            let mut inner: Vec<_> = maps("properties").filter_map(|it| it.get(name)).collect();
-            if inner.is_empty() {
-                let mut listed = maps("properties").flat_map(Map::keys);
-                if let Some(meant) = listed.find(|it| folds_to(it, name)) {
-                    return Err(format!(": {} must be spelled {}", quote(name), quote(meant)));
-                }
-                let is_required = subschemas(schemas, &["required"]).any(|it| it == name);
-                if is_closed && !is_required {
-                    return Err(format!(": {} is not in the schema", quote(name)));
-                }
-                inner.clone_from(&more);
-            }
-            if value.is_object() || value.is_array() {
-                let checked = self.check_names(&self.expand(inner), value, false);
-                checked.map_err(|why| format!("/{name}{why}"))?;
-            }
-        }
+fn check_name(place: &Place<'_>, name: &str) -> Result<(), String> {
+    if place.lists(name) {
         Ok(())
-    }
-
-    /// Adds every subschema that describes the same value.
-    fn expand<'a>(&'a self, mut next: Vec<&'a Value>) -> Vec<&'a Value> {
-        let mut all: Vec<&Value> = Vec::new();
-        while let Some(schema) = next.pop() {
-            if all.iter().any(|it| std::ptr::eq(*it, schema)) {
-                continue;
-            }
-            all.push(schema);
-            next.extend(in_place(&self.root, schema));
-        }
-        all
+    } else if let Some(meant) = place.names().find(|listed| folds_to(listed, name)) {
+        Err(format!(": {} must be spelled {}", quote(name), quote(meant)))
+    } else if place.admits_unlisted(name) {
+        Ok(())
+    } else {
+        Err(format!(": {} is not in the schema", quote(name)))
     }
 }
 
-/// Returns the direct subschemas that describe the same value as `schema`. A reference that cannot
-/// be followed becomes null.
-fn in_place<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
-    let resolve = |reference| {
-        let pointer = percent_encoding::percent_decode_str(reference).decode_utf8_lossy();
-        pointer.strip_prefix('#').and_then(|it| root.pointer(it)).unwrap_or(&Value::Null)
-    };
-    let dependent = ["dependentSchemas", "dependencies"].map(|it| schema[it].as_object());
-    let dependent = dependent.into_iter().flatten().flat_map(Map::values);
-    let references = REFERENCES.into_iter().filter_map(|it| schema[it].as_str()).map(resolve);
-    subschemas(&[schema], &IN_PLACE).chain(dependent).chain(references).collect()
+/// Which null members to omit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Nulls {
+    NeverRequired,
+    All,
+}
+
+/// Removes listed members that are null. Returns whether there were any.
+fn omit_nulls(place: &Place<'_>, value: &mut Value, nulls: Nulls) -> bool {
+    let mut has_omitted = false;
+    match value {
+        Value::Object(members) => members.retain(|name, member| {
+            let is_omitted = member.is_null()
+                && place.is_choice(name)
+                && (nulls == Nulls::All || !place.may_require(name));
+            has_omitted |= is_omitted || omit_nulls(&place.member(name), member, nulls);
+            !is_omitted
+        }),
+        Value::Array(items) => {
+            let inner = place.item();
+            for item in items {
+                has_omitted |= omit_nulls(&inner, item, nulls);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+    has_omitted
 }
 
 /// Checks that every reference can be followed, and that the chains of subschemas that describe one
@@ -220,12 +219,6 @@ fn remove_nulls(schema: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(remove_nulls),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
-
-/// Returns the subschemas under `keywords`, each of which holds one or a list.
-fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator<Item = &'a Value> {
-    let found = schemas.iter().flat_map(|schema| keywords.iter().filter_map(|it| schema.get(it)));
-    found.flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice))
 }
 
 #[cfg(test)]
@@ -283,6 +276,46 @@ mod tests {
         let empty = json!({"type": "object", "properties": {}});
         assert!(check(&empty, &json!({"a": 1})).is_err());
         assert_eq!(check(&json!({"properties": {"a": empty}}), &json!({"a": {"b": 1}})), Ok(()));
+    }
+
+    #[test]
+    fn an_open_branch_stays_open_at_any_depth() {
+        let text = json!({"properties": {"text": {}}, "additionalProperties": false});
+        let block = json!({"properties": {"rich_text": {"type": "array", "items": text}}});
+        let bold = json!({"a": {"rich_text": [{"text": "x", "annotations": {"bold": true}}]}});
+
+        for (branch, is_open) in [
+            (json!({"type": "object", "additionalProperties": true}), true),
+            (json!({"type": "object"}), true),
+            (json!({"properties": {"rich_text": {"type": "array"}}}), true),
+            (json!({"type": "string"}), false),
+            (json!({"properties": {"other": {}}}), false),
+        ] {
+            let schema = json!({"properties": {"a": {"anyOf": [block, branch]}}});
+            assert_eq!(check(&schema, &bold).is_ok(), is_open, "{branch}");
+            assert!(check(&schema, &json!({"a": {"rich_text": [{"Text": "x"}]}})).is_err());
+        }
+
+        let either = json!({"properties": {"a": {}}, "anyOf": [{"required": ["a"]}, {}]});
+        assert!(check(&either, &json!({"b": 1})).is_err());
+    }
+
+    #[test]
+    fn null_passes_only_for_a_listed_optional_argument() {
+        let text = json!({"type": "string"});
+        let item = json!({"properties": {"id": text, "note": text}, "required": ["id"]});
+        let schema = json!({"properties": {"all": {"type": "array", "items": item}, "owner": false, "private": {"const": true}}});
+
+        for (value, is_valid) in [
+            (json!({"owner": null}), false),
+            (json!({"private": null}), false),
+            (json!({"all": null}), true),
+            (json!({"all": [{"id": "1", "note": null}]}), true),
+            (json!({"all": [{"id": null}]}), false),
+            (json!({"other": null}), false),
+        ] {
+            assert_eq!(check(&schema, &value).is_ok(), is_valid, "{value}");
+        }
     }
 
     #[test]

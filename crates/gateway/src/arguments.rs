@@ -1,0 +1,66 @@
+//! A call's arguments, in the form that a node decides.
+
+use authrai_client::Call;
+use authrai_token::{arguments, json};
+use serde_json::{Value, value::RawValue};
+
+use crate::{limits, rejection::Rejection};
+
+/// Arguments that every parser reads alike, with their member order and number literals.
+pub struct Arguments {
+    json: Box<RawValue>,
+    order_id: Option<String>,
+}
+
+impl Arguments {
+    /// Validates a JSON object whose parts have passed [`parse_json`].
+    pub fn new(json: String) -> Result<Self, Rejection> {
+        let parsed = arguments::Arguments::parse(&json);
+        let order_id = parsed.map_err(|error| invalid(&error))?.order_id();
+        Ok(Self { json: RawValue::from_string(json).map_err(|error| invalid(&error))?, order_id })
+    }
+
+    pub fn json(&self) -> &str {
+        self.json.get()
+    }
+
+    /// Checks that the caller's token would not be forwarded with them.
+    pub fn check_free_of(&self, token: &str) -> Result<(), Rejection> {
+        if self.json().contains(token) {
+            let detail = "The token is never forwarded, so send it only in a header.";
+            return Err(Rejection::invalid_arguments(detail));
+        }
+        Ok(())
+    }
+
+    /// Describes a call to `tool`. Its approval does not fit nested members in another order.
+    pub fn call<'a>(&'a self, tool: &'a str) -> Call<'a> {
+        self.call_with_id(tool, self.order_id.as_deref())
+    }
+
+    /// Describes a call that was held with this `call_id`.
+    pub fn call_with_id<'a>(&'a self, tool: &'a str, call_id: Option<&'a str>) -> Call<'a> {
+        let call = Call::raw(tool, &self.json);
+        call_id.map_or(call, |id| call.call_id(id))
+    }
+}
+
+fn invalid(error: &dyn std::error::Error) -> Rejection {
+    Rejection::invalid_arguments(format!("{error}."))
+}
+
+/// Parses a caller's JSON strictly. The result is sorted and rounded, so it is never forwarded.
+pub fn parse_json(text: &str) -> Result<Value, Rejection> {
+    json::parse(text.as_bytes(), limits::BODY_JSON)
+        .map_err(|why| Rejection::bad_request(format!("The body is invalid: {why}.")))
+}
+
+/// Returns a request's body as text.
+pub fn as_text(body: &[u8]) -> Result<&str, Rejection> {
+    str::from_utf8(body).map_err(|error| {
+        Rejection::bad_request(format!(
+            "The body is invalid: {}.",
+            json::why_not_json(body, &error)
+        ))
+    })
+}

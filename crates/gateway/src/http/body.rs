@@ -1,0 +1,251 @@
+//! The body that an operation takes, in each of its media types.
+
+use authrai_token::verbatim::compact;
+use axum::http::{HeaderMap, header};
+use serde_json::{Value, json, value::RawValue};
+
+use super::{
+    fields::{self, ArrayStyle},
+    pairs::{self, root_of},
+};
+use crate::{
+    arguments::{as_text, parse_json},
+    media_type::{JSON, MediaType, unsupported},
+    rejection::{Rejection, quote},
+    schema::Schema,
+};
+
+/// What an operation's body must be.
+pub struct BodyShape {
+    /// Never empty. The first is assumed if a request states none.
+    types: Vec<DeclaredType>,
+    /// `None` for `body: any`.
+    pub schema: Option<Schema>,
+}
+
+struct DeclaredType {
+    /// As written in the tools file.
+    text: String,
+    parsed: MediaType,
+    format: Format,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Json,
+    /// One JSON value per line, which rules see as an array.
+    Lines,
+    Form,
+    /// Rules see it as a string.
+    Text,
+}
+
+/// A valid body.
+#[derive(Default)]
+pub struct Body {
+    /// What the upstream receives.
+    pub text: String,
+    /// The `Content-Type` for the upstream.
+    pub content_type: String,
+    /// The media type as the operation declares it.
+    pub declared_type: String,
+    /// What rules see.
+    pub json: String,
+    /// The names at its top level.
+    pub names: Vec<String>,
+    /// Whether a form held the token, which has been removed.
+    pub had_token: bool,
+}
+
+impl Format {
+    fn of(media_type: &MediaType) -> Option<Self> {
+        let (kind, subtype) = media_type.essence.split_once('/')?;
+        match subtype.rsplit('+').next()? {
+            _ if media_type.essence.contains(['*', ',', ' ']) || kind == "multipart" => None,
+            "json" => Some(Self::Json),
+            "x-ndjson" | "ndjson" => Some(Self::Lines),
+            "x-www-form-urlencoded" => Some(Self::Form),
+            _ => (kind == "text").then_some(Self::Text),
+        }
+    }
+}
+
+impl DeclaredType {
+    fn new(text: String) -> Result<Self, String> {
+        if text.bytes().all(|c| matches!(c, b' '..=b'~'))
+            && let Some(parsed) = MediaType::parse(&text)
+            && let Some(format) = Format::of(&parsed)
+        {
+            return Ok(Self { text, parsed, format });
+        }
+        Err(format!(
+            "its content_type {} must be JSON, NDJSON, a form or text, in UTF-8",
+            quote(&text)
+        ))
+    }
+}
+
+impl BodyShape {
+    /// Compiles an operation's `body` and `content_type`. An error is a clause about the operation.
+    pub fn new(body: Value, mut types: Vec<String>) -> Result<Self, String> {
+        if types.is_empty() {
+            types.push(JSON.to_owned());
+        }
+        let schema = match body {
+            Value::Object(_) => Some(Schema::new(body)?),
+            _ if body == "any" => None,
+            _ => return Err("its body must be a JSON Schema, or `any`".to_owned()),
+        };
+
+        let types = types.into_iter().map(DeclaredType::new).collect::<Result<_, _>>()?;
+        let shape = Self { types, schema };
+        if shape.has(Format::Form) && shape.schema.is_none() {
+            return Err("a form's names must be declared, since servers read others differently. \
+                        Replace `any` with a schema, such as {properties: {amount: {type: integer}}}"
+                .to_owned());
+        }
+        if shape.has(Format::Text) && shape.types.iter().any(|own| own.format != Format::Text) {
+            return Err(
+                "its content_type mixes text with another format. An upstream could parse \
+                        the text, which rules see only as a string"
+                    .to_owned(),
+            );
+        }
+        Ok(shape)
+    }
+
+    fn has(&self, format: Format) -> bool {
+        self.types.iter().any(|own| own.format == format)
+    }
+
+    /// Returns the schema of its form, if it can be one.
+    pub fn form(&self) -> Option<&Schema> {
+        self.schema.as_ref().filter(|_| self.has(Format::Form))
+    }
+
+    /// Returns whether the caller chooses the media type, which rules then see.
+    pub fn has_several_types(&self) -> bool {
+        self.types.len() > 1
+    }
+
+    /// Validates the body of a request that was made with `token`. Returns `None` if it has none.
+    pub fn read(
+        &self,
+        headers: &HeaderMap,
+        bytes: &[u8],
+        styles: &[ArrayStyle],
+        token: &str,
+    ) -> Result<Option<Body>, Rejection> {
+        let sent = MediaType::of(headers)?;
+        let declared = match self.types.iter().find(|own| own.format == Format::Form) {
+            // No body is a form without pairs.
+            Some(form) if bytes.is_empty() => form,
+            None if bytes.is_empty() && !self.has(Format::Text) => return self.absent(),
+            Some(_) | None => self.declared_type(sent.as_ref(), headers)?,
+        };
+
+        let text = as_text(bytes)?;
+        let mut body = match (declared.format, &self.schema) {
+            (Format::Form, Some(schema)) => read_form(schema, styles, text, token)?,
+            (Format::Json | Format::Form, _) => self.read_json(text, compact)?,
+            (Format::Lines, _) => self.read_lines(text)?,
+            (Format::Text, _) => self.read_json(&json!(text).to_string(), |_| text.to_owned())?,
+        };
+
+        body.declared_type.clone_from(&declared.text);
+        body.content_type.clone_from(&declared.text);
+        if sent.is_some_and(|sent| sent.has_charset) && !declared.parsed.has_charset {
+            body.content_type += "; charset=utf-8";
+        }
+        Ok(Some(body))
+    }
+
+    fn absent(&self) -> Result<Option<Body>, Rejection> {
+        match self.schema {
+            Some(_) => Err(Rejection::invalid_arguments("The operation needs a body.")),
+            None => Ok(None),
+        }
+    }
+
+    fn declared_type(
+        &self,
+        sent: Option<&MediaType>,
+        headers: &HeaderMap,
+    ) -> Result<&DeclaredType, Rejection> {
+        let found = self.types.iter().find(|own| sent.is_none_or(|sent| sent.is(&own.parsed)));
+        found.ok_or_else(|| {
+            let stated = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+            let stated = quote(stated.unwrap_or_default());
+            let fix = match sent.and_then(Format::of) {
+                Some(_) => format!("To accept it, give the operation `content_type: {stated}`"),
+                None => "The gateway cannot forward multipart or binary bodies".to_owned(),
+            };
+
+            let declared: Vec<_> = self.types.iter().map(|own| own.text.as_str()).collect();
+            unsupported(format!("The body must be {}, not {stated}. {fix}.", declared.join(" or ")))
+        })
+    }
+
+    /// Validates a body that rules see as `json`. `forwarded` returns the text for the upstream.
+    fn read_json(
+        &self,
+        json: &str,
+        forwarded: impl FnOnce(&str) -> String,
+    ) -> Result<Body, Rejection> {
+        let value = parse_json(json)?;
+        if let Some(schema) = &self.schema {
+            schema.check("body", &value)?;
+        }
+
+        let names = value.as_object().into_iter().flat_map(|members| members.keys().cloned());
+        Ok(Body {
+            text: forwarded(json),
+            json: compact(json),
+            names: names.collect(),
+            ..Body::default()
+        })
+    }
+
+    fn read_lines(&self, text: &str) -> Result<Body, Rejection> {
+        let mut lines = String::with_capacity(text.len());
+        for (index, line) in text.lines().enumerate() {
+            let value: &RawValue = serde_json::from_str(line).map_err(|_| {
+                Rejection::bad_request(format!(
+                    "Line {} of the body is not one JSON value.",
+                    index + 1
+                ))
+            })?;
+            lines += &compact(value.get());
+            lines.push('\n');
+        }
+        if !text.ends_with('\n') {
+            lines.pop();
+        }
+
+        let array = format!("[{}]", lines.trim_end().replace('\n', ","));
+        self.read_json(&array, |_| lines)
+    }
+}
+
+fn read_form(
+    schema: &Schema,
+    styles: &[ArrayStyle],
+    text: &str,
+    token: &str,
+) -> Result<Body, Rejection> {
+    let mut pairs = pairs::parse("form", text).map_err(Rejection::bad_request)?;
+
+    // Some clients, such as Slack's, repeat their key in the form.
+    let count = pairs.len();
+    pairs.retain(|pair| {
+        pair.value.as_deref() != Some(token) || schema.place().lists(root_of(&pair.name))
+    });
+
+    Ok(Body {
+        json: fields::to_json("body", schema, styles, &pairs)?,
+        text: pairs::serialize(&pairs),
+        had_token: pairs.len() < count,
+        names: pairs.into_iter().map(|pair| pair.name).collect(),
+        ..Body::default()
+    })
+}

@@ -1,0 +1,49 @@
+//! Gives each caller its own idempotency keys.
+//!
+//! To the upstream, every caller is the gateway. With a shared key, one caller could replay
+//! another's response, or keep its request from running.
+
+use authrai_client::Caller;
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
+/// What a rejection adds, since its request may be a retry.
+pub const NOTE: &str = "An earlier request with this Idempotency-Key may have run.";
+
+/// Returns whether a header holds an idempotency key.
+pub fn is_key(name: &HeaderName) -> bool {
+    name.as_str().ends_with("idempotency-key") || name.as_str() == "paypal-request-id"
+}
+
+pub fn has_key(headers: &HeaderMap) -> bool {
+    headers.keys().any(is_key)
+}
+
+/// Replaces each key with a hash of the key and its owner, which every replica computes alike.
+pub fn scope_to(caller: &Caller, headers: &mut HeaderMap) {
+    // An empty value is no key, and must not become the same key for every request.
+    for (_, key) in headers.iter_mut().filter(|(name, key)| is_key(name) && !key.is_empty()) {
+        let owner = json!([caller.organization_id, caller.agent_id, caller.subject]);
+        let hash = Sha256::new().chain_update(owner.to_string()).chain_update(&key).finalize();
+        *key = uuid(hash.into());
+    }
+}
+
+/// Puts the caller's own keys back where a response echoes them.
+pub fn restore(request: &HeaderMap, response: &mut HeaderMap) {
+    for (name, key) in request.iter().filter(|(name, _)| is_key(name)) {
+        if let Some(echo) = response.get_mut(name) {
+            *echo = key.clone();
+        }
+    }
+}
+
+/// Formats a hash as a version 4 UUID (RFC 9562, section 5.4), which some APIs require.
+fn uuid(mut hash: [u8; 32]) -> HeaderValue {
+    hash[6] = 0x40 | (hash[6] & 0x0f);
+    hash[8] = 0x80 | (hash[8] & 0x3f);
+
+    let groups = [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&hash[group]));
+    groups.join("-").try_into().expect("hexadecimal digits are valid in a header")
+}

@@ -1,0 +1,320 @@
+//! One operation of an HTTP API: what it accepts, and how a request becomes its call.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_token::call::{check_tool_name, folded};
+use axum::http::{HeaderMap, HeaderValue, Method, header};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::{
+    body::{Body, BodyShape},
+    fields::{self, ArrayStyle, object_of_strings},
+    headers::HeaderPolicy,
+    pairs::{Pair, root_of},
+    target::is_plain,
+    template::Template,
+};
+use crate::{
+    arguments::Arguments,
+    config::{BodyLimit, check_scope, one_or_many},
+    declared::{DeclaredTool, ToolSettings},
+    rejection::{Rejection, quote},
+    schema::Schema,
+};
+
+/// An operation in a tools file. docs/gateway-operations.md documents each key.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Entry {
+    route: String,
+    scope: String,
+    #[serde(default)]
+    encoded_slashes: Vec<String>,
+    #[serde(default)]
+    query: Value,
+    #[serde(default, deserialize_with = "one_or_many")]
+    array_style: Vec<ArrayStyle>,
+    #[serde(default)]
+    forward_headers: Vec<String>,
+    body: Option<Value>,
+    #[serde(default, deserialize_with = "one_or_many")]
+    content_type: Vec<String>,
+    max_body_bytes: Option<BodyLimit>,
+    #[serde(default)]
+    hidden: bool,
+    summary: Option<String>,
+    #[serde(default)]
+    units: BTreeMap<String, String>,
+    #[serde(default)]
+    audit_arguments: Vec<String>,
+}
+
+/// A request that callers can make.
+pub struct Operation {
+    pub name: String,
+    pub settings: ToolSettings,
+    pub method: Method,
+    pub template: Template,
+    /// The template in lowercase.
+    pub lowercase: Template,
+    pub max_body: Option<BodyLimit>,
+    encoded_slashes: Vec<String>,
+    query: Schema,
+    array_styles: Vec<ArrayStyle>,
+    headers: HeaderPolicy,
+    body: Option<BodyShape>,
+}
+
+/// A request whose path has matched an operation.
+pub struct Matched<'a> {
+    /// The values of the path's variables.
+    pub path: &'a Map<String, Value>,
+    pub query: &'a [Pair],
+    pub headers: &'a HeaderMap,
+    pub body: &'a [u8],
+    pub token: &'a str,
+}
+
+/// A valid request, as a node decides it and as the upstream receives it.
+pub struct Prepared {
+    pub arguments: Arguments,
+    pub headers: HeaderMap,
+    pub body: Option<String>,
+    /// Whether the token came outside `Authorization`, the only place that clients clear when they
+    /// follow a redirect.
+    pub has_stray_token: bool,
+}
+
+impl Operation {
+    /// Compiles an entry. An error is a clause about the operation.
+    pub fn new(name: &str, mut entry: Entry, headers: HeaderPolicy) -> Result<Self, String> {
+        check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
+        check_scope(&entry.scope)?;
+        let (method, path) = split_route(&entry.route)
+            .ok_or("its route must be a method and a path, such as GET /items")?;
+        if entry.body.is_none() && !entry.content_type.is_empty() {
+            return Err("it has a content_type, so it needs a `body`".to_owned());
+        }
+        if entry.array_style.is_empty() {
+            entry.array_style.push(ArrayStyle::Repeated);
+        }
+
+        let operation = Self {
+            name: name.to_owned(),
+            settings: ToolSettings {
+                scope: entry.scope,
+                hidden: entry.hidden,
+                summary: entry.summary,
+                units: entry.units,
+                audit_arguments: entry.audit_arguments,
+            },
+            method,
+            template: Template::parse(path)?,
+            lowercase: Template::parse(&path.to_ascii_lowercase())?,
+            max_body: entry.max_body_bytes,
+            encoded_slashes: entry.encoded_slashes,
+            query: query_schema(entry.query)?,
+            array_styles: entry.array_style,
+            headers: headers.forwarding(&entry.forward_headers)?,
+            body: entry.body.map(|body| BodyShape::new(body, entry.content_type)).transpose()?,
+        };
+        operation.check_declarations()?;
+        Ok(operation)
+    }
+
+    fn check_declarations(&self) -> Result<(), String> {
+        for name in &self.encoded_slashes {
+            if !self.template.variables().any(|variable| variable == name) || self.is_rest(name) {
+                return Err(format!("encoded_slashes: its route has no variable {{{name}}}"));
+            }
+        }
+
+        fields::check_names(&self.query)?;
+        let Some(form) = self.body.as_ref().and_then(BodyShape::form) else { return Ok(()) };
+        fields::check_names(form)?;
+        if [Method::GET, Method::HEAD].contains(&self.method) {
+            return Err(format!("servers ignore a form in a {}. Use `query`", self.method));
+        }
+        match common_name(self.query.place().names(), form.place().names()) {
+            Some(name) => Err(format!(
+                "{} is in both its query and its form, so a rule on one would miss the other",
+                quote(name)
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn is_rest(&self, variable: &str) -> bool {
+        self.template.rest().is_some_and(|(_, name)| name == variable)
+    }
+
+    /// Returns a key that sorts more specific routes first, and is equal for the same route.
+    pub fn precedence(&self) -> (Vec<(usize, String)>, String) {
+        (self.lowercase.precedence(), self.method.to_string())
+    }
+
+    /// Describes the operation as a tool of the upstream's resource.
+    pub fn declared(&self) -> DeclaredTool {
+        DeclaredTool {
+            name: self.name.clone(),
+            path: format!("operations.{}", self.name),
+            settings: self.settings.clone(),
+            title: None,
+            input_schema: Some(self.input_schema()),
+        }
+    }
+
+    /// Returns the JSON Schema of [`Prepared::arguments`].
+    fn input_schema(&self) -> Value {
+        let mut path = object_of_strings(self.template.variables().map(String::as_str));
+        path["required"] = self.template.variables().cloned().collect();
+
+        let headers = self.headers.declared.iter().map(String::as_str);
+        let mut required = vec!["path", "query", "headers"];
+        let mut properties = json!({
+            "path": path,
+            "query": self.query.nested_at("/properties/query"),
+            "headers": object_of_strings(headers.chain(self.shows_type().then_some("content-type"))),
+        });
+        match self.body.as_ref().map(|body| &body.schema) {
+            None => {}
+            Some(None) => properties["body"] = json!({}),
+            Some(Some(schema)) => {
+                properties["body"] = schema.nested_at("/properties/body");
+                required.push("body");
+            }
+        }
+
+        json!({"type": "object", "properties": properties, "required": required})
+    }
+
+    fn shows_type(&self) -> bool {
+        self.body.as_ref().is_some_and(BodyShape::has_several_types)
+    }
+
+    /// Validates a request.
+    pub fn prepare(&self, request: &Matched<'_>) -> Result<Prepared, Rejection> {
+        self.check_slashes(request.path)?;
+        let mut headers = self.headers.sort(request.headers, request.token)?;
+        let query = fields::to_json("query", &self.query, &self.array_styles, request.query)?;
+        let body = self.read_body(request)?;
+        check_parameters(request.query, body.as_ref().map_or(&[], |body| &body.names))?;
+
+        if let Some(body) = &body {
+            let content_type = HeaderValue::from_str(&body.content_type).ok();
+            headers.forwarded.extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
+            headers.has_stray_token |= body.had_token;
+            if self.shows_type() {
+                headers.arguments.insert("content-type".to_owned(), body.declared_type.clone());
+            }
+        }
+        let is_empty = body.as_ref().is_none_or(|body| body.text.is_empty());
+        if is_empty && request.headers.contains_key(header::CONTENT_LENGTH) {
+            // Some servers reject a POST without a length.
+            headers.forwarded.insert(header::CONTENT_LENGTH, 0.into());
+        }
+
+        let arguments = join(request.path, &query, &headers.arguments, body.as_ref())?;
+        arguments.check_free_of(request.token)?;
+        Ok(Prepared {
+            arguments,
+            headers: headers.forwarded,
+            body: body.map(|body| body.text),
+            has_stray_token: headers.has_stray_token,
+        })
+    }
+
+    fn check_slashes(&self, path: &Map<String, Value>) -> Result<(), Rejection> {
+        for (name, value) in path.iter().filter(|(name, _)| !self.is_rest(name)) {
+            let Some(value) = value.as_str().filter(|value| value.contains('/')) else { continue };
+            if !self.encoded_slashes.contains(name) {
+                return Err(Rejection::bad_request(format!(
+                    "The path variable {name} contains %2F. If the upstream decodes it only after \
+                     routing, add `encoded_slashes: [{name}]` to {}.",
+                    self.name
+                )));
+            }
+            // A prefix or suffix in the route has hidden its ends from the check of the segment.
+            if !value.split('/').all(is_plain) {
+                let detail = format!("A part of the path variable {name} is empty or only dots.");
+                return Err(Rejection::bad_request(detail));
+            }
+        }
+        Ok(())
+    }
+
+    fn read_body(&self, request: &Matched<'_>) -> Result<Option<Body>, Rejection> {
+        match &self.body {
+            Some(shape) => {
+                shape.read(request.headers, request.body, &self.array_styles, request.token)
+            }
+            None if request.body.is_empty() => Ok(None),
+            None => Err(Rejection::invalid_arguments(format!(
+                "{} takes no body. Give it a schema as its `body`, or `any`.",
+                self.name
+            ))),
+        }
+    }
+}
+
+fn split_route(route: &str) -> Option<(Method, &str)> {
+    let (method, path) = route.split_once(' ')?;
+    // TRACE would echo the secret.
+    if !method.bytes().all(|c| c.is_ascii_uppercase()) || ["CONNECT", "TRACE"].contains(&method) {
+        return None;
+    }
+    Some((method.parse().ok()?, path))
+}
+
+fn query_schema(query: Value) -> Result<Schema, String> {
+    match query {
+        Value::Null => Schema::new(object_of_strings([])),
+        Value::Array(names) if names.iter().all(Value::is_string) => {
+            Schema::new(object_of_strings(names.iter().filter_map(Value::as_str)))
+        }
+        schema if schema["properties"].is_object() => Schema::new(schema),
+        _ => Err("its query must be a list of names, or a JSON Schema such as \
+                  {properties: {page: {type: integer}}}"
+            .to_owned()),
+    }
+}
+
+/// Many frameworks merge the query and the body into one set of parameters.
+fn check_parameters(query: &[Pair], body: &[String]) -> Result<(), Rejection> {
+    let query = query.iter().map(|pair| &pair.name);
+    if query.clone().chain(body).any(|name| name == "_method") {
+        return Err(Rejection::invalid_arguments("No operation takes a method override, _method."));
+    }
+
+    match common_name(query, body.iter()) {
+        Some(name) => Err(Rejection::invalid_arguments(format!(
+            "{} is in both the query and the body. Send it in only one.",
+            quote(name)
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn common_name<'a>(
+    query: impl Iterator<Item = &'a String>,
+    body: impl Iterator<Item = &'a String>,
+) -> Option<&'a str> {
+    let query: BTreeSet<_> = query.map(|name| folded(root_of(name))).collect();
+    body.map(|name| root_of(name)).find(|name| !query.is_empty() && query.contains(&folded(name)))
+}
+
+fn join(
+    path: &Map<String, Value>,
+    query: &str,
+    headers: &BTreeMap<String, String>,
+    body: Option<&Body>,
+) -> Result<Arguments, Rejection> {
+    let mut json =
+        format!(r#"{{"path":{},"query":{query},"headers":{}"#, json!(path), json!(headers));
+    if let Some(body) = body {
+        json += r#","body":"#;
+        json += &body.json;
+    }
+    Arguments::new(json + "}")
+}

@@ -1,0 +1,86 @@
+//! Checks the members of a result or error as it streams through.
+//!
+//! A server can ask the client for input, or send its user to a URL, through either. Rules would
+//! see none of that, so only a complete result or a plain error is relayed.
+
+use serde_json::Value;
+
+/// Why a response that asks for input is refused. It continues "the request was sent, but".
+pub const ASKED_FOR_INPUT: &str = "it asked for input by sampling, elicitation or roots, which the \
+                                   gateway does not relay because rules cannot see it";
+const INCOMPLETE: &str = "its resultType is not complete, and the gateway relays no other";
+const BAD_CODE: &str = "it responded with an error whose code is not an integer";
+
+/// `URLElicitationRequiredError` (MCP 2025-11-25).
+const URL_ELICITATION: i32 = -32042;
+/// More than any name or value that matters takes, even if all of it is escaped.
+const TOKEN_MAX_BYTES: usize = 128;
+
+/// The state within one response.
+#[derive(Default)]
+pub struct Inspector {
+    /// Whether the response is an `error` rather than a `result`.
+    pub is_error: bool,
+    /// Whether the result has `isError`.
+    pub is_tool_error: bool,
+    /// The current top-level name, folded as the most lenient client folds it.
+    name: String,
+    /// The start of the current name or scalar, without whitespace around it.
+    token: Vec<u8>,
+}
+
+impl Inspector {
+    /// Takes the next byte. `depth` is 1 among the response's own members.
+    ///
+    /// # Errors
+    /// Why the response must not be completed.
+    pub fn push(&mut self, byte: u8, depth: usize, is_in_string: bool) -> Result<(), &'static str> {
+        if is_in_string || !b"{}[]:, \t\r\n".contains(&byte) {
+            if self.token.len() < TOKEN_MAX_BYTES {
+                self.token.push(byte);
+            }
+            return Ok(());
+        }
+
+        match (byte, depth) {
+            (b' ' | b'\t' | b'\r' | b'\n', _) => return Ok(()),
+            (b':', 1) => self.name = self.folded_token(),
+            (b':', 2) if self.is_error && self.folded_token() == "elicitations" => {
+                return Err(ASKED_FOR_INPUT);
+            }
+            (b',' | b'}' | b'{' | b'[', 1) => self.check_value()?,
+            _ => {}
+        }
+        self.token.clear();
+        Ok(())
+    }
+
+    /// Go ignores case, and Pydantic also accepts `snake_case`.
+    fn folded_token(&self) -> String {
+        let name: String = serde_json::from_slice(&self.token).unwrap_or_default();
+        name.replace('_', "").to_uppercase().to_lowercase()
+    }
+
+    /// Checks the current member. Its token is empty if its value is an object or array.
+    fn check_value(&mut self) -> Result<(), &'static str> {
+        match self.name.as_str() {
+            "code" if self.is_error => match serde_json::from_slice(&self.token) {
+                Ok(URL_ELICITATION) => return Err(ASKED_FOR_INPUT),
+                Ok(_) => {}
+                Err(_) => return Err(BAD_CODE),
+            },
+            _ if self.token == b"null" => {}
+            "inputrequests" | "requeststate" => return Err(ASKED_FOR_INPUT),
+            "resulttype" => {
+                match serde_json::from_slice::<Value>(&self.token).unwrap_or_default().as_str() {
+                    Some("complete") => {}
+                    Some("input_required") => return Err(ASKED_FOR_INPUT),
+                    Some(_) | None => return Err(INCOMPLETE),
+                }
+            }
+            "iserror" => self.is_tool_error = self.token == b"true",
+            _ => {}
+        }
+        Ok(())
+    }
+}

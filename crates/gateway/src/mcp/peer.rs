@@ -1,0 +1,139 @@
+//! Requests to an MCP server within one session, including those that the gateway makes itself.
+
+use std::sync::Arc;
+
+use authrai_sys::mint;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use serde_json::{Value, json, value::RawValue};
+use tokio::time::timeout;
+
+use super::{
+    headers::{self, SESSION, VERSION},
+    message::{CAPABILITIES_KEY, MODERN, Message, VERSION_KEY},
+    scanner::Scanner,
+};
+use crate::{
+    endpoint::Outgoing,
+    limits,
+    rejection::{OUTCOME_UNKNOWN, Rejection, UNREACHABLE},
+    upstream::Upstream,
+};
+
+/// JSON-RPC 2.0, section 5.1.
+const METHOD_NOT_FOUND: i64 = -32601;
+
+/// An upstream, and the headers of every request to it.
+#[derive(Clone)]
+pub struct Peer {
+    pub upstream: Arc<Upstream>,
+    pub headers: HeaderMap,
+}
+
+/// Why a call could not run now.
+pub enum ProbeError {
+    /// The upstream rejected the session with this status and body.
+    SessionEnded(StatusCode, Vec<u8>),
+    Down(Rejection),
+}
+
+/// Returns a request ID that no caller can guess.
+pub fn random_id() -> Value {
+    hex::encode(mint::salt()).into()
+}
+
+/// Reads the start of a body, up to the end of any JSON-RPC response. Returns both.
+async fn read(mut response: reqwest::Response) -> (Vec<u8>, Value) {
+    let mut scanner = Scanner::new(response.headers());
+    let mut body = Vec::new();
+    while !scanner.is_done()
+        && body.len() <= limits::READ_AHEAD_BYTES
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
+        scanner.push(&chunk);
+        body.extend_from_slice(&chunk);
+    }
+    (body, scanner.response().unwrap_or_default())
+}
+
+impl Peer {
+    /// Returns the upstream's form of the session ID.
+    pub fn session(&self) -> Option<&HeaderValue> {
+        self.headers.get(SESSION)
+    }
+
+    /// Returns a peer for another of the caller's sessions, which may have another version.
+    pub fn in_session(&self, id: HeaderValue) -> Self {
+        let mut peer = self.clone();
+        peer.headers.insert(SESSION, id);
+        peer.headers.remove(VERSION);
+        peer
+    }
+
+    pub fn outgoing(&self, method: Method, body: Option<String>) -> Outgoing {
+        let url = self.upstream.endpoint.url.clone();
+        Outgoing { method, url, headers: self.headers.clone(), body }
+    }
+
+    /// Builds the request for a message. `params` are those of the called tool.
+    pub fn post(&self, message: &Message, params: &[headers::Param]) -> Outgoing {
+        let mut outgoing = self.outgoing(Method::POST, Some(message.to_json()));
+        outgoing.headers.extend(headers::mirror(message, params));
+        outgoing
+    }
+
+    /// Checks that the upstream and the session are alive.
+    pub async fn probe(&self) -> Result<(), ProbeError> {
+        let message = if self.headers.get(VERSION).is_some_and(|version| version == MODERN) {
+            let meta = json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: {}});
+            Message::own(random_id(), "server/discover", json!({"_meta": meta}))
+        } else {
+            Message::own(random_id(), "ping", json!({}))
+        };
+
+        let response = self.send(self.post(&message, &[])).await.map_err(ProbeError::Down)?;
+        let status = response.status();
+        let endpoint = &self.upstream.endpoint;
+        let Ok((body, json)) = timeout(limits::PROBE_TIMEOUT, read(response)).await else {
+            return Err(ProbeError::Down(endpoint.bad_gateway(UNREACHABLE, "is not responding")));
+        };
+
+        // MCP prescribes 404, but many servers use 400 or an ordinary error.
+        let has_failed = !status.is_success() || json.get("error").is_some();
+        let blames_session = status == StatusCode::NOT_FOUND
+            || (has_failed && String::from_utf8_lossy(&body).to_lowercase().contains("session"));
+        if json["error"]["code"] == METHOD_NOT_FOUND {
+            Ok(())
+        } else if self.session().is_some() && blames_session {
+            Err(ProbeError::SessionEnded(status, body))
+        } else if status.is_success() {
+            Ok(())
+        } else {
+            let why = format!("responded to {} with {status}", message.method);
+            Err(ProbeError::Down(
+                endpoint.with_quote(endpoint.bad_gateway(UNREACHABLE, &why), &body),
+            ))
+        }
+    }
+
+    /// Responds to the upstream's ping. A failure is logged, and the upstream then times out.
+    pub async fn pong(self, id: Box<RawValue>) {
+        let response = format!(r#"{{"jsonrpc":"2.0","id":{id},"result":{{}}}}"#);
+        let _ = self.send(self.outgoing(Method::POST, Some(response))).await;
+    }
+
+    /// Ends the session. Returns whether it is gone.
+    pub async fn close(self) -> bool {
+        let response = self.send(self.outgoing(Method::DELETE, None)).await;
+        response.is_ok_and(|response| matches!(response.status().as_u16(), 200..=299 | 404))
+    }
+
+    /// Sends a request whose failure leaves no call's outcome in doubt.
+    async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
+        let endpoint = &self.upstream.endpoint;
+        match timeout(limits::PROBE_TIMEOUT, endpoint.send(outgoing)).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(rejection)) if rejection.code != OUTCOME_UNKNOWN => Err(rejection),
+            Ok(Err(_)) | Err(_) => Err(endpoint.bad_gateway(UNREACHABLE, "is not responding")),
+        }
+    }
+}

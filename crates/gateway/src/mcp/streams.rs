@@ -1,0 +1,134 @@
+//! Streams of notifications, which reach a caller only while its token is valid.
+//!
+//! Some servers end a session whose stream closes, or whose pings go unanswered. When a token
+//! expires, the caller's stream ends, but the upstream's is *parked*: the gateway keeps reading it
+//! until the caller returns with a new token.
+
+use std::{
+    collections::HashMap,
+    convert::Infallible,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use axum::{
+    body::{Body, Bytes},
+    http::HeaderValue,
+};
+use futures_util::stream;
+use tokio::{sync::oneshot, time::timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::relay::Relay;
+use crate::{limits, watcher::Status};
+
+/// An upstream's stream, and the events that the caller has not received yet.
+pub struct Stream {
+    pub relay: Relay,
+    missed: Vec<u8>,
+}
+
+/// Asks the task that reads a parked stream to send it back.
+type Claim = oneshot::Sender<oneshot::Sender<Stream>>;
+
+/// The parked streams, by the caller's form of their session ID. Clones share them.
+#[derive(Clone, Default)]
+pub struct ParkedStreams(Arc<Mutex<HashMap<HeaderValue, Claim>>>);
+
+/// A caller's end of a stream.
+pub struct Listener {
+    pub stream: Stream,
+    pub stopping: CancellationToken,
+    pub parked: ParkedStreams,
+    /// The session whose own stream this is. No other kind is parked.
+    pub session: Option<HeaderValue>,
+}
+
+impl Listener {
+    pub fn into_body(self) -> Body {
+        Body::from_stream(stream::unfold(self, Self::next))
+    }
+
+    /// Ends without an error, since clients then reconnect.
+    async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
+        let watch = Arc::clone(&self.stream.relay.reply.lease.watch);
+        let status = tokio::select! {
+            biased;
+            () = self.stopping.cancelled() => return None,
+            status = watch.lapsed() => status,
+            events = self.stream.next() => return Some((Ok(events?), self)),
+        };
+
+        if status != Status::Revoked {
+            self.parked.park(self.session?, self.stream);
+        }
+        None
+    }
+}
+
+impl Stream {
+    pub fn new(relay: Relay) -> Self {
+        Self { relay, missed: Vec::new() }
+    }
+
+    async fn next(&mut self) -> Option<Bytes> {
+        if !self.missed.is_empty() {
+            return Some(std::mem::take(&mut self.missed).into());
+        }
+        self.relay.next().await.ok()?
+    }
+
+    /// Reads until the upstream ends the stream, or the caller has stayed away for too long.
+    async fn keep_alive(&mut self) {
+        let reading = async { while self.buffer().await {} };
+        if timeout(limits::PARKED_TIMEOUT, reading).await.is_ok() {
+            return;
+        }
+
+        // Another replica may be waiting for this stream, and has the most time just after a ping.
+        let pings = self.relay.pings;
+        let reading = async { while self.relay.pings == pings && self.buffer().await {} };
+        let _ = timeout(limits::LAST_PING_TIMEOUT, reading).await;
+    }
+
+    /// Returns whether the stream is still open.
+    async fn buffer(&mut self) -> bool {
+        let Ok(Some(events)) = self.relay.next().await else { return false };
+        if self.missed.len() + events.len() <= limits::READ_AHEAD_BYTES {
+            self.missed.extend_from_slice(&events);
+        }
+        true
+    }
+}
+
+impl ParkedStreams {
+    fn park(self, session: HeaderValue, mut stream: Stream) {
+        let (claim, claimed) = oneshot::channel();
+        self.lock().insert(session.clone(), claim);
+
+        tokio::spawn(async move {
+            let claimant = tokio::select! {
+                claimant = claimed => claimant.ok(),
+                () = stream.keep_alive() => None,
+            };
+            if let Some(claimant) = claimant {
+                let _ = claimant.send(stream);
+            }
+
+            let mut parked = self.lock();
+            if parked.get(&session).is_some_and(Claim::is_closed) {
+                parked.remove(&session);
+            }
+        });
+    }
+
+    /// Takes over the session's parked stream, if it has one.
+    pub async fn claim(&self, session: &HeaderValue) -> Option<Stream> {
+        let (claimant, stream) = oneshot::channel();
+        self.lock().remove(session)?.send(claimant).ok()?;
+        stream.await.ok()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<HeaderValue, Claim>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

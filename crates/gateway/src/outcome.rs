@@ -1,0 +1,153 @@
+//! How each request ended, for the log and the metrics. Neither ever has a call's content.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Instant,
+};
+
+use authrai_client::Caller;
+use authrai_sys::log_limit::log_limited;
+use authrai_token::call::check_tool_name;
+use axum::response::Response;
+use tracing::Span;
+
+use crate::{
+    rejection::{OUTCOME_UNKNOWN, Rejected, UNREACHABLE, UPSTREAM_INVALID},
+    telemetry,
+    upstream::Upstream,
+};
+
+/// Stands for a tool that is not in the tools file.
+const UNLISTED: &str = "(unlisted)";
+
+/// How a request ended, or would end if it were abandoned now.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Outcome {
+    #[default]
+    NotSent,
+    /// It was sent, but no complete response came back.
+    Unknown,
+    Ok,
+    /// The upstream reported an error.
+    ToolError,
+    Rejected(&'static str),
+}
+
+impl Outcome {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::NotSent | Self::Rejected(UNREACHABLE) => "not_sent",
+            Self::Unknown | Self::Rejected(OUTCOME_UNKNOWN | UPSTREAM_INVALID) => "unknown",
+            Self::Ok => "ok",
+            Self::ToolError => "tool_error",
+            Self::Rejected(code) => code,
+        }
+    }
+}
+
+/// The tool that a request names.
+pub enum ToolName {
+    /// It is in the tools file, though perhaps hidden.
+    Listed(String),
+    /// The caller chose the name, so it must not become a metric's label.
+    Unlisted(String),
+}
+
+/// What is known about a request so far.
+#[derive(Default)]
+pub struct Facts {
+    pub caller: Option<Arc<Caller>>,
+    pub tool: Option<ToolName>,
+    /// The sequence number of the call's `call.allowed` event.
+    pub seq: Option<u64>,
+    pub request_bytes: usize,
+    /// How much of the upstream's body has been read.
+    pub response_bytes: usize,
+    pub outcome: Outcome,
+}
+
+/// Reports one request when it is dropped, so that none goes unreported, however it ends.
+pub struct Report {
+    upstream: Arc<Upstream>,
+    span: Span,
+    start: Instant,
+    facts: Mutex<Facts>,
+}
+
+impl Report {
+    pub fn new(upstream: &Arc<Upstream>, span: Span) -> Arc<Self> {
+        let upstream = Arc::clone(upstream);
+        Arc::new(Self { upstream, span, start: Instant::now(), facts: Mutex::default() })
+    }
+
+    pub fn facts(&self) -> MutexGuard<'_, Facts> {
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records the caller's response, whose body may still be on its way from the upstream.
+    pub fn responded(&self, response: &Response) {
+        telemetry::record_latency(&self.upstream.endpoint.name, self.start.elapsed());
+
+        let mut facts = self.facts();
+        if let Some(Rejected(code)) = response.extensions().get() {
+            facts.outcome = Outcome::Rejected(code);
+        } else if facts.outcome == Outcome::NotSent {
+            // The gateway has served the request itself.
+            facts.outcome = Outcome::Ok;
+        }
+    }
+}
+
+impl Drop for Report {
+    fn drop(&mut self) {
+        let facts = std::mem::take(&mut *self.facts());
+        let upstream = self.upstream.endpoint.name.as_str();
+        let outcome = facts.outcome.as_str();
+        self.span.record("outcome", outcome);
+        telemetry::count_request(upstream, outcome);
+
+        let (tool, label) = match &facts.tool {
+            None => return log_unnamed(upstream, &facts),
+            Some(ToolName::Listed(name)) => (name.as_str(), name.as_str()),
+            Some(ToolName::Unlisted(name)) if check_tool_name(name).is_ok() => {
+                (name.as_str(), UNLISTED)
+            }
+            Some(ToolName::Unlisted(_)) => (UNLISTED, UNLISTED),
+        };
+        telemetry::count_call(upstream, label.to_owned(), outcome);
+
+        let caller = facts.caller.as_deref();
+        tracing::info!(
+            upstream,
+            agent = caller.map(|caller| caller.agent_id.as_str()),
+            subject = caller.and_then(|caller| caller.subject.as_deref()),
+            tool,
+            seq = facts.seq,
+            duration_ms = u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX),
+            request_bytes = facts.request_bytes,
+            response_bytes = facts.response_bytes,
+            outcome,
+            "call ended"
+        );
+    }
+}
+
+/// Logs a request that named no tool, or was rejected before the gateway knew.
+fn log_unnamed(upstream: &str, facts: &Facts) {
+    let outcome = facts.outcome.as_str();
+    match (&facts.caller, facts.outcome) {
+        (Some(caller), Outcome::Rejected(_)) => {
+            let agent = caller.agent_id.as_str();
+            let subject = caller.subject.as_deref();
+            tracing::info!(upstream, agent, subject, outcome, "request rejected");
+        }
+        // Anyone can send these.
+        (None, Outcome::Rejected(_)) => {
+            let cause = format!("{upstream} {outcome}");
+            log_limited!(info, &cause, "request rejected", upstream, outcome);
+        }
+        (_, Outcome::NotSent | Outcome::Unknown | Outcome::Ok | Outcome::ToolError) => {
+            tracing::debug!(upstream, outcome, "request ended");
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Which of an upstream's response headers reach the caller: all but those listed here.
+
+use axum::http::{HeaderMap, HeaderName, header};
+
+const WITHHELD: &[&str] = &[
+    // They describe one connection or one framing (RFC 9110, section 7.6.1).
+    "connection",
+    "content-length",
+    "keep-alive",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+    // They belong to the gateway's own session with the upstream.
+    "authentication-info",
+    "authorization",
+    "mcp-session-id",
+    "www-authenticate",
+    // They hold the upstream's URLs, which `http::links` rewrites.
+    "content-location",
+    "link",
+    "location",
+    // They would set policy for the gateway's origin.
+    "accept-ch",
+    "alt-svc",
+    "clear-site-data",
+    "critical-ch",
+    "expect-ct",
+    "nel",
+    "origin-agent-cluster",
+    "origin-trial",
+    "refresh",
+    "report-to",
+    "reporting-endpoints",
+    "service-worker-allowed",
+    "set-login",
+    "strict-transport-security",
+    "timing-allow-origin",
+    "x-frame-options",
+    // They would instruct a proxy or cache in front of the gateway.
+    "edge-control",
+    "surrogate-control",
+    "x-lighttpd-send-file",
+    "x-reproxy-url",
+];
+
+/// Families of the same kinds.
+const WITHHELD_PREFIXES: &[&str] = &[
+    "access-control-",
+    "content-security-policy",
+    "cross-origin-",
+    "document-policy",
+    "feature-policy",
+    "permissions-policy",
+    "proxy-",
+    "public-key-pins",
+    "referrer-policy",
+    "set-cookie",
+    "x-accel-",
+    "x-authrai-",
+    "x-sendfile",
+];
+
+/// Returns whether the header `name`, one of `headers`, is relayed unchanged.
+pub fn is_relayed(name: &HeaderName, headers: &HeaderMap) -> bool {
+    let text = name.as_str();
+    !WITHHELD.contains(&text)
+        && !WITHHELD_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
+        && !text.ends_with("cache-control")
+        && !is_connection_option(name, headers)
+}
+
+/// Returns whether a message's `Connection` header makes `name` hop-by-hop.
+pub fn is_connection_option(name: &HeaderName, headers: &HeaderMap) -> bool {
+    headers
+        .get_all(header::CONNECTION)
+        .iter()
+        .flat_map(|list| list.as_bytes().split(|byte| *byte == b','))
+        .any(|option| option.trim_ascii().eq_ignore_ascii_case(name.as_ref()))
+}

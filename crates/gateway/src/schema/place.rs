@@ -1,0 +1,202 @@
+//! Walks a JSON Schema alongside a value.
+
+use serde_json::{Map, Value};
+
+/// Keywords whose subschemas describe an array's items.
+const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
+/// Keywords that allow unlisted names, unless they are `false`.
+const MORE: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
+
+pub const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
+
+/// The schema that admits every value.
+static ANYTHING: Value = Value::Bool(true);
+
+/// Everything in a schema that may describe one value.
+pub struct Place<'a> {
+    root: &'a Value,
+    /// The subschemas that the value's parent gives it.
+    direct: Vec<&'a Value>,
+    /// Those, and all that they refer to or combine.
+    all: Vec<&'a Value>,
+    is_root: bool,
+}
+
+/// A step from a value to a part of it.
+#[derive(Clone, Copy)]
+enum Step<'a> {
+    Member(&'a str),
+    Item,
+}
+
+impl<'a> Place<'a> {
+    pub(super) fn root(root: &'a Value) -> Self {
+        Self { is_root: true, ..Self::new(root, vec![root]) }
+    }
+
+    fn new(root: &'a Value, direct: Vec<&'a Value>) -> Self {
+        let mut all: Vec<&Value> = Vec::new();
+        let mut pending = direct.clone();
+        while let Some(schema) = pending.pop() {
+            if !all.iter().any(|known| std::ptr::eq(*known, schema)) {
+                all.push(schema);
+                pending.extend(in_place(root, schema));
+            }
+        }
+        Self { root, direct, all, is_root: false }
+    }
+
+    /// Returns the names of the listed properties.
+    pub fn names(&self) -> impl Iterator<Item = &'a String> {
+        self.maps("properties").flat_map(Map::keys)
+    }
+
+    pub fn lists(&self, name: &str) -> bool {
+        self.maps("properties").any(|properties| properties.contains_key(name))
+    }
+
+    /// Returns whether any alternative requires the member.
+    pub fn may_require(&self, name: &str) -> bool {
+        subschemas(&self.all, &["required"]).any(|required| required == name)
+    }
+
+    /// Returns whether the caller may choose a member's value. A schema that fixes or forbids it is
+    /// a restriction, which `null` must not evade.
+    pub fn is_choice(&self, name: &str) -> bool {
+        let mut own = self.maps("properties").filter_map(|properties| properties.get(name));
+        own.any(|schema| *schema != false && schema.get("const").is_none())
+            && subschemas(&self.all, &["not"]).next().is_none()
+    }
+
+    /// Returns whether an object can have a member that is not listed.
+    pub fn admits_unlisted(&self, name: &str) -> bool {
+        !self.all.iter().any(|schema| self.has_list(schema))
+            || self.unlisted().next().is_some()
+            || self.may_require(name)
+            || self.is_open(Step::Member(name))
+    }
+
+    /// Returns whether any alternative states this `type`, or implies it.
+    pub fn has_type(&self, name: &str) -> bool {
+        let implying: &[&str] = match name {
+            "object" => &["properties", "additionalProperties"],
+            "array" => &["items"],
+            _ => &[],
+        };
+        subschemas(&self.all, &["type"]).any(|own| own == name)
+            || subschemas(&self.all, implying).next().is_some()
+            || subschemas(&self.all, &["enum", "const"]).any(|value| {
+                (name == "number" && value.is_number()) || (name == "boolean" && value.is_boolean())
+            })
+    }
+
+    /// Returns whether the schema says nothing about the value's type.
+    pub fn is_untyped(&self) -> bool {
+        subschemas(&self.all, &["type", "properties", "items"]).next().is_none()
+    }
+
+    pub fn member(&self, name: &str) -> Self {
+        let mut direct: Vec<_> =
+            self.maps("properties").filter_map(|properties| properties.get(name)).collect();
+        if direct.is_empty() {
+            direct.extend(self.unlisted());
+        }
+        self.enter(direct, Step::Member(name))
+    }
+
+    pub fn item(&self) -> Self {
+        self.enter(subschemas(&self.all, &ITEMS).collect(), Step::Item)
+    }
+
+    fn enter(&self, mut direct: Vec<&'a Value>, step: Step<'_>) -> Self {
+        if self.is_open(step) {
+            direct.push(&ANYTHING);
+        }
+        Self::new(self.root, direct)
+    }
+
+    /// Returns whether some alternative admits anything at `step`, and so at any depth below it.
+    fn is_open(&self, step: Step<'_>) -> bool {
+        self.direct.iter().any(|schema| self.leaves_open(schema, step))
+    }
+
+    /// Recurses only along the chains that were bounded when the schema was compiled.
+    fn leaves_open(&self, schema: &'a Value, step: Step<'_>) -> bool {
+        if !self.own_keywords_leave_open(schema, step) {
+            return false;
+        }
+
+        let mut unions = ["anyOf", "oneOf"].into_iter().filter_map(|name| schema[name].as_array());
+        unions.all(|union| union.iter().any(|branch| self.leaves_open(branch, step)))
+            && conjuncts(self.root, schema).into_iter().all(|part| self.leaves_open(part, step))
+    }
+
+    fn own_keywords_leave_open(&self, schema: &Value, step: Step<'_>) -> bool {
+        let alone = [schema];
+        let (container, keywords) = match step {
+            Step::Member(name) if schema["properties"].get(name).is_some() => return false,
+            Step::Member(_) if schema.get("patternProperties").is_some() => return false,
+            Step::Member(_) => ("object", MORE.as_slice()),
+            Step::Item => ("array", ITEMS.as_slice()),
+        };
+
+        let admits_container = *schema != false
+            && subschemas(&alone, &["enum", "const"]).next().is_none()
+            && (schema["type"].is_null()
+                || subschemas(&alone, &["type"]).any(|own| own == container));
+        let mut parts = subschemas(&alone, keywords).peekable();
+        admits_container
+            && (parts.peek().is_some() || !self.has_list(schema))
+            && parts.all(|part| *part == true || part.as_object().is_some_and(Map::is_empty))
+    }
+
+    /// Some generators describe a free-form nested object with an empty list of properties.
+    fn has_list(&self, schema: &Value) -> bool {
+        schema["properties"].as_object().is_some_and(|list| self.is_root || !list.is_empty())
+    }
+
+    /// Returns the subschemas of members that are not listed.
+    fn unlisted(&self) -> impl Iterator<Item = &'a Value> {
+        let patterns = self.maps("patternProperties").flat_map(Map::values);
+        subschemas(&self.all, &MORE).filter(|schema| **schema != false).chain(patterns)
+    }
+
+    fn maps(&self, keyword: &str) -> impl Iterator<Item = &'a Map<String, Value>> {
+        self.all.iter().filter_map(move |schema| schema.get(keyword)?.as_object())
+    }
+}
+
+/// Returns the direct subschemas that describe the same value as `schema`. A reference that cannot
+/// be followed becomes null.
+pub fn in_place<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
+    let mut all = conjuncts(root, schema);
+    all.extend(subschemas(&[schema], &["anyOf", "oneOf"]));
+    all
+}
+
+/// Returns those that are not alternatives.
+fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
+    let mut all = Vec::new();
+    for (keyword, value) in schema.as_object().into_iter().flatten() {
+        match (keyword.as_str(), value) {
+            ("allOf", Value::Array(parts)) => all.extend(parts),
+            ("then" | "else", _) => all.push(value),
+            ("dependentSchemas" | "dependencies", Value::Object(parts)) => {
+                all.extend(parts.values());
+            }
+            (keyword, Value::String(uri)) if REFERENCES.contains(&keyword) => {
+                let uri = percent_encoding::percent_decode_str(uri).decode_utf8_lossy();
+                let target = uri.strip_prefix('#').and_then(|pointer| root.pointer(pointer));
+                all.push(target.unwrap_or(&Value::Null));
+            }
+            _ => {}
+        }
+    }
+    all
+}
+
+/// Returns the subschemas under `keywords`, each of which holds one or a list.
+pub fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator<Item = &'a Value> {
+    let found = schemas.iter().flat_map(|schema| keywords.iter().filter_map(|it| schema.get(it)));
+    found.flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice))
+}

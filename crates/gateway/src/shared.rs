@@ -1,0 +1,77 @@
+//! What all upstreams share, and each caller's part of it.
+
+use std::{num::NonZeroU32, sync::Arc};
+
+use authrai_client::Caller;
+use authrai_sys::fair::{FairQueue, Limiter, Permit};
+use axum::http::{StatusCode, header};
+use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+use tokio_util::sync::CancellationToken;
+
+use crate::{config::Config, limits, rejection::Rejection, watcher::Watcher};
+
+/// An agent and its subject, and the upstream for limits that protect one. Anyone can mint more
+/// tokens, so the limits ignore those.
+pub type CallerKey = Arc<str>;
+
+/// State that survives a reload.
+pub struct Shared {
+    pub watcher: Watcher,
+    /// Canceled when the gateway starts to shut down.
+    pub stopping: CancellationToken,
+    pub bodies: Limiter<CallerKey>,
+    pub decisions: FairQueue<CallerKey>,
+    pub validations: FairQueue<CallerKey>,
+    requests: Limiter<CallerKey>,
+    undecided: DefaultKeyedRateLimiter<CallerKey>,
+}
+
+impl Shared {
+    pub fn new(config: &Config) -> Self {
+        let requests = config.requests_per_caller.map_or(limits::REQUESTS_PER_CALLER, usize::from);
+        let per_second = config
+            .sessions_per_caller()
+            .clamp(limits::UNDECIDED_PER_SECOND, limits::SESSIONS.per_key);
+        let per_second = NonZeroU32::new(per_second as u32).unwrap_or(NonZeroU32::MIN);
+        let burst = per_second.saturating_add(per_second.get());
+
+        Self {
+            watcher: Watcher::default(),
+            stopping: CancellationToken::new(),
+            bodies: Limiter::new(limits::BODY_BYTES),
+            decisions: FairQueue::new(limits::DECISIONS),
+            validations: FairQueue::new(limits::VALIDATIONS),
+            requests: Limiter::new(limits::REQUESTS.per_key_at_most(requests)),
+            undecided: RateLimiter::keyed(Quota::per_second(per_second).allow_burst(burst)),
+        }
+    }
+
+    /// Admits a request within its caller's limit. Hold the permit until the response is sent.
+    pub fn admit(&self, caller: &Caller) -> Result<Permit<CallerKey>, Rejection> {
+        let subject = caller.subject.as_deref().unwrap_or_default();
+        let key = format!("{} {subject}", caller.agent_id);
+
+        self.requests.enter(key.into()).map_err(|_| {
+            too_many("requests and open streams. Close some, or raise requests_per_caller")
+        })
+    }
+
+    /// Counts a request that reaches the upstream without a decision, which no node limits.
+    pub fn count_undecided(&self, caller: &CallerKey) -> Result<(), Rejection> {
+        self.undecided
+            .check_key(caller)
+            .map_err(|_| too_many("requests per second that are not calls. Send fewer"))
+    }
+
+    /// Forgets the rates of idle callers.
+    pub fn sweep(&self) {
+        self.undecided.retain_recent();
+        self.undecided.shrink_to_fit();
+    }
+}
+
+pub fn too_many(what: &str) -> Rejection {
+    let detail = format!("The request has not run: the caller has too many {what}.");
+    Rejection::new(StatusCode::TOO_MANY_REQUESTS, "too_many_requests", detail)
+        .with_header(header::RETRY_AFTER, 1)
+}

@@ -1,0 +1,107 @@
+//! Sends calls to a node, in batches if they are concurrent.
+//!
+//! A batch is tried once. A call that it leaves undecided goes alone, with the transport's usual
+//! retries. That is the same attempt, so the call is charged at most once.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use http::{Method, StatusCode};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::{
+    batch::{Batcher, CALLS},
+    error::{Error, ErrorKind},
+    request::Request,
+    transport::Transport,
+};
+
+/// Nodes remember an admitted attempt for a minute. A later retry would be charged again.
+const TIMEOUT_MAX: Duration = Duration::from_secs(45);
+/// The extra time for a large call. Sending it again early would only slow the node down.
+const PATIENCE_PER_MIB: Duration = Duration::from_secs(2);
+/// A node's limit for one call in a batch.
+const BATCHED_MAX_BYTES: usize = 16 << 10;
+
+pub(crate) struct Decider {
+    transport: Transport,
+    batcher: Arc<Batcher>,
+    timeout: Duration,
+    in_flight: AtomicUsize,
+}
+
+/// Stops counting a call when it ends or is canceled.
+struct InFlight<'a>(&'a AtomicUsize);
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
+impl Decider {
+    pub fn new(transport: Transport) -> Self {
+        let timeout = transport.timeout().min(TIMEOUT_MAX);
+        let batcher = Batcher::new(CALLS, transport.clone(), timeout / 3, true);
+        Self { transport, batcher, timeout, in_flight: AtomicUsize::new(0) }
+    }
+
+    /// Returns the decision on `call`, a body for `POST /v1/calls`. `token` must be well-formed.
+    pub async fn decide(&self, token: &str, call: String) -> Result<Value, Error> {
+        let start = Instant::now();
+        let others = self.in_flight.fetch_add(1, Relaxed);
+        let _in_flight = InFlight(&self.in_flight);
+        if others == 0 || call.len() > BATCHED_MAX_BYTES {
+            return self.alone(token, call, start).await;
+        }
+
+        let item = format!(r#"{{"token":"{token}","call":{call}}}"#);
+        let failure = match self.batcher.ask(item).await.map(split_result) {
+            Ok(Err(error)) if is_temporary(&error) => error,
+            Ok(result) => return result,
+            Err(error) => error,
+        };
+
+        let may_be_charged =
+            failure.kind() == ErrorKind::Unavailable && failure.code() != Some("send_alone");
+        match self.alone(token, call, start).await {
+            // This error would imply that nothing was charged.
+            Err(error) if may_be_charged && error.kind() == ErrorKind::RateLimited => Err(failure),
+            result => result,
+        }
+    }
+
+    async fn alone(&self, token: &str, call: String, start: Instant) -> Result<Value, Error> {
+        let patience = PATIENCE_PER_MIB.mul_f64(call.len() as f64 / f64::from(1 << 20));
+        let timeout = (self.timeout + patience).min(TIMEOUT_MAX);
+        let request = Request {
+            json: Some(call.into()),
+            patience,
+            ..Request::new(Method::POST, "/v1/calls")
+        }
+        .access_token(token)
+        .timeout(timeout.saturating_sub(start.elapsed()));
+        // Inline, this would enlarge every batched call's future.
+        Box::pin(self.transport.call(request)).await
+    }
+}
+
+fn split_result(result: Value) -> Result<Value, Error> {
+    let Some(problem) = result.get("error") else { return Ok(result) };
+
+    let status = problem["status"].as_u64().and_then(|status| u16::try_from(status).ok());
+    Err(match status.and_then(|status| StatusCode::from_u16(status).ok()) {
+        Some(status) => Error::refusal(status, None, problem),
+        None => Error::unexpected("a status for a failed call"),
+    })
+}
+
+fn is_temporary(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::RateLimited)
+}

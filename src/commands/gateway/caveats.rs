@@ -1,0 +1,103 @@
+//! Warns about what will not work through the gateway, and about keys that would be committed.
+
+use authrai_cli::output;
+use authrai_gateway::{
+    config::Config,
+    mcp::{Pins, scalar},
+    url_keys::keys_in_path,
+};
+use serde_json::Value;
+use url::Url;
+
+/// Where MCP Apps, its draft, and OpenAI's Apps SDK name the resource that displays a tool's result.
+const VIEW_POINTERS: [&str; 3] =
+    ["/_meta/ui/resourceUri", "/_meta/ui~1resourceUri", "/_meta/openai~1outputTemplate"];
+
+/// Prints the warnings about one upstream.
+pub struct Caveats<'a> {
+    pub config: &'a Config,
+    pub name: &'a str,
+}
+
+impl Caveats<'_> {
+    /// Warns if the URL may contain a key, without printing it.
+    pub fn of_url(&self) {
+        let Ok(url) = Url::parse(&self.config.upstreams[self.name].url) else { return };
+        let file = self.config.path.display();
+
+        if !keys_in_path(&url).is_empty() {
+            self.warn(&format!(
+                "the URL's path looks as if it contains a key. It is stored in {file}, and is not \
+                 masked in responses. If the server accepts the key in a header, use secret_env \
+                 (--secret-env in `add`). Otherwise, do not commit the file"
+            ));
+        }
+        if url.query().is_some() {
+            self.warn(&format!("the URL's query is stored in {file}. Do not commit a key in it"));
+        }
+    }
+
+    /// Warns about tools that depend on something closed, unless the `old` pins already hid them.
+    pub fn of_tools(&self, old: &Pins, pins: &Pins) {
+        let settings = old.settings(self.name);
+        let mut with_views = Vec::new();
+        let mut with_tasks = Vec::new();
+        for definition in &pins.definitions {
+            if settings.get(definition.name()).is_some_and(|tool| tool.hidden) {
+                continue;
+            }
+
+            if has_view(definition.value()) {
+                with_views.push(definition.name());
+            }
+            if definition.value()["execution"]["taskSupport"] == "required" {
+                with_tasks.push(definition.name());
+            }
+        }
+
+        let is_closed = pins.resources.as_ref().is_none_or(|resources| resources.hidden);
+        if is_closed && !with_views.is_empty() {
+            self.warn(&format!(
+                "hosts cannot load the ui:// view of {}, because resources are closed. {}",
+                with_views.join(", "),
+                self.how_to_open("resources", pins),
+            ));
+        }
+        if !with_tasks.is_empty() {
+            self.warn(&format!(
+                "calls to {} will fail, because they require MCP tasks, which the gateway does not \
+                 support. Set `hidden: true` for each in {}",
+                with_tasks.join(", "),
+                self.config.tools_file(self.name).display(),
+            ));
+        }
+    }
+
+    /// Warns about the server's `capabilities` that the pins neither open nor explicitly hide.
+    pub fn of_features(&self, capabilities: &Value, pins: &Pins) {
+        for (feature, settings) in [("resources", &pins.resources), ("prompts", &pins.prompts)] {
+            if capabilities[feature].is_object() && settings.is_none() {
+                let fix = self.how_to_open(feature, pins);
+                self.warn(&format!("the server offers {feature}, which are closed. {fix}"));
+            }
+        }
+    }
+
+    fn how_to_open(&self, feature: &str, pins: &Pins) -> String {
+        // Callers do not have the read scope unless a tool needs it.
+        let read = format!("{}.read", self.name);
+        let scopes = pins.tools.values().filter(|tool| !tool.hidden).map(|tool| &tool.scope);
+        let scope = scalar(scopes.min_by_key(|scope| **scope != read).unwrap_or(&read));
+
+        let file = self.config.tools_file(self.name);
+        format!("To open them, set `{feature}: {{scope: {scope}}}` in {}", file.display())
+    }
+
+    fn warn(&self, warning: &str) {
+        output::note(&format!("warning: {}: {warning}", self.name));
+    }
+}
+
+fn has_view(definition: &Value) -> bool {
+    VIEW_POINTERS.iter().any(|pointer| definition.pointer(pointer).is_some_and(Value::is_string))
+}
