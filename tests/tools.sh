@@ -107,6 +107,17 @@ install_vault() {
   fi
 }
 
+# The database behind MongoDB's MCP server. Debian has none.
+install_mongodb() {
+  if [[ -x "$servers/mongodb/bin/mongod" ]]; then
+    return
+  elif command -v micromamba >/dev/null; then
+    from_conda_forge "$servers/mongodb" mongodb=8.0.23
+  else
+    skip "the tests with MongoDB: install micromamba, or put the program at $servers/mongodb/bin/mongod"
+  fi
+}
+
 # Helm and a Kubernetes control plane, for the chart's tests. Debian has neither.
 install_kubernetes() {
   if [[ -x "$servers/kubernetes/bin/kube-apiserver" ]]; then
@@ -131,19 +142,19 @@ install_new_node() {
   fi
 }
 
-# Installs the TypeScript examples' packages, and the third-party OAuth software and MCP hosts that
-# the node is tested against.
+# Installs the packages that directory $1 locks into directory $2. The other arguments go to npm.
 install_node_packages() {
-  local stamp
-  stamp="$(cat tests/interop/js/package*.json | sha256sum | cut -d' ' -f1)"
-  if [[ "$(cat "$target/js/stamp" 2>/dev/null)" == "$stamp" ]]; then
+  local source="$1" prefix="$2" stamp
+  shift 2
+  stamp="$(cat "$source"/package*.json | sha256sum | cut -d' ' -f1)"
+  if [[ "$(cat "$prefix/stamp" 2>/dev/null)" == "$stamp" ]]; then
     return
   fi
-  echo "Installing Node.js packages into $target/js"
-  mkdir -p "$target/js"
-  cp tests/interop/js/package*.json "$target/js"
-  PATH="$new_node/bin:$PATH" npm --prefix "$target/js" ci --no-audit --no-fund --loglevel=error
-  echo "$stamp" >"$target/js/stamp"
+  echo "Installing Node.js packages into $prefix"
+  mkdir -p "$prefix"
+  cp "$source"/package*.json "$prefix"
+  PATH="$new_node/bin:$PATH" npm --prefix "$prefix" ci --no-audit --no-fund --loglevel=error "$@"
+  echo "$stamp" >"$prefix/stamp"
 }
 
 # Installs and builds what the Python tests need besides AuthRAI.
@@ -153,8 +164,15 @@ prepare_python_tests() {
   install_traefik
   install_seaweedfs
   install_new_node
-  install_node_packages
+  install_node_packages tests/interop/js "$target/js"
   PATH="$new_node/bin:$PATH" scripts/sdk node "$target/js"
+}
+
+# Installs the clients and MCP servers for the gateway's differential tests.
+install_nightly_packages() {
+  PYTHON="$python" scripts/sdk python "$venv" --requirement tests/interop/py/requirements-nightly.txt
+  # The install scripts only build MongoDB's optional native modules.
+  install_node_packages tests/interop/js/nightly "$target/js-nightly" --ignore-scripts
 }
 
 # Versions 1 and 2 of the MCP Python SDK cannot share an environment.

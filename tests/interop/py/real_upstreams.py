@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import sys
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from gateways import SECRET, eventually
 from proxies import SERVERS, running
 
 NODE_BIN = Path(os.environ["NODE_PACKAGES"]) / "node_modules/.bin"
+NIGHTLY_MODULES = Path(os.environ["NODE_PACKAGES"]).with_name("js-nightly") / "node_modules"
 
 
 @contextlib.contextmanager
@@ -44,6 +46,33 @@ def filesystem(folder):
 def python_sdk(folder):
     """A server on version 2 of the Python SDK, which also speaks 2026-07-28."""
     return serving(folder, sys.executable, HELPERS / "conformance_server.py", "{port}")
+
+
+def playwright(folder):
+    """Playwright's server, with one Chromium context per session. It closes a session that misses a ping."""
+    chromium = os.environ.get("CHROMIUM") or shutil.which("chromium")
+    flags = ["--host", "127.0.0.1", "--port", "{port}", "--allowed-hosts", "*", "--output-dir", folder]
+    flags += ["--executable-path", chromium, "--headless", "--isolated", "--no-sandbox"]
+    return serving(folder, f"HOME={folder}", NIGHTLY_MODULES / ".bin/playwright-mcp", *flags)
+
+
+@contextlib.contextmanager
+def mongodb(folder):
+    """MongoDB's server, connected to an empty `mongod`."""
+    program = SERVERS / "mongodb/bin/mongod"
+    if not program.exists():
+        pytest.skip(f"{program} is missing: scripts/test nightly installs it if micromamba is on the PATH")
+
+    data = folder / "data"
+    data.mkdir()
+    port = str(free_port())
+    env = [f"HOME={folder}", f"MDB_MCP_CONNECTION_STRING=mongodb://127.0.0.1:{port}"]
+    flags = ["--transport", "http", "--httpPort", "{port}", "--telemetry", "disabled"]
+    with (
+        running([program, "--dbpath", data, "--port", port, "--nounixsocket"], f"127.0.0.1:{port}", data),
+        serving(folder, *env, NIGHTLY_MODULES / ".bin/mongodb-mcp-server", *flags) as url,
+    ):
+        yield url
 
 
 @contextlib.contextmanager
