@@ -3,10 +3,15 @@
 //! a new node, and an export with offline verification.
 
 mod body;
+mod cases;
 
 use std::{collections::BTreeMap, path::Path};
 
-use authrai_http::extract::body::body_max_bytes;
+use authrai_core::limits::PATTERNS_MAX;
+use authrai_http::{
+    extract::body::body_max_bytes,
+    limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES},
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -14,10 +19,11 @@ use crate::testkit::{
     cluster::{Script, caller},
     harness::{Caller, TIMEOUT, TestResponse, text, until},
     process::authrai,
-    tool_caller::PAY,
+    tool_caller::{ToolCaller, in_tenant, outcomes},
 };
 
-use body::{FILLS, Largest, halved};
+use body::{FILLS, Largest, arguments, ending_in, halved};
+use cases::{Case, Kind, case};
 
 /// The number of log entries between snapshots, and retained after one: the configurable minimum.
 const ENTRIES: u64 = 100;
@@ -26,131 +32,9 @@ const SETTINGS: [(&str, &str); 2] = [
     ("AUTHRAI_STORAGE__LOG_KEEP_ENTRIES", "100"),
 ];
 
-/// The requirements of a route's body.
-struct Case {
-    /// Whether the route needs an operator key.
-    by_operator: bool,
-    /// The resource whose id goes in the path, created just for this route.
-    of: Option<Kind>,
-    /// Fields that must refer to an existing resource.
-    names: &'static [&'static str],
-    /// Fields to omit because they conflict with others.
-    without: &'static [&'static str],
-    /// Whether some body must be accepted. False if the test cannot meet one of the route's
-    /// preconditions.
-    accepted: bool,
-}
-
-#[derive(Clone, Copy)]
-enum Kind {
-    Agent,
-    ApiKey,
-    Approval,
-    Organization,
-    Person,
-    Policy,
-    Provider,
-    Resource,
-    TrustedIssuer,
-    Webhook,
-}
-
-const PLAIN: Case = Case { by_operator: false, of: None, names: &[], without: &[], accepted: true };
-const OPERATOR: Case = Case { by_operator: true, ..PLAIN };
-
-/// Returns the requirements for a route's largest body. The test fails on any route that is not
-/// listed, so add new routes here.
-fn case(route: &str) -> Option<Case> {
-    Some(match route {
-        // The generator cannot produce valid public keys.
-        "POST /v1/agents" | "POST /v1/trusted-issuers" => Case { without: &["jwks"], ..PLAIN },
-        "POST /v1/api-keys"
-        | "POST /v1/people"
-        | "POST /v1/domains"
-        | "POST /v1/policies"
-        | "POST /v1/search"
-        | "PATCH /v1/settings"
-        | "POST /v1/tokens/consume"
-        | "POST /v1/tokens/verify"
-        | "POST /v1/tokens/verify/batch" => PLAIN,
-        // The generated format is `standard`.
-        "POST /v1/webhooks" => Case { without: &["include_arguments"], ..PLAIN },
-        "POST /v1/configuration/plan" => Case { names: &["configuration"], ..PLAIN },
-        "POST /v1/configuration/apply" => {
-            Case { names: &["configuration"], without: &["digest", "prune"], ..PLAIN }
-        }
-        "POST /v1/policies/simulate" => {
-            Case { names: &["agent_id", "changes"], without: &["call", "delegated_by"], ..PLAIN }
-        }
-        "POST /v1/policies/replay" => {
-            Case { names: &["changes", "changed_resources"], without: &["from"], ..PLAIN }
-        }
-        "POST /v1/calls" => Case {
-            names: &["target_service"],
-            without: &["approval_id", "environment", "organization_id"],
-            ..PLAIN
-        },
-        // A token request cannot also redeem an approval.
-        "POST /v1/tokens" => {
-            Case { names: &["agent_id", "may_act"], without: &["approval_id"], ..PLAIN }
-        }
-        // The generated scopes share one name, so only the first remains.
-        "POST /v1/resources" => Case { names: &["agent_id"], without: &["default_scope"], ..PLAIN },
-        "PATCH /v1/resources/{id}" => Case {
-            of: Some(Kind::Resource),
-            names: &["agent_id"],
-            without: &["default_scope"],
-            ..PLAIN
-        },
-        "PATCH /v1/trusted-issuers/{id}" => {
-            Case { of: Some(Kind::TrustedIssuer), without: &["jwks"], ..PLAIN }
-        }
-        // The generated scopes lack `openid`.
-        "POST /v1/identity-providers" => Case { without: &["jwks", "scopes"], ..PLAIN },
-        "PATCH /v1/identity-providers/{id}" => {
-            Case { of: Some(Kind::Provider), without: &["jwks", "scopes"], ..PLAIN }
-        }
-        "POST /v1/trusted-issuers/{id}/check" => Case { of: Some(Kind::TrustedIssuer), ..PLAIN },
-        "POST /v1/agents/{id}/identities" => {
-            Case { of: Some(Kind::Agent), names: &["trusted_issuer_id"], ..PLAIN }
-        }
-        "POST /v1/tokens/revoke" => Case { names: &["token"], ..PLAIN },
-        "PATCH /v1/agents/{id}" => Case { of: Some(Kind::Agent), without: &["jwks"], ..PLAIN },
-        "PATCH /v1/api-keys/{id}"
-        | "POST /v1/api-keys/{id}/rotate"
-        | "POST /v1/api-keys/{id}/contain" => Case { of: Some(Kind::ApiKey), ..PLAIN },
-        "POST /v1/approvals/{id}/deny" => Case { of: Some(Kind::Approval), ..PLAIN },
-        "PATCH /v1/people/{id}" | "POST /v1/people/{id}/offboard" => {
-            Case { of: Some(Kind::Person), ..PLAIN }
-        }
-        // The largest revision is never the current one.
-        "PATCH /v1/policies/{id}" => {
-            Case { of: Some(Kind::Policy), without: &["revision"], ..PLAIN }
-        }
-        "PATCH /v1/webhooks/{id}" => {
-            Case { of: Some(Kind::Webhook), without: &["include_arguments"], ..PLAIN }
-        }
-        "POST /v1/webhooks/{id}/rotate-secret" => Case { of: Some(Kind::Webhook), ..PLAIN },
-        // No plan has a name of maximum length.
-        "PUT /v1/billing/plan" => Case { accepted: false, ..PLAIN },
-        "POST /v1/organizations" => Case { names: &["plan"], ..OPERATOR },
-        "PATCH /v1/organizations/{id}" => {
-            Case { of: Some(Kind::Organization), names: &["plan"], ..OPERATOR }
-        }
-        "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
-        "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,
-        // The rest of the test needs the plans, and there is no archive.
-        "PATCH /v1/cluster/settings" => {
-            Case { without: &["plans", "default_plan", "archive_url"], ..OPERATOR }
-        }
-        // The node does not exist, and nothing was restored.
-        "POST /v1/cluster/leader" => Case { accepted: false, ..OPERATOR },
-        "POST /v1/cluster/suspensions/lift" => {
-            Case { without: &["all", "api_key_id", "trust_anchor_id"], accepted: false, ..OPERATOR }
-        }
-        _ => return None,
-    })
-}
+/// The effect of the rules for each of [`FILLS`]. Patterns of four-byte characters exceed their limit
+/// in bytes, so that fill repeats an effect.
+const EFFECTS: [&str; FILLS.len()] = ["allow", "deny", "throttle", "allow", "require_approval"];
 
 /// Clients with the keys that the routes need.
 struct Callers {
@@ -196,20 +80,57 @@ impl Callers {
         text(&caller.post(path, &body).await.expect(201), "id")
     }
 
-    async fn holder_of_every_scope(&self) -> Caller {
+    /// Creates the resources that all routes share, and returns the fields that refer to them and to
+    /// their tenant.
+    async fn shared_fields(&self) -> Value {
+        let target = format!("{:x<200}", "https://target.example/");
+        let body = json!({"identifier": target, "name": "target", "scopes": [{"name": "a"}]});
+        self.api.post("/v1/resources", &body).await.expect(201);
+
+        let mut resources = Vec::new();
+        for _ in 0..PATTERNS_MAX {
+            resources.push(self.create(Kind::Resource).await);
+        }
+
+        in_tenant(&self.api, json!({"target_service": target, "resources": resources})).await
+    }
+
+    /// Returns the most calls that a batch holds, padded to its size limit. They use the test
+    /// environment, because the largest policies are too slow to evaluate in a batch.
+    async fn largest_batch(&self, fill: char) -> Value {
+        let body = json!({"name": "batches", "environment": "test"});
+        let created = self.api.post("/v1/api-keys", &body).await.expect(201);
+        let admin = self.api.with_key(created["key"].as_str());
+        let caller = ToolCaller::of(&admin, &admin.agent("sends batches").await).await;
+
+        let mut calls: Vec<_> = (0..CALL_BATCH_MAX).map(|_| caller.batched_refund(0)).collect();
+        let spare_bytes = CALL_BATCH_MAX_BYTES - json!({"calls": calls}).to_string().len();
+        for item in &mut calls {
+            item["call"]["arguments"] = arguments(fill, spare_bytes / CALL_BATCH_MAX);
+        }
+        calls.into()
+    }
+
+    async fn holder_of_every_scope(&self, target: &Value) -> Caller {
         let agent = self.create(Kind::Agent).await;
-        let body = json!({"agent_id": agent, "scope": ["*"], "target_service": PAY});
+        let body = json!({"agent_id": agent, "scope": ["*"], "target_service": target});
         self.api.with_key(self.api.post("/v1/tokens", &body).await.expect(201)["token"].as_str())
     }
 
+    /// Returns a new key, because the one that made a request cannot approve it.
+    async fn reviewer(&self) -> Caller {
+        let body = json!({"name": "r", "environment": "live", "permissions": ["approvals:write"]});
+        self.api.with_key(self.api.post("/v1/api-keys", &body).await.expect(201)["key"].as_str())
+    }
+
     /// Returns a valid value for this field.
-    async fn named(&self, field: &str) -> Value {
+    async fn named(&self, field: &str, fill: char) -> Value {
         match field {
             "agent_id" | "may_act" => self.create(Kind::Agent).await.into(),
             "trusted_issuer_id" => self.create(Kind::TrustedIssuer).await.into(),
             "changed_resources" => vec![self.create(Kind::Resource).await; 1_000].into(),
+            "calls" => self.largest_batch(fill).await,
             "plan" => "unlimited".into(),
-            "target_service" => PAY.into(),
             // A thousand maximum-size policies would not fit in the test's memory.
             "changes" => {
                 let rule = json!({"effect": "deny", "owners": vec!["\"".repeat(200); 64]});
@@ -247,7 +168,8 @@ impl Callers {
             body.as_object_mut().and_then(|body| body.remove(*field)).expect("the field");
         }
         let caller = match path {
-            "/v1/calls" => self.holder_of_every_scope().await,
+            "/v1/calls" => self.holder_of_every_scope(&body["target_service"]).await,
+            "/v1/approvals/{id}/approve" => self.reviewer().await,
             _ if case.by_operator => self.operator.clone(),
             _ => self.api.clone(),
         };
@@ -278,6 +200,10 @@ async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body:
             "{method} {path}: {}",
             response.text
         );
+        if path == "/v1/calls/batch" {
+            // A batch gets a 200 even if none of its calls is decided.
+            assert_eq!(outcomes(&response), ["allowed"; CALL_BATCH_MAX], "{:.600}", response.text);
+        }
         if status < 300 || path.starts_with("/v1/configuration/") {
             // A smaller configuration would prove nothing.
             return status < 300;
@@ -315,18 +241,32 @@ async fn send_all(callers: &Callers) {
     let document = callers.api.get("/openapi.json").await.expect(200);
     let routes = routes(&document);
     assert!(routes.len() > 20, "{}", routes.len());
-    let mut accepted = BTreeMap::<String, bool>::new();
-    let effects = ["allow", "deny", "throttle", "require_approval"];
-    for (fill, effect) in FILLS.into_iter().zip(effects.into_iter().cycle()) {
+
+    let shared = callers.shared_fields().await;
+    let mut accepted = BTreeMap::<(String, Option<&str>), bool>::new();
+    let mut serial = 0;
+    for (fill, effect) in FILLS.into_iter().zip(EFFECTS) {
         for (method, path, schema) in &routes {
             let route = format!("{method} {path}");
             let case = case(&route).unwrap_or_else(|| panic!("{route} has no case in this test"));
             let mut named = BTreeMap::new();
             for field in case.names {
-                named.insert(*field, callers.named(field).await);
+                let value = match shared.get(*field) {
+                    Some(value) => value.clone(),
+                    None => callers.named(field, fill).await,
+                };
+                named.insert(*field, value);
             }
+
             let largest = Largest { document: &document, fill, effect, named: &named };
-            let body = largest.of("", schema);
+            let mut body = largest.of("", schema);
+            for field in case.unique {
+                serial += 1;
+                body[*field] = ending_in(&text(&body, field), serial).into();
+            }
+
+            // A route that takes rules must accept each effect.
+            let rule_effect = body.get("rules").is_some().then_some(effect);
             let accepted_now = callers.send(&case, method, path, body).await;
             if path == "/v1/settings" {
                 // The other routes need tokens, which the strictest settings deny.
@@ -334,12 +274,13 @@ async fn send_all(callers: &Callers) {
                     "registered_resources_only": false});
                 callers.api.patch(path, &lenient).await.expect(200);
             }
-            *accepted.entry(route).or_default() |= accepted_now;
+            *accepted.entry((route, rule_effect)).or_default() |= accepted_now;
         }
     }
 
-    accepted
-        .retain(|route, is_accepted| case(route).is_some_and(|case| case.accepted != *is_accepted));
+    accepted.retain(|(route, _), is_accepted| {
+        case(route).is_some_and(|case| case.accepted != *is_accepted)
+    });
     assert!(accepted.is_empty(), "unexpected acceptance of the largest bodies: {accepted:?}");
 }
 

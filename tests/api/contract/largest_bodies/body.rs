@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use authrai_core::limits::{
-    PROPERTY_NAME_MAX_BYTES, REVIEWED_ARGUMENTS_MAX_BYTES, SIGNATURE_MAX_BYTES,
+    PROPERTY_NAME_MAX_BYTES, REVIEWED_ARGUMENTS_MAX_BYTES, SIGNATURE_MAX_BYTES, UNIT_DECIMALS_MAX,
+    UNIT_LABEL_MAX_CHARS,
 };
 use authrai_token::call::TOOL_MAX_BYTES;
 use serde_json::{Map, Value, json};
@@ -76,9 +77,7 @@ impl Largest<'_> {
 
     /// Returns the most arguments that a node stores. Their schema allows any object.
     fn arguments(&self) -> Value {
-        let bytes = |count| json!({"a": self.fill.to_string().repeat(count)}).to_string().len();
-        let count = (REVIEWED_ARGUMENTS_MAX_BYTES as usize - bytes(0)) / (bytes(1) - bytes(0));
-        json!({"a": self.fill.to_string().repeat(count)})
+        arguments(self.fill, REVIEWED_ARGUMENTS_MAX_BYTES as usize)
     }
 
     /// Returns a schema with many long names. It is open, so that it has
@@ -118,6 +117,11 @@ impl Largest<'_> {
             }
             "condition" => return self.condition(most),
             "cost" => return format!("{:most$}", "1"),
+            "units" => {
+                let fill = if self.fill.is_control() { '"' } else { self.fill };
+                let label = fill.to_string().repeat(UNIT_LABEL_MAX_CHARS);
+                return format!("{label}/1{}", "0".repeat(UNIT_DECIMALS_MAX));
+            }
             // As many labels of a valid length as possible.
             "domain" => {
                 let end = ".example.com";
@@ -187,8 +191,8 @@ impl Largest<'_> {
         // Leave out fields that conflict with others. A rule is for either tokens or calls.
         let conflicting: &[&str] = match (field, self.effect) {
             ("approvers", _) => &["subject"],
-            ("rules", "require_approval") => &["tools", "except_tools"],
-            ("rules", "deny" | "throttle") => &["signed"],
+            ("rules", "require_approval") => &["tools", "except_tools", "except_scopes"],
+            ("rules", "deny" | "throttle") => &["signed", "scopes", "target_services"],
             _ => &[],
         };
         object.retain(|name, _| !conflicting.contains(&name.as_str()));
@@ -196,13 +200,20 @@ impl Largest<'_> {
         if more.is_object() {
             let most = bound(field, schema, "maxProperties");
             let key = self.text("", &schema["propertyNames"]);
-            let value = self.of("", more);
+            let value = self.of(field, more);
             object.extend((0..most).map(|n| (ending_in(&key, n), value.clone())));
         } else {
             assert_eq!(more, &json!(false), "{field} takes any field: {schema}");
         }
         object.into()
     }
+}
+
+/// Returns the largest arguments that take at most `most` bytes as JSON.
+pub fn arguments(fill: char, most: usize) -> Value {
+    let bytes = |count| json!({"a": fill.to_string().repeat(count)}).to_string().len();
+    let count = (most - bytes(0)) / (bytes(1) - bytes(0));
+    json!({"a": fill.to_string().repeat(count)})
 }
 
 /// Returns the schema's type, ignoring `null`.
@@ -223,7 +234,7 @@ fn padded(text: &str, most: usize) -> String {
 }
 
 /// Returns a string as long as `text` that is unique per `number`.
-fn ending_in(text: &str, number: u64) -> String {
+pub fn ending_in(text: &str, number: u64) -> String {
     let end = number.to_string();
     let kept = text.chars().count().saturating_sub(end.len());
     text.chars().take(kept).chain(end.chars()).collect()
