@@ -4,29 +4,49 @@
 #[path = "../fuzz/src/inputs.rs"]
 mod inputs;
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-fn seeds(target: &str) -> Vec<Vec<u8>> {
+type Feed = fn(&[u8]) -> bool;
+
+/// Each target, with the number of positions to corrupt per seed.
+const TARGETS: [(&str, usize, Feed); 3] = [
+    ("commands", 4, inputs::commands),
+    ("records", 60, inputs::records),
+    ("snapshots", 20, inputs::snapshots),
+];
+
+fn seeds(target: &str) -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/seeds").join(target);
     let files = fs::read_dir(dir).expect("a directory");
-    files.map(|file| fs::read(file.expect("reads").path()).expect("reads")).collect()
+    let paths: Vec<_> = files.map(|file| file.expect("reads").path()).collect();
+    assert!(!paths.is_empty(), "{target} has no seeds");
+    paths
 }
 
 #[test]
-fn seeds_are_accepted_and_damaged_ones_cause_no_panic() {
-    type Feed = fn(&[u8]) -> bool;
-    // Each target, with the number of positions to corrupt per seed.
-    let targets: [(&str, usize, Feed); 3] = [
-        ("commands", 4, inputs::commands),
-        ("records", 60, inputs::records),
-        ("snapshots", 20, inputs::snapshots),
-    ];
-    for (target, places, feed) in targets {
-        println!("{target}");
-        let seeds = seeds(target);
-        assert!(!seeds.is_empty());
-        for seed in seeds {
-            assert!(feed(&seed), "{target}: a seed was rejected: {seed:.64?}");
+fn every_seed_is_accepted() {
+    for (target, _, feed) in TARGETS {
+        for path in seeds(target) {
+            let seed = fs::read(&path).expect("reads");
+            assert!(
+                feed(&seed),
+                "{} was rejected; see Fuzz seeds in CONTRIBUTING.md",
+                path.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn damaged_seeds_cause_no_panic() {
+    for (target, places, feed) in TARGETS {
+        for path in seeds(target) {
+            println!("{}", path.display());
+            let seed = fs::read(&path).expect("reads");
+
             for place in (0..seed.len()).step_by((seed.len() / places).max(1)) {
                 feed(&seed[..place]);
                 for bit in 0..8 {

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use authrai_core::testing::world::genesis;
+use authrai_core::{Action, testing::world::genesis};
 use proptest::{collection::vec, prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
 use super::{
@@ -16,6 +16,8 @@ const RUNS: usize = 6;
 const STEPS: usize = 150;
 /// How many of a run's commands its seed contains, after the setup commands.
 const SEQUENCE_STEPS: usize = 20;
+/// How many more commands to draw for a kind that no run contains.
+const DRAWS_MAX: usize = 50_000;
 /// A fuzzer makes little progress with long seeds.
 const COMMAND_MAX_BYTES: u16 = 1_024;
 
@@ -53,7 +55,26 @@ fn seeds() -> BTreeMap<String, Vec<u8>> {
         seeds.insert(format!("commands/sequence-{run}"), sequence);
         seeds.insert(format!("snapshots/state-{run}"), snapshot(&replicas.first));
     }
+
+    add_rare_commands(&mut runner, &mut seeds);
     seeds
+}
+
+/// Draws commands until every kind has a seed, so that no file keeps an older format.
+fn add_rare_commands(runner: &mut TestRunner, seeds: &mut BTreeMap<String, Vec<u8>>) {
+    let steps = step();
+    for kind in Action::VARIANTS {
+        let mut draws = 0;
+        while !seeds.contains_key(&format!("commands/{kind}")) {
+            assert!(draws < DRAWS_MAX, "no random command is a short {kind}");
+            draws += 1;
+
+            let command = steps.new_tree(runner).expect("a step").current().command;
+            if let Some(bytes) = framed(&command) {
+                seeds.entry(format!("commands/{}", command.action.variant())).or_insert(bytes);
+            }
+        }
+    }
 }
 
 #[test]
