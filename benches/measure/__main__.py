@@ -19,7 +19,7 @@ import instructions
 import programs
 import report
 from figures import Row
-from plan import GROUPS, Group
+from plan import GROUPS, PEER_TOOL_GROUPS, Group
 from process import busy_share
 from progress import say
 from session import Scale, Session
@@ -38,7 +38,7 @@ class Parser(argparse.ArgumentParser):
 
 
 def _arguments() -> argparse.Namespace:
-    groups = "\n".join(f"  {name:<16}{group.what}" for name, group in GROUPS.items())
+    groups = "\n".join(f"  {name:<18}{group.what}" for name, group in GROUPS.items())
     parser = Parser(
         prog="scripts/bench",
         description="Measures AuthRAI, and fails if a target is missed.",
@@ -159,7 +159,8 @@ def main() -> int:
     """Runs the command, and returns its exit status."""
     arguments = _arguments()
     signal.signal(signal.SIGTERM, _stop)
-    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, arguments.peers)
+    with_peer_tools = arguments.peers and not PEER_TOOL_GROUPS.isdisjoint(arguments.only)
+    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools)
     scratch = built.target / "bench"
     scratch.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=scratch))

@@ -24,6 +24,7 @@ from tenant import AGENTS, SCOPE, TARGET, Tenant, resource_name
 from wrk import RequestFile
 
 TIMES = 5
+ARGUMENTS = {"order": 8, "cents": 4_900, "reason": "Damaged in transit"}
 APPROVAL_RULE = {"effect": "require_approval", "tools": ["refund"], "condition": "call.arguments.cents > 10000"}
 RULES = [
     APPROVAL_RULE,
@@ -66,7 +67,7 @@ class Callers:
         self._tenant.api.call("POST", "/v1/policies", {"name": "refunds", "rules": rules})
         self._body = {
             "tool": "refund",
-            "arguments": {"order": 8, "cents": 4_900, "reason": "Damaged in transit"},
+            "arguments": ARGUMENTS,
             "target_service": TARGET,
             "required_scope": SCOPE[:1],
             "environment": "live",

@@ -1,4 +1,4 @@
-"""The gateway: what it adds to a tool call, and its memory with many streams and with a huge response."""
+"""The gateway: its speed with a real MCP server, and its memory with many streams and with a huge response."""
 
 from __future__ import annotations
 
@@ -11,10 +11,8 @@ import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from functools import partial
 
 import wrk
-from disk import sync_note
 from figures import Row, Spread, Unit, compared, limited, repeat
 from process import Process, busy_share, free_port, resident_bytes, running, wait_for_port
 from progress import say
@@ -24,8 +22,8 @@ from wrk import Load, RequestFile
 
 AGENTS = 100
 CONNECTIONS = 64
-LATENCY_TIMES, LATENCY_SECONDS = 9, 2
 RATE_TIMES, RATE_SECONDS = 3, 10
+#: 50 per agent, within the default `requests_per_caller` of 256 and the burst of 200 undecided requests.
 STREAMS = 5_000
 #: How long the gateway is left alone before its memory is read. It verifies the streams' tokens every second.
 SETTLE_S = 5
@@ -45,23 +43,36 @@ OPERATIONS = 'operations:\n  download: {route: "GET /{file}", scope: files.read}
 
 
 class Gateway:
-    """A gateway's files, and a node with its organization, agents and call rule."""
+    """A gateway's files, and a node with its organization and agents."""
 
     def __init__(self, session: Session, name: str) -> None:
-        self._session, self.node = session, session.node(name)
+        self._session = session
+        self.node = session.node(name)
         self.node.start()
-        self.directory, self.port = self.node.directory, free_port()
-        self._url, self._config = f"http://127.0.0.1:{self.port}", self.directory / "gateway.yaml"
-        self._organization, self._api = self.node.operator.organization(name)
-        self._api.call("POST", "/v1/policies", {"name": "dashboards", "rules": RULES})
+
+        self.directory = self.node.directory
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.port}"
+        self._config = self.directory / "gateway.yaml"
+
+        self.organization, self.api = self.node.operator.organization(name)
         agent = {"name": "caller", "owner": "bench", "allowed_scope": ["*"]}
-        self._agents = [self._api.call("POST", "/v1/agents", agent)["id"] for _ in range(AGENTS)]
+        self._agents = [self.api.call("POST", "/v1/agents", agent)["id"] for _ in range(AGENTS)]
 
     def add(self, name: str, url: str, *flags: str) -> None:
         """Adds an upstream."""
-        access = {"AUTHRAI_URL": f"http://127.0.0.1:{self.node.port}", "AUTHRAI_KEY": self._api.key or ""}
-        command = self._command("add", name, url, "--public-url", self._url, *flags)
+        access = {"AUTHRAI_URL": f"http://127.0.0.1:{self.node.port}", "AUTHRAI_KEY": self.api.key or ""}
+        command = self._command("add", name, url, "--public-url", self.url, *flags)
         subprocess.run(command, env=os.environ | access, check=True, stdout=subprocess.DEVNULL)
+
+    def add_http(self, name: str, url: str, operations: str) -> None:
+        """Adds an HTTP upstream, given the contents of its tools file."""
+        (self.directory / f"{name}.tools.yaml").write_text(operations)
+        self.add(name, url, "--http")
+
+    def add_policy(self, name: str, rules: Sequence[object]) -> None:
+        """Creates a policy. Add its upstreams first, because the node checks rules against their resources."""
+        self.api.call("POST", "/v1/policies", {"name": name, "rules": rules})
 
     @contextmanager
     def running(self) -> Iterator[Process]:
@@ -72,8 +83,8 @@ class Gateway:
 
     def tokens(self, path: str, scope: str, count: int) -> list[str]:
         """Issues tokens for the upstream at `path`, to each agent in turn."""
-        body = {"scope": [scope], "target_service": self._url + path, "ttl": 3_600}
-        requests = (wrk.post("/v1/tokens", {"agent_id": agent, **body}, self._api.key) for agent in self._agents)
+        body = {"scope": [scope], "target_service": self.url + path, "ttl": 3_600}
+        requests = (wrk.post("/v1/tokens", {"agent_id": agent, **body}, self.api.key) for agent in self._agents)
         file = RequestFile.write(self.directory / "issue", requests)
         responses = self._session.client.responses(self.node.port, file, count, self.directory / "responses")
         return [json.loads(response)["token"] for response in responses[:count]]
@@ -81,37 +92,26 @@ class Gateway:
     def calls(self, name: str, path: str, tokens: Sequence[str | None]) -> RequestFile:
         """Returns the tool call with each token."""
         params = {"name": TOOL, "arguments": ARGUMENTS}
-        return RequestFile.write(self.directory / name, (_mcp(path, "tools/call", params, token) for token in tokens))
+        requests = (mcp_request(path, "tools/call", params, token) for token in tokens)
+        return RequestFile.write(self.directory / name, requests)
 
-    def decisions(self, tokens: list[str]) -> RequestFile:
-        """Returns the `POST /v1/calls` that the gateway sends for the tool call, with each token."""
-        body = {
-            "tool": TOOL,
-            "arguments": ARGUMENTS,
-            "target_service": self._url + MCP_PATH,
-            "required_scope": [MCP_SCOPE],
-            "environment": "live",
-            "organization_id": self._organization,
-            "attempt_id": wrk.UNIQUE,
-        }
-        return RequestFile.write(self.directory / "decisions", (wrk.post("/v1/calls", body, token) for token in tokens))
-
-    def load(self, calls: RequestFile, connections: int, seconds: int) -> Load:
-        """Sends tool calls. Fails unless each one has the tool's result and an audit event."""
+    def load(self, calls: RequestFile, connections: int, seconds: int, expected: str = RESULT) -> Load:
+        """Sends tool calls. Fails unless each one has the `expected` result and an audit event."""
         before = self._events()
-        load = wrk.load(self.port, calls, connections=connections, seconds=seconds, expected=RESULT)
+        load = wrk.load(self.port, calls, connections=connections, seconds=seconds, expected=expected)
         if (events := self._events() - before) < load.requests:
             raise RuntimeError(f"only {events} of {load.requests} calls have an audit event")
         return load
 
     def _events(self) -> int:
-        return int(self._api.call("GET", "/v1/audit?limit=1")["total"])
+        return int(self.api.call("GET", "/v1/audit?limit=1")["total"])
 
     def _command(self, *arguments: str) -> list[str]:
         return [str(self._session.binary), "gateway", *arguments, "--config", str(self._config)]
 
 
-def _mcp(path: str, method: str, params: dict[str, object], token: str | None) -> bytes:
+def mcp_request(path: str, method: str, params: dict[str, object], token: str | None) -> bytes:
+    """Returns the bytes of an MCP request in protocol version `VERSION`."""
     headers = {"Accept": "application/json, text/event-stream", "MCP-Protocol-Version": VERSION, "Mcp-Method": method}
     if "name" in params:
         headers["Mcp-Name"] = str(params["name"])
@@ -120,35 +120,17 @@ def _mcp(path: str, method: str, params: dict[str, object], token: str | None) -
 
 
 def speed(session: Session) -> Iterator[Row]:
-    """Compares the gateway with nginx and with FastMCP's proxy, all in front of Grafana's MCP server."""
+    """Compares the gateway with FastMCP's proxy, both in front of Grafana's MCP server."""
     gateway = Gateway(session, "gateway")
     upstreams = Upstreams(session.target, gateway.directory)
     with upstreams.grafana() as grafana:
         gateway.add("grafana", f"http://127.0.0.1:{grafana}/mcp")
+        gateway.add_policy("dashboards", RULES)
         tokens = gateway.tokens(MCP_PATH, MCP_SCOPE, AGENTS)
         calls, plain = gateway.calls("calls", MCP_PATH, tokens), gateway.calls("plain", "/mcp", [None])
-        with gateway.running():
-            with upstreams.nginx(grafana) as nginx:
-                yield _latency(gateway, calls, gateway.decisions(tokens), nginx, plain)
-            with upstreams.fastmcp(grafana) as fastmcp:
-                yield _rate(gateway, calls, fastmcp, plain)
+        with gateway.running(), upstreams.fastmcp(grafana) as fastmcp:
+            yield _rate(gateway, calls, fastmcp, plain)
     gateway.node.stop()
-
-
-def _latency(gateway: Gateway, calls: RequestFile, decisions: RequestFile, nginx: int, plain: RequestFile) -> Row:
-    say("calling a tool through the gateway and nginx")
-    load = partial(wrk.load, connections=1, seconds=LATENCY_SECONDS)
-    medians = repeat(
-        LATENCY_TIMES + 1,
-        lambda: gateway.load(calls, 1, LATENCY_SECONDS).p50_ms,
-        lambda: load(nginx, plain, expected=RESULT).p50_ms,
-        lambda: load(gateway.node.port, decisions, expected='"decision":"allowed"').p50_ms,
-    )
-    # The first round warms the servers up.
-    ours, proxied, decided = (Spread(side[1:], Unit.MILLISECONDS) for side in medians)
-    both = Spread([sum(pair) for pair in zip(proxied.values, decided.values, strict=True)], Unit.MILLISECONDS)
-    notes = [f"nginx takes {proxied.text()}, and the decision {decided.text()}.", sync_note(gateway.directory)]
-    return compared("Gateway call, 1 client, median vs. nginx + `POST /v1/calls`", (ours, both), ("≤", 1.3), notes)
 
 
 def _rate(gateway: Gateway, calls: RequestFile, fastmcp: int, plain: RequestFile) -> Row:
@@ -171,10 +153,10 @@ def memory(session: Session) -> Iterator[Row]:
     """Measures a gateway that is idle, one with many open streams, and one that relays a huge response."""
     gateway = Gateway(session, "gateway-memory")
     upstreams = Upstreams(session.target, gateway.directory)
-    with upstreams.grafana() as grafana, upstreams.nginx(grafana) as nginx:
+    with upstreams.grafana() as grafana, upstreams.nginx("root .;") as nginx:
         gateway.add("grafana", f"http://127.0.0.1:{grafana}/mcp")
-        (gateway.directory / "files.tools.yaml").write_text(OPERATIONS)
-        gateway.add("files", f"http://127.0.0.1:{nginx}", "--http")
+        gateway.add_policy("dashboards", RULES)
+        gateway.add_http("files", f"http://127.0.0.1:{nginx}", OPERATIONS)
         with gateway.running() as process:
             tokens = gateway.tokens(MCP_PATH, MCP_SCOPE, STREAMS)
             gateway.load(gateway.calls("calls", MCP_PATH, tokens[:1]), 1, 1)
@@ -206,7 +188,7 @@ def _streams(port: int, process: Process, tokens: list[str]) -> Row:
 def _listen(port: int, token: str) -> socket.socket:
     """Opens a stream of notifications, and reads the upstream's acknowledgment."""
     stream = socket.create_connection(("127.0.0.1", port), 10)
-    stream.sendall(_mcp(MCP_PATH, "subscriptions/listen", {"notifications": {"toolsListChanged": True}}, token))
+    stream.sendall(mcp_request(MCP_PATH, "subscriptions/listen", {"notifications": {"toolsListChanged": True}}, token))
     response = http.client.HTTPResponse(stream)
     response.begin()
     if b"notifications/subscriptions/acknowledged" not in (first := response.read1()):

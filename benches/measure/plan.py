@@ -12,10 +12,12 @@ import baseline
 import calls
 import catch_up
 import ceiling
+import cerbos
 import check
 import core
 import flood
 import gateway
+import gateway_overhead
 import issue
 import many
 import overload
@@ -57,13 +59,16 @@ def five_million(session: Session) -> list[Row]:
     ]
 
 
+#: The groups that run the `benches/peers` binary under `--peers`.
+PEER_TOOL_GROUPS = {"ceiling", "core"}
 GROUPS = {
     "ceiling": Group("tokens issued by one node and by three, compared with the ceiling", ceiling.issue),
     "baseline": Group("speed compared with an older binary (needs --baseline)", baseline.compare, "baseline"),
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
     "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
     "check": Group("`authrai check` with 1,000 rules, 10,000 tools and 1,000 tests", check.times),
-    "gateway": Group("tool calls through the gateway, compared with nginx and FastMCP's proxy", gateway.speed),
+    "gateway": Group("tool calls through the gateway, compared with FastMCP's proxy", gateway.speed),
+    "gateway-overhead": Group("gateway calls, compared with one nginx hop plus one decision", gateway_overhead.measure),
     "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and relaying 1 GB", gateway.memory),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
@@ -74,6 +79,7 @@ GROUPS = {
     "forged": Group("a flood of forged tokens", overload.forged),
     "flood": Group("revocations and another tenant during authenticated and unauthenticated floods", flood.measure),
     "oidc": Group("oidc-provider (needs --peers)", providers.against_oidc, "peers"),
+    "cerbos": Group("calls decided, compared with Cerbos (needs --peers)", cerbos.compare, "peers"),
     "vault": Group("Vault (needs --peers)", vault.compare, "peers"),
     "retention": Group("disk and memory at a constant rate with a retention; a join", retention.constant_rate),
     "calls-memory": Group("memory under constant calls", calls.memory),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -26,9 +27,8 @@ class Programs:
 
 def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool) -> Programs:
     """Builds the node and the benchmark tools, unless they were provided, as `scripts/release` would."""
-    metadata = ["cargo", "metadata", "--locked", "--no-deps", "--format-version", "1"]
-    shown = subprocess.run(metadata, cwd=ROOT, check=True, capture_output=True, text=True)
-    target = Path(json.loads(shown.stdout)["target_directory"])
+    # Provided binaries can be measured without Cargo.
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") if binary and tools else _cargo_target()
     binary = binary or _optimize(target, "authrai")
     tools = tools or _optimize(target, "authrai-bench")
     if with_peers and peers is None:
@@ -36,6 +36,12 @@ def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peer
         _cargo("--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
         peers = target / "peers" / "release" / "authrai-peers"
     return Programs(target, binary.resolve(), tools.resolve(), peers and peers.resolve())
+
+
+def _cargo_target() -> Path:
+    metadata = ["cargo", "metadata", "--locked", "--no-deps", "--format-version", "1"]
+    shown = subprocess.run(metadata, cwd=ROOT, check=True, capture_output=True, text=True)
+    return Path(json.loads(shown.stdout)["target_directory"])
 
 
 def _optimize(target: Path, name: str) -> Path:

@@ -56,13 +56,33 @@ JOIN_MAX_S = 300
 OLDER_VERSION = "2025-11-25"
 TOOL = {
     "name": "pay",
-    "inputSchema": {"type": "object", "properties": {"invoice": {"type": "string"}, "cents": {"type": "integer"}}},
+    "inputSchema": {
+        "type": "object",
+        "properties": {"invoice": {"type": "string"}, "cents": {"type": "integer"}, "payee": {"type": "object"}},
+    },
 }
 OPERATIONS = """\
 operations:
   list_orders: {route: "GET /shops/{shop}/orders", scope: shop.read, query: [page]}
   add_note: {route: "POST /orders/{id}/notes", scope: shop.write, body: any}
+  add_coupon:
+    route: POST /coupons
+    scope: shop.write
+    content_type: application/x-www-form-urlencoded
+    body: {type: object, properties: {name: {type: string}, percent: {type: integer}}}
 """
+GATEWAY_BUDGET = {
+    "effect": "throttle",
+    "name": "bank-payments",
+    "resources": ["bank"],
+    "tools": ["pay"],
+    "per": "agent",
+    "cost": "call.arguments.cents",
+    "limit": 10**12,
+    "window_seconds": 3_600,
+}
+#: Calls by number of clients. Concurrent calls are decided in batches, which no other phase sends to a node.
+GATEWAY_CALLS = {1: 6_000, 12: 8_000, 96: 30_000}
 
 
 class Training:
@@ -199,7 +219,8 @@ class Upstream(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def do_POST(self) -> None:
-        sent = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        sent = json.loads(body) if body and self.path == "/mcp" else {}
         kind, text = "application/json", json.dumps({"orders": [{"id": it, "state": "done"} for it in range(20)]})
         status = 200
         if self.path == "/mcp" and "id" not in sent:
@@ -250,22 +271,34 @@ def _gateway(binary: Path, node: Node, training: Training) -> None:
         for added in ["bank", f"{upstream}/mcp"], ["shop", upstream, "--http"]:
             command = [binary, "gateway", "add", *added, "--public-url", url, "--config", config]
             subprocess.run(command, env=os.environ | access, check=True, stdout=subprocess.DEVNULL)
+        customer.api.call("POST", "/v1/policies", {"name": "Bank", "rules": [GATEWAY_BUDGET]})
+
         bank, shop = tokens("/bank/mcp", "bank.write"), tokens("/shop", "shop.read", "shop.write")
-        calls = [_gateway_call(bank, shop) for _ in training.times(16_000)]
         run: list[str | Path] = [binary, "gateway", "run", "--config", config, "--listen", f"127.0.0.1:{port}"]
         with _serving(run, node.directory / "gateway.log", port):
-            _phase("calling through the gateway, one client", Lane(port, calls[: len(calls) // 4], 1))
-            _phase("calling through the gateway", Lane(port, calls[len(calls) // 4 :], 20))
+            for clients, count in GATEWAY_CALLS.items():
+                calls = [_gateway_call(bank, shop) for _ in training.times(count)]
+                _phase(f"calling through the gateway, {clients} at a time", Lane(port, calls, clients))
         server.shutdown()
 
 
 def _gateway_call(bank: list[str], shop: list[str]) -> Request:
     number, kind = random.randrange(10_000), random.random()
-    if kind < 0.2:
+    if kind < 0.15:
         return request(f"GET /shop/shops/s{number}/orders?page=2", key=random.choice(shop), expected="done")
-    if kind < 0.3:
+    if kind < 0.35:
         return request(f"POST /shop/orders/{number}/notes", {"text": "Late"}, key=random.choice(shop), expected="done")
-    method, params = "tools/call", {"name": "pay", "arguments": {"invoice": f"INV-{number}", "cents": number}}
+    if kind < 0.4:
+        form = {"name": f"Spring sale #{number}", "percent": "15"}
+        headers = {"Idempotency-Key": str(uuid.uuid4())}
+        return request("POST /shop/coupons", form=form, key=random.choice(shop), headers=headers, expected="done")
+
+    arguments: dict[str, object] = {"invoice": f"INV-{number}", "cents": number}
+    if random.random() < 0.3:
+        arguments["payee"] = {"name": "Acme", "country": "FR"}
+
+    method = "tools/call"
+    params = {"name": "pay", "arguments": arguments}
     headers = {"Accept": "application/json, text/event-stream", "MCP-Protocol-Version": OLDER_VERSION}
     if kind < 0.7:
         params |= {"_meta": META}

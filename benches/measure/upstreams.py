@@ -6,6 +6,7 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
+from functools import cached_property
 from pathlib import Path
 
 from process import Process, free_port, running, wait_for_port
@@ -17,18 +18,17 @@ SOURCE = ROOT / "benches/gateway"
 NGINX = """\
 daemon off;
 user root;
-pid nginx.pid;
+pid nginx-{port}.pid;
 error_log stderr;
 events {{}}
 http {{
   access_log off;
   client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
   keepalive_requests 1000000;
-  upstream mcp {{ server 127.0.0.1:{upstream}; keepalive 64; keepalive_requests 1000000; }}
+  {http}
   server {{
     listen 127.0.0.1:{port};
-    root .;
-    location /mcp {{ proxy_pass http://mcp; proxy_http_version 1.1; proxy_set_header Connection ""; }}
+    {server}
   }}
 }}
 """
@@ -38,11 +38,17 @@ class Upstreams:
     """Starts third-party servers. Each runs for the duration of a block, which gets its port."""
 
     def __init__(self, target: Path, directory: Path) -> None:
+        self._venv = target / "bench/gateway"
+        self._directory = directory
+
+    @cached_property
+    def _bin(self) -> Path:
+        """The directory with the Python servers, which are installed on first use."""
         say("installing mcp-grafana and FastMCP")
-        self._bin, self._directory = target / "bench/gateway/bin", directory
-        subprocess.run([sys.executable, "-m", "venv", self._bin.parent], check=True)
+        subprocess.run([sys.executable, "-m", "venv", self._venv], check=True)
         install = ["install", "--quiet", "--disable-pip-version-check", "-r", str(SOURCE / "requirements.txt")]
-        subprocess.run([self._bin / "pip", *install], check=True)
+        subprocess.run([self._venv / "bin/pip", *install], check=True)
+        return self._venv / "bin"
 
     def grafana(self) -> AbstractContextManager[int]:
         """Grafana's MCP server, with only a few tools, since FastMCP slows down with each one."""
@@ -51,11 +57,19 @@ class Upstreams:
         options += " -usage-stats disabled -log-level error"
         return self._serving("grafana", [self._bin / "mcp-grafana", *options.split()], port)
 
-    def nginx(self, upstream: int) -> AbstractContextManager[int]:
-        """A plain proxy for `/mcp`, which also serves the directory's files."""
-        port, file = free_port(), self._directory / "nginx.conf"
-        file.write_text(NGINX.format(port=port, upstream=upstream))
-        return self._serving("nginx", ["nginx", "-e", "stderr", "-p", self._directory, "-c", file], port)
+    def nginx(self, server: str, http: str = "") -> AbstractContextManager[int]:
+        """nginx with one worker, and these directives in its `server` and `http` blocks."""
+        port = free_port()
+        file = self._directory / f"nginx-{port}.conf"
+        file.write_text(NGINX.format(port=port, server=server, http=http))
+        return self._serving(file.stem, ["nginx", "-e", "stderr", "-p", self._directory, "-c", file], port)
+
+    def proxy(self, upstream: int) -> AbstractContextManager[int]:
+        """nginx as a plain proxy that reuses its upstream connections."""
+        return self.nginx(
+            server='location / { proxy_pass http://pool; proxy_http_version 1.1; proxy_set_header Connection ""; }',
+            http=f"upstream pool {{ server 127.0.0.1:{upstream}; keepalive 64; keepalive_requests 1000000; }}",
+        )
 
     def fastmcp(self, upstream: int) -> AbstractContextManager[int]:
         """FastMCP's proxy for `/mcp`."""
