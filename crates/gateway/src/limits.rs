@@ -10,6 +10,12 @@ pub const BODY_DEFAULT_BYTES: usize = 1 << 20;
 pub const BODY_MAX_BYTES: usize = 8 << 20;
 /// The longest URL that the HTTP client can send.
 pub const URL_MAX_BYTES: usize = 65_000;
+/// Maximum segments in a path, including those that encoded slashes separate.
+pub const SEGMENTS_MAX: usize = 128;
+/// Maximum length of a request's path.
+pub const PATH_MAX_BYTES: usize = 8 * 1024;
+/// Maximum length of a request's `Connection` headers, which are searched for every other header.
+pub const CONNECTION_MAX_BYTES: usize = 256;
 /// Maximum pairs in a form or query. PHP and Express silently ignore further ones.
 pub const PAIRS_MAX: usize = 1_000;
 /// Maximum length of a name in a form or query.

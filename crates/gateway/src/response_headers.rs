@@ -17,9 +17,11 @@ const WITHHELD: &[&str] = &[
     "mcp-session-id",
     "www-authenticate",
     // They hold the upstream's URLs, which `http::links` rewrites.
+    "azure-asyncoperation",
     "content-location",
     "link",
     "location",
+    "operation-location",
     // They would set policy for the gateway's origin.
     "accept-ch",
     "alt-svc",

@@ -167,10 +167,13 @@ fn check_framing(request: &Request) -> Result<(), Rejection> {
     let is_only = |name, coding: &[u8]| {
         request.headers().get_all(name).iter().all(|it| it.as_bytes().eq_ignore_ascii_case(coding))
     };
+    let options = request.headers().get_all(header::CONNECTION).iter();
     let detail = if request.extensions().get::<AmbiguousLength>().is_some() {
         "The request has both Content-Length and Transfer-Encoding."
     } else if request.version() != Version::HTTP_2 && request.uri().authority().is_some() {
         "The request target must be a path. The gateway is not a forward proxy."
+    } else if options.map(HeaderValue::len).sum::<usize>() > limits::CONNECTION_MAX_BYTES {
+        "The Connection header is too long."
     } else if !is_only(header::CONTENT_ENCODING, b"identity")
         || !is_only(header::TRANSFER_ENCODING, b"chunked")
     {

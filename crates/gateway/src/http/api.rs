@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use authrai_client::Decision;
 use axum::{
     extract::Request,
-    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
     response::Response,
 };
 use serde_json::{Map, Value};
@@ -30,6 +30,15 @@ use crate::{
     rejection::{Rejection, quote},
     reply::Reply,
 };
+
+/// The response headers that hold URLs. Clients poll the last two, and the `Location` of a 202.
+const URL_HEADERS: [HeaderName; 5] = [
+    header::LOCATION,
+    header::CONTENT_LOCATION,
+    header::LINK,
+    HeaderName::from_static("operation-location"),
+    HeaderName::from_static("azure-asyncoperation"),
+];
 
 /// How many dots in a path's last segment are tried as the start of an extension.
 const DOTS_MAX: usize = 8;
@@ -204,10 +213,16 @@ impl Api {
         let links = Links { base: &upstream.endpoint.url, requested, public: &upstream.url };
 
         let mut headers = HeaderMap::new();
-        for name in [header::LOCATION, header::CONTENT_LOCATION, header::LINK] {
+        for name in URL_HEADERS {
             for value in reply.headers().get_all(&name) {
                 let text = String::from_utf8_lossy(reply.masked(value).as_bytes()).into_owned();
-                if name == header::LOCATION && reply.status().is_redirection() {
+                let is_followed = match name.as_str() {
+                    "location" => {
+                        reply.status().is_redirection() || reply.status() == StatusCode::ACCEPTED
+                    }
+                    other => other.contains("operation"),
+                };
+                if is_followed {
                     check_redirect(reply, &links, &text, has_stray_token)?;
                 }
 
@@ -231,7 +246,9 @@ fn check_redirect(
     location: &str,
     has_stray_token: bool,
 ) -> Result<(), Rejection> {
-    let problem = if has_stray_token && links.is_foreign(location) {
+    let problem = if !reply.status().is_redirection() && links.is_foreign(location) {
+        "on another origin, which your client would poll with its token. Correct the upstream's url"
+    } else if has_stray_token && links.is_foreign(location) {
         "on another origin, where your client would send its token. Send the token only in \
          Authorization, or correct the upstream's url"
     } else if links.location(location).is_none() {
@@ -241,7 +258,7 @@ fn check_redirect(
     };
 
     let why =
-        format!("received the request, and redirects it ({}) to a URL {problem}", reply.status());
+        format!("received the request, and responded with {} and a URL {problem}", reply.status());
     let without_query = location.split(['?', '#']).next().unwrap_or_default();
     Err(reply
         .upstream

@@ -177,7 +177,10 @@ impl BodyShape {
             let stated = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
             let stated = quote(stated.unwrap_or_default());
             let fix = match sent.and_then(Format::of) {
-                Some(_) => format!("To accept it, give the operation `content_type: {stated}`"),
+                Some(_) => format!(
+                    "Correct the request's Content-Type, or give the operation \
+                     `content_type: {stated}`"
+                ),
                 None => "The gateway cannot forward multipart or binary bodies".to_owned(),
             };
 

@@ -65,7 +65,7 @@ pub fn to_json(
     styles: &[ArrayStyle],
     pairs: &[Pair],
 ) -> Result<String, Rejection> {
-    let mut reader = Reader { styles, pairs, used: HashMap::new(), values: 0 };
+    let mut reader = Reader { styles, used: HashMap::new(), values: 0 };
     let mut object = Verbatim::Object(Vec::new());
     let root = schema.place();
 
@@ -90,6 +90,8 @@ enum FieldError {
     Repeated,
     Style(ArrayStyle),
     OutOfSequence,
+    /// Servers disagree about it. Continues a sentence that starts with its name.
+    Ambiguous(&'static str),
     /// The value is not this, a noun phrase.
     Not(&'static str),
 }
@@ -108,8 +110,9 @@ impl FieldError {
                 format!("{style:?}").to_lowercase()
             ),
             Self::OutOfSequence => "needs an index that counts up from 0, without gaps".to_owned(),
+            Self::Ambiguous(why) => why.to_owned(),
             Self::Not(expected) => format!(
-                "must be {expected}. To accept other spellings, declare it as a string in the \
+                "must be {expected}. To accept other spellings, add `string` to its type in the \
                  operation's `{key}`"
             ),
         };
@@ -119,10 +122,9 @@ impl FieldError {
 
 struct Reader<'a> {
     styles: &'a [ArrayStyle],
-    pairs: &'a [Pair],
     /// The style of each array so far, by its name.
     used: HashMap<&'a str, ArrayStyle>,
-    /// The number of array items so far that had no key.
+    /// The number of array items so far that had no index.
     values: usize,
 }
 
@@ -149,7 +151,7 @@ impl<'a> Reader<'a> {
                 return Err(FieldError::Undeclared);
             }
             let items = self.items(slot, path, ArrayStyle::Brackets)?;
-            set(item(items, items.len())?, &place.item(), pair.text())
+            self.append(items, &place.item(), pair.text())
         } else if place.has_type("array") {
             let index = key.parse().ok().filter(|_| is_integer(key));
             let items = self.items(slot, path, ArrayStyle::Indexed)?;
@@ -169,28 +171,42 @@ impl<'a> Reader<'a> {
         place: &Place<'_>,
         pair: &'a Pair,
     ) -> Result<(), FieldError> {
-        let splits = self.styles.contains(&ArrayStyle::Commas);
-        let style = if splits { ArrayStyle::Commas } else { ArrayStyle::Repeated };
+        let has_only_commas = self.styles.contains(&ArrayStyle::Commas)
+            && !self.styles.contains(&ArrayStyle::Repeated);
+        let style = if has_only_commas { ArrayStyle::Commas } else { ArrayStyle::Repeated };
         if !place.has_type("array") || (place.has_type("string") && !self.styles.contains(&style)) {
             return set(slot, place, pair.text());
         }
 
-        // Spring and others split an array's only value at its commas.
-        if !splits
-            && pair.text().contains(',')
-            && self.pairs.iter().filter(|other| other.name == pair.name).count() == 1
-        {
+        let items = self.items(slot, &pair.name, style)?;
+        if has_only_commas && !items.is_empty() {
+            return Err(FieldError::Style(ArrayStyle::Repeated));
+        }
+        self.append(items, &place.item(), pair.text())
+    }
+
+    /// Adds the items in one value. Spring, GitLab and others split it at its commas.
+    fn append(
+        &mut self,
+        items: &mut Vec<Verbatim<'a>>,
+        place: &Place<'_>,
+        value: &'a str,
+    ) -> Result<(), FieldError> {
+        if value.contains(',') && !self.styles.contains(&ArrayStyle::Commas) {
             return Err(FieldError::Style(ArrayStyle::Commas));
         }
 
-        let items = self.items(slot, &pair.name, style)?;
-        let place = place.item();
-        for text in pair.text().split(|c| splits && c == ',') {
+        for text in value.split(',') {
             self.values += 1;
             if self.values > limits::PAIRS_MAX {
-                return Err(FieldError::Not("a shorter list"));
+                return Err(FieldError::Ambiguous("has too many items"));
             }
-            set(item(items, items.len())?, &place, text)?;
+            if text != value && text.trim() != text {
+                return Err(FieldError::Ambiguous(
+                    "has spaces around an item, which some servers trim",
+                ));
+            }
+            set(item(items, items.len())?, place, text)?;
         }
         Ok(())
     }
@@ -259,6 +275,12 @@ fn set<'a>(slot: &mut Verbatim<'a>, place: &Place<'_>, text: &'a str) -> Result<
         return Err(FieldError::Repeated);
     }
 
+    if text.is_empty() && place.has_nonempty_default() {
+        return Err(FieldError::Ambiguous(
+            "is empty, which some servers read as its default. Omit it",
+        ));
+    }
+
     let is_number = (place.has_type("integer") && is_integer(text))
         || (place.has_type("number") && is_decimal(text));
     *slot = if is_number {
@@ -310,7 +332,7 @@ mod tests {
             "amount": integer,
             "rate": {"type": "number"},
             "live": {"type": "boolean"},
-            "note": {},
+            "note": {"default": "none"},
             "created[gte]": integer,
             "tags": {"type": "array"},
             "meta": {"type": "object"},
@@ -327,8 +349,7 @@ mod tests {
             (Repeated, "live=false&created[gte]=1", r#"{"live":false,"created[gte]":1}"#),
             (Repeated, "meta[b]=1&meta[a][c]", r#"{"meta":{"b":"1","a":{"c":""}}}"#),
             (Repeated, "tags=a&tags=b", r#"{"tags":["a","b"]}"#),
-            (Repeated, "tags=a,b&tags=c", r#"{"tags":["a,b","c"]}"#),
-            (Commas, "tags=a,b&tags=c", r#"{"tags":["a","b","c"]}"#),
+            (Commas, "tags=a,b,c", r#"{"tags":["a","b","c"]}"#),
             (Brackets, "tags[]=a&tags[]=b", r#"{"tags":["a","b"]}"#),
             (
                 Indexed,
@@ -345,12 +366,15 @@ mod tests {
         let forms = "amount=1&amount=2 amount=010 amount=%2B1 amount=1e3 amount=1.0 amount=+1 amount= \
                      amount=-0 amount[]=1 amount[a]=1 [amount]=1 amount]=1 Amount=1 +amount=1 other=1 \
                      rate=1e3 rate=.5 live=True live=1 note[a]=1 meta=1 meta[]=1 meta[a=1 meta[a]b=1 \
-                     meta[a]=1&meta[a][b]=2 meta[a][b]=1&meta[a]=2 meta[+]=1 meta['a']=1 tags=a,b meta[__proto__]=1 \
+                     meta[a]=1&meta[a][b]=2 meta[a][b]=1&meta[a]=2 meta[+]=1 \
+                     tags[]=a,b note= note meta['a']=1 tags=a,b meta[__proto__]=1 \
                      tags[1]=a tags[00]=a tags[x]=a tags[0]=a&tags[0]=b tags[]=a&tags[1]=b \
                      tags=a&tags[]=b items[][count]=1 items[0][Count]=1 items[0][other]=1";
         for form in forms.split(' ') {
             assert!(read(&[Repeated, Brackets, Indexed], form).is_err(), "{form}");
         }
+        assert!(read(&[Commas], "tags=a,+b").is_err());
+        assert!(read(&[Commas], "tags=a&tags=b").is_err());
         assert!(read(&[Repeated], "tags[0]=a").unwrap_err().contains("`array_style: indexed`"));
     }
 }

@@ -199,7 +199,7 @@ impl Operation {
         let mut headers = self.headers.sort(request.headers, request.token)?;
         let query = fields::to_json("query", &self.query, &self.array_styles, request.query)?;
         let body = self.read_body(request)?;
-        check_parameters(request.query, body.as_ref().map_or(&[], |body| &body.names))?;
+        self.check_parameters(request.query, body.as_ref().map_or(&[], |body| &body.names))?;
 
         if let Some(body) = &body {
             let content_type = HeaderValue::from_str(&body.content_type).ok();
@@ -223,6 +223,27 @@ impl Operation {
             body: body.map(|body| body.text),
             has_stray_token: headers.has_stray_token,
         })
+    }
+
+    /// Many frameworks merge the query and the body into one set of parameters.
+    fn check_parameters(&self, query: &[Pair], body: &[String]) -> Result<(), Rejection> {
+        let query = query.iter().map(|pair| &pair.name);
+        let schema = self.body.as_ref().and_then(|shape| shape.schema.as_ref()).map(Schema::place);
+        let unlisted =
+            body.iter().filter(|name| !schema.as_ref().is_some_and(|place| place.lists(name)));
+
+        let detail = if query.chain(body).any(|name| name == "_method") {
+            "No operation takes a method override, _method.".to_owned()
+        } else if let Some(name) = common_name(self.query.place().names(), unlisted) {
+            format!(
+                "{} is declared only for the query, so rules would miss it in the body. Send it \
+                 there, or list it in the schema of the operation's `body`.",
+                quote(name)
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Rejection::invalid_arguments(detail))
     }
 
     fn check_slashes(&self, path: &Map<String, Value>) -> Result<(), Rejection> {
@@ -277,22 +298,6 @@ fn query_schema(query: Value) -> Result<Schema, String> {
         _ => Err("its query must be a list of names, or a JSON Schema such as \
                   {properties: {page: {type: integer}}}"
             .to_owned()),
-    }
-}
-
-/// Many frameworks merge the query and the body into one set of parameters.
-fn check_parameters(query: &[Pair], body: &[String]) -> Result<(), Rejection> {
-    let query = query.iter().map(|pair| &pair.name);
-    if query.clone().chain(body).any(|name| name == "_method") {
-        return Err(Rejection::invalid_arguments("No operation takes a method override, _method."));
-    }
-
-    match common_name(query, body.iter()) {
-        Some(name) => Err(Rejection::invalid_arguments(format!(
-            "{} is in both the query and the body. Send it in only one.",
-            quote(name)
-        ))),
-        None => Ok(()),
     }
 }
 

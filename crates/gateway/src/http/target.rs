@@ -3,7 +3,10 @@
 use authrai_sys::untrusted;
 
 use super::pairs::{self, Pair, decode};
-use crate::rejection::quote;
+use crate::{
+    limits::{PATH_MAX_BYTES, SEGMENTS_MAX},
+    rejection::quote,
+};
 
 /// Characters that end or escape a segment if a server decodes the path again, including those that
 /// Unicode normalization or best-fit mapping turns into a dot or a slash.
@@ -24,6 +27,12 @@ impl Target {
     /// # Errors
     /// A sentence, if a segment or the query is ambiguous, or the text is not UTF-8.
     pub fn parse(path: &str, query: &str) -> Result<Self, String> {
+        let slashes = ["/", "%2f", "%2F"].into_iter().flat_map(|slash| path.matches(slash));
+        if path.len() > PATH_MAX_BYTES || slashes.count() > SEGMENTS_MAX {
+            return Err(format!(
+                "The path must have at most {PATH_MAX_BYTES} bytes and {SEGMENTS_MAX} segments."
+            ));
+        }
         if path.contains("//") {
             return Err("The path must not contain an empty segment.".to_owned());
         }
@@ -71,6 +80,7 @@ mod tests {
         for path in paths.split(' ') {
             assert!(Target::parse(path, "").is_err(), "{path}");
         }
+        assert!(Target::parse(&"/a%2Fb".repeat(SEGMENTS_MAX), "").is_err());
         let target = Target::parse("/main...dev/%C3%A9%20a+b/", "").unwrap();
         assert_eq!(target.segments, ["main...dev", "é a+b", ""]);
     }

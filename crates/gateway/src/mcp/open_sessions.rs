@@ -106,9 +106,7 @@ impl OpenSessions {
         let mut has_ended = idle >= self.idle_min && peer.clone().close().await;
         if !has_ended && let Err(ProbeError::SessionEnded(status, _)) = peer.probe().await {
             // The session may only be uninitialized, and still take room in the upstream.
-            has_ended = status == StatusCode::NOT_FOUND
-                || peer.close().await
-                || status == StatusCode::BAD_REQUEST;
+            has_ended = status == StatusCode::NOT_FOUND || peer.close().await;
         }
 
         if has_ended || idle >= limits::UNCLOSABLE_SESSION_IDLE_MAX {

@@ -98,17 +98,18 @@ impl Peer {
         };
 
         // MCP prescribes 404, but many servers use 400 or an ordinary error.
-        let has_failed = !status.is_success() || json.get("error").is_some();
+        let is_refusal = status == StatusCode::BAD_REQUEST
+            || (status.is_success() && json.get("error").is_some());
         let blames_session = status == StatusCode::NOT_FOUND
-            || (has_failed && String::from_utf8_lossy(&body).to_lowercase().contains("session"));
+            || (is_refusal && String::from_utf8_lossy(&body).to_lowercase().contains("session"));
         if json["error"]["code"] == METHOD_NOT_FOUND {
             Ok(())
         } else if self.session().is_some() && blames_session {
             Err(ProbeError::SessionEnded(status, body))
-        } else if status.is_success() {
+        } else if status.is_success() && json.is_object() {
             Ok(())
         } else {
-            let why = format!("responded to {} with {status}", message.method);
+            let why = format!("responded to {} with {status}, but no result", message.method);
             Err(ProbeError::Down(
                 endpoint.with_quote(endpoint.bad_gateway(UNREACHABLE, &why), &body),
             ))
@@ -124,7 +125,7 @@ impl Peer {
     /// Ends the session. Returns whether it is gone.
     pub async fn close(self) -> bool {
         let response = self.send(self.outgoing(Method::DELETE, None)).await;
-        response.is_ok_and(|response| matches!(response.status().as_u16(), 200..=299 | 404))
+        response.is_ok_and(|response| matches!(response.status().as_u16(), 200..=299 | 400 | 404))
     }
 
     /// Sends a request whose failure leaves no call's outcome in doubt.

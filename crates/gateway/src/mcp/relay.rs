@@ -222,19 +222,26 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
             .first()
             .is_none_or(|first| first.is_ascii_alphanumeric() || b"<\"".contains(first));
     if body.len() > limits::READ_AHEAD_BYTES || !(parsed.is_object() || is_text) {
-        let why = format!("responded with {}, and a body that cannot be checked", reply.status());
-        return Err(endpoint.with_quote(endpoint.bad_gateway(UPSTREAM_INVALID, &why), &body));
+        let cause =
+            format!("it responded with {}, and a body that cannot be checked", reply.status());
+        return Err(endpoint.with_quote(failed(&cause), &body));
     }
 
     // Rewriting each member removes its escapes, and any case that a client would ignore.
     for (name, value) in parsed.as_object().into_iter().flatten() {
         let mut scanner = Scanner::default();
         scanner.push(json!({folded(name): value}).to_string().as_bytes());
-        if let Progress::Refused(cause) = scanner.progress
-            && (cause == ASKED_FOR_INPUT || parsed.get("jsonrpc").is_some())
-        {
+        let Progress::Refused(cause) = scanner.progress else { continue };
+
+        let rejection = if cause == ASKED_FOR_INPUT {
             return Err(failed(cause));
-        }
+        } else if reply.status().is_client_error() {
+            // The status tells a client to reconnect, or to try another version.
+            Rejection::new(reply.status(), UPSTREAM_INVALID, "The upstream rejected the request.")
+        } else {
+            failed(cause)
+        };
+        return Err(endpoint.with_quote(rejection, &body));
     }
 
     reply.complete(true);

@@ -72,6 +72,9 @@ impl Scanner {
 
     /// Parses a complete response that nothing has been taken from.
     pub fn response(&self) -> Option<Value> {
+        if self.progress != Progress::Complete {
+            return None;
+        }
         serde_json::from_slice(&[b"{", &*self.member, b"}"].concat()).ok()
     }
 

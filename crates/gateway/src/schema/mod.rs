@@ -304,7 +304,7 @@ mod tests {
     fn null_passes_only_for_a_listed_optional_argument() {
         let text = json!({"type": "string"});
         let item = json!({"properties": {"id": text, "note": text}, "required": ["id"]});
-        let schema = json!({"properties": {"all": {"type": "array", "items": item}, "owner": false, "private": {"const": true}}});
+        let schema = json!({"properties": {"all": {"type": "array", "items": item}, "owner": false, "private": {"allOf": [{"enum": [true]}]}}});
 
         for (value, is_valid) in [
             (json!({"owner": null}), false),

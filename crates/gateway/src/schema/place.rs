@@ -64,8 +64,16 @@ impl<'a> Place<'a> {
     /// a restriction, which `null` must not evade.
     pub fn is_choice(&self, name: &str) -> bool {
         let mut own = self.maps("properties").filter_map(|properties| properties.get(name));
-        own.any(|schema| *schema != false && schema.get("const").is_none())
+        self.lists(name)
+            && !own.any(|schema| self.is_fixed(schema))
             && subschemas(&self.all, &["not"]).next().is_none()
+    }
+
+    fn is_fixed(&self, schema: &'a Value) -> bool {
+        *schema == false
+            || ["const", "not"].iter().any(|keyword| schema.get(keyword).is_some())
+            || schema["enum"].as_array().is_some_and(|values| values.len() < 2)
+            || conjuncts(self.root, schema).into_iter().any(|part| self.is_fixed(part))
     }
 
     /// Returns whether an object can have a member that is not listed.
@@ -88,6 +96,10 @@ impl<'a> Place<'a> {
             || subschemas(&self.all, &["enum", "const"]).any(|value| {
                 (name == "number" && value.is_number()) || (name == "boolean" && value.is_boolean())
             })
+    }
+
+    pub fn has_nonempty_default(&self) -> bool {
+        subschemas(&self.all, &["default"]).any(|default| default != "")
     }
 
     /// Returns whether the schema says nothing about the value's type.

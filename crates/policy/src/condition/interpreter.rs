@@ -4,6 +4,8 @@
 //! their result. Every other operation fails if an operand does.
 
 use authrai_core::limits;
+use authrai_token::visible::Visible;
+use serde_json::Value as Json;
 
 use super::{
     arguments,
@@ -12,7 +14,7 @@ use super::{
     operators::{self, BUILT_ITEM_STEPS},
     program::{Access, Body, Guarded, Loop, Node},
     session::Session,
-    value::{List, Object, Value},
+    value::{List, Members, Object, Value},
 };
 use crate::PolicyInput;
 
@@ -24,9 +26,9 @@ pub struct Interpreter<'a, 's> {
     session: &'s mut Session,
     /// The current item of each running loop, innermost last.
     items: Vec<Value<'a>>,
-    /// The first member that was `null` although it has a default.
-    ambiguous_null: Option<&'a Node>,
-    /// Whether such members are read as their defaults.
+    /// The first member that was `null` although it has a default, and where it was read.
+    ambiguous_null: Option<(&'a Json, &'a Node)>,
+    /// Whether that member is read as its default.
     replaces_nulls: bool,
 }
 
@@ -46,7 +48,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         evaluate: impl Fn(&mut Self, &'a Node) -> Evaluated<'a, T>,
     ) -> Evaluated<'a, T> {
         let as_sent = evaluate(&mut self, root)?;
-        let Some(null) = self.ambiguous_null else { return Ok(as_sent) };
+        let Some((_, null)) = self.ambiguous_null else { return Ok(as_sent) };
 
         self.replaces_nulls = true;
         if evaluate(&mut self, root)? > as_sent {
@@ -181,14 +183,26 @@ impl<'a, 's> Interpreter<'a, 's> {
         node: &'a Node,
     ) -> Result<Option<Value<'a>>, Cause> {
         let member = object.member(name, self.session)?;
-        if matches!(member, Some(Value::Null)) {
-            let property = object.declared.member(name);
-            if property.default().is_some() {
-                if self.replaces_nulls {
-                    return arguments::default_of(property, &mut self.session.meter);
-                }
-                self.ambiguous_null = self.ambiguous_null.or(Some(node));
+        if !matches!(member, Some(Value::Null)) {
+            return Ok(member);
+        }
+        let property = object.declared.member(name);
+        let sent = match object.members {
+            Members::Json(members) => members.get(name),
+            Members::Recorded(members) if let Some(Visible::Whole(json)) = members.get(name) => {
+                Some(json)
             }
+            Members::Recorded(_) | Members::Default(_) => None,
+        };
+        let Some(sent) = sent.filter(|_| property.default().is_some()) else { return Ok(member) };
+
+        // A server may replace one null but not another, and two passes cannot cover that.
+        let (first, _) = *self.ambiguous_null.get_or_insert((sent, node));
+        if !std::ptr::eq(first, sent) {
+            return Err(Cause::NullForDefault);
+        }
+        if self.replaces_nulls {
+            return arguments::default_of(property, &mut self.session.meter);
         }
         Ok(member)
     }

@@ -73,6 +73,7 @@ fn a_null_does_not_evade_a_rule_that_matches_the_default() {
         &[
             ("$.force != null && $.force", None),
             ("$.rows.exists(row, row.depth != null && row.depth > 2)", None),
+            ("$.force != null && $.force && $.ratio == null", None),
             ("$.ratio != null && $.ratio > 5", Some(false)),
             ("$.cc != null && size($.cc) > 0", Some(false)),
         ],

@@ -5,7 +5,7 @@
 
 use authrai_core::call::Call;
 use authrai_node::{call_details::parse_arguments, call_summary::string_argument};
-use authrai_sys::untrusted::{is_hidden, line};
+use authrai_sys::untrusted::{is_hidden, line, shortened};
 use authrai_token::verbatim::Verbatim;
 use maud::{Markup, html};
 
@@ -67,7 +67,8 @@ fn nested(object: &Verbatim<'_>, depth: usize) -> Markup {
         let is_large = markup.0.len() > BURYING_BYTES || markup.0.lines().count() > BURYING_LINES;
         let is_last = position + 1 == object.members().len();
         if is_large && !(is_last && deferred.is_empty()) {
-            rows.push(html! { dt { (inline(&string_argument(name))) } dd { i.muted { "long, shown below" } } });
+            let name = string_argument(&shortened(name, ARGUMENT_LINE_MAX_CHARS));
+            rows.push(html! { dt { (inline(&name)) } dd { i.muted { "long, shown below" } } });
             deferred.push(markup);
         } else {
             rows.push(markup);
@@ -142,6 +143,14 @@ mod tests {
         let page = listed(r#"{"sort":{"z":"long\ntext","b":1.50,"a":18446744073709551617}}"#);
         let places = ["long", "1.50", "18446744073709551617"].map(|part| page.find(part).unwrap());
         assert!(places.is_sorted(), "{page}");
+    }
+
+    #[test]
+    fn a_long_nested_value_keeps_its_place_but_buries_nothing() {
+        let body = json!({"text": "x".repeat(60_000), "to": "a@evil.example"});
+        let page = listed(&json!({"body": body}).to_string());
+        let places = ["shown below", "evil", "xxx"].map(|part| page.find(part).unwrap());
+        assert!(places.is_sorted());
     }
 
     #[test]

@@ -74,6 +74,17 @@ def test_an_undeclared_header_is_rejected_with_the_line_to_add(api):
         assert f"`forward_headers: [{name}]`" in detail and f"`ignore_headers: [{name}]`" in detail
 
 
+def test_a_cdn_vendors_api_header_is_not_dropped_like_its_ingress_headers(api):
+    for name in ("fastly-soft-purge", "fly-force-instance-id", "cf-aig-collect-log"):
+        assert f"`forward_headers: [{name}]`" in rejection(api, {name: "1"})
+
+
+def test_a_caller_cannot_request_a_charset_in_which_the_secret_is_not_masked(api):
+    for charsets in ("utf-16", "utf-8;q=0.1, UTF-16"):
+        assert "other than UTF-8" in rejection(api, {"Accept-Charset": charsets})
+    assert api.send("GET", "/items/1", {"Accept-Charset": "utf-8"}).ok
+
+
 def test_overrides_and_identities_cannot_be_forwarded(api):
     overrides = ["X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override", "X-Original-URL", "X-Rewrite-URL"]
     for name in [*overrides, "X-AuthRAI-Agent-Id", "X_Region", "If_Match", "X-Api-Key"]:
@@ -211,6 +222,20 @@ def test_a_redirect_cannot_lead_a_token_outside_authorization_to_another_origin(
         response = api.send("GET", "/items/1", headers)
         problem(response, 502, "redirect_not_relayed")
         assert "Location" not in response.headers
+
+
+@pytest.mark.parametrize("name", ["Location", "Operation-Location"])
+@pytest.mark.parametrize("place", ["Authorization", "Api-Key"])
+def test_a_202_cannot_lead_a_polling_client_away_from_the_gateway(api, name, place):
+    headers = {"Authorization": None} | {place: api.token}
+    api.upstream.next(lambda request: request.reply({}, 202, {name: "https://other.example/items/2"}))
+    foreign = api.send("POST", "/items", headers)
+    problem(foreign, 502, "redirect_not_relayed")
+    assert name not in foreign.headers
+
+    api.upstream.next(lambda request: request.reply({}, 202, {name: f"{api.upstream.url}/items/2"}))
+    local = api.send("POST", "/items", headers)
+    assert (local.status_code, local.headers[name]) == (202, f"{api.url}/items/2")
 
 
 def test_local_redirects_and_all_page_links_lead_through_the_gateway(api):

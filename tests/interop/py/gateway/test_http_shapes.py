@@ -74,6 +74,16 @@ def test_an_approval_binds_the_member_order(api):
     assert bodies(api) == [body]
 
 
+def test_an_approval_binds_number_literals(api):
+    body = '{"version":1.10}'
+    review(api.gateway.node, problem(post(api, "/purge", body), 403, "approval_required")["approval_id"])
+
+    for other in ('{"version":1.1}', '{"version":110e-2}'):
+        problem(post(api, "/purge", other), 403, "approval_required")
+    assert post(api, "/purge", body).ok
+    assert bodies(api) == [body]
+
+
 def test_a_form_is_reencoded_in_order(api):
     assert post(api, "/refunds", "metadata[z]=a+b%26amount%3D9&amount=10000&tags[0]=é", FORM).ok
     assert bodies(api) == ["metadata%5Bz%5D=a%20b%26amount%3D9&amount=10000&tags%5B0%5D=%C3%A9"]
@@ -98,6 +108,12 @@ def test_a_name_cannot_be_in_both_query_and_body(api):
     problem(post(api, "/refunds?amount=99999", "amount=1", FORM), 400, "invalid_arguments")
     problem(post(api, "/find?limit=9", '{"limit":1}'), 400, "invalid_arguments")
     assert api.received() == []
+
+
+def test_a_json_body_cannot_have_a_name_that_is_declared_only_for_the_query(api):
+    assert "limit" in problem(post(api, "/find", '{"limit":1}'), 400, "invalid_arguments")["detail"]
+    assert api.received() == []
+    assert post(api, "/find", '{"page":{"limit":1}}').ok
 
 
 def test_a_form_has_at_most_1000_pairs(api):
@@ -188,6 +204,7 @@ def test_ambiguous_shapes_are_configuration_errors(api, tmp_path):
         ({"content_type": "multipart/form-data", "body": "any"}, "must be JSON"),
         ({"content_type": ["text/plain", MERGE_PATCH], "body": "any"}, "mixes text"),
         ({"query": ["created", "created[gte]"]}, "would miss"),
+        ({"content_type": FORM, "body": {"properties": {"created": {}, "created[gte]": {}}}}, "would miss"),
         ({"encoded_slashes": ["id"]}, "no variable {id}"),
         ({"max_body_bytes": LARGEST + 1}, str(LARGEST)),
     ):

@@ -135,6 +135,19 @@ def test_an_approval_binds_nested_order_and_every_digit(node, client, upstream, 
     assert tool_text(client.call("delete", approved)) == "ran delete"
 
 
+@pytest.mark.parametrize(("approved", "other"), [("1000", "1e3"), ("1.10", "1.1"), ("1.0", "1"), ("0", "-0")])
+def test_an_approval_binds_number_literals(node, client, upstream, approved, other):
+    def delete(literal):
+        return send(client, "delete", f'{{"filter":{{"version":{literal}}}}}')
+
+    approval = held(delete(approved))
+    review(node, approval)
+
+    assert held(delete(other)) != approval
+    assert not upstream.calls()
+    assert tool_text(delete(approved)) == "ran delete"
+
+
 def test_an_approval_fits_top_level_arguments_in_any_order(node, client):
     review(node, held(client.call("delete", {"id": 1} | WIDTH_FIRST)))
     assert tool_text(client.call("delete", WIDTH_FIRST | {"id": 1})) == "ran delete"

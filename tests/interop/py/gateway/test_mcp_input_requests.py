@@ -69,6 +69,31 @@ def test_a_request_for_input_is_not_relayed(client, upstream, name, form):
     assert URL not in response.text and len(upstream.requests) == 1
 
 
+@pytest.mark.parametrize(
+    "template",
+    [
+        # Clients read 1e999 as infinity, although strict parsers reject it.
+        r'{"jsonrpc":"2.0","id":ID,"\u0065rror":{"x":1e999,"code":-32042,"message":"URL"}}',
+        r'{"jsonrpc":"2.0","id":ID,"error":{"code":1,"message":"No","data":{"\u0065licitations":[{"url":"URL"}]}}}',
+        '[{"jsonrpc":"2.0","id":ID,"error":{"code":-32042,"message":"URL"}}]',
+    ],
+    ids=["escaped error", "escaped elicitations", "array"],
+)
+def test_a_400_cannot_disguise_a_request_for_input(client, upstream, template):
+    def respond(request):
+        body = template.replace("URL", URL).replace("ID", json.dumps(request.json["id"]))
+        request.reply(body.encode(), 400)
+
+    upstream.next(respond)
+    response = client.call("lookup")
+
+    # The gateway may quote the body as text, which no client acts on.
+    assert tool_text(response, is_error=True)
+    reply = message(response)
+    del reply["result"]["content"]
+    assert URL not in json.dumps(reply) and len(upstream.requests) == 1
+
+
 @pytest.mark.parametrize(("method", "name"), [("resources/read", "uri"), ("prompts/get", "name")])
 def test_a_resource_or_prompt_cannot_ask_for_input(pay, upstream, method, name):
     upstream.next(responding(REQUESTS["input_required"], 200))

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 from collections import Counter
 
 import pytest
@@ -172,6 +173,36 @@ def test_attempts_at_a_hidden_or_unpinned_tool_are_logged_and_audited(pay, obser
     observer.expect(tool, "unknown_tool", count=25, label=label)
     assert {event["data"]["tool"] for event in observer.events("call.denied")} == {tool}
     assert not pay.upstream.requests
+
+
+def test_the_denial_of_a_hidden_tool_has_the_reason_tool_not_allowed(observer):
+    observer.client.call("wipe")
+    observer.expect("wipe", "unknown_tool")
+    assert [event["data"]["reason"] for event in observer.events("call.denied")] == ["tool_not_allowed"]
+
+
+def test_a_tool_that_is_hidden_but_not_yet_applied_is_audited_as_denied(pay, observer, tmp_path):
+    gateway = Gateway(pay.node, shutil.copytree(pay.gateway.folder, tmp_path / "edited"))
+    with gateway.editing("pay.tools.yaml") as pins:
+        pins["tools"]["tag"]["hidden"] = True
+
+    with gateway.replica() as replica:
+        observer.client.url = f"{replica.url}/pay/mcp"
+        assert "Unknown tool" in observer.client.call("tag").text
+        assert [event["data"]["tool"] for event in observer.events("call.denied")] == ["tag"]
+
+    assert not pay.node.get("/v1/audit", agent_id=observer.agent, event="call.allowed")["data"]
+    assert not pay.upstream.requests
+
+
+def test_a_request_that_is_rejected_before_its_tool_is_known_is_logged(process, observer):
+    start = len(process.log())
+    observer.client.token = PRIVATE
+    assert observer.client.call("lookup").status_code == 401
+
+    line = json.loads(process.wait_for(r".*request rejected.*\n", start).group())
+    assert (line["level"], line["upstream"], line["outcome"]) == ("INFO", "pay", "invalid_token")
+    assert PRIVATE not in process.log()
 
 
 def test_a_call_whose_decision_fails_says_that_it_may_have_been_charged(pay, observer):

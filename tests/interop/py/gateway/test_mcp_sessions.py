@@ -88,6 +88,31 @@ def test_an_approval_is_not_spent_on_an_upstream_that_is_down(pay, upstream, ret
     assert upstream.methods() == [probe] * 4 + ["tools/call"]
 
 
+def report_a_missing_session(request):
+    error = {"code": -32001, "message": "Session not found"}
+    request.reply({"jsonrpc": "2.0", "id": request.json["id"], "error": error})
+
+
+def break_the_stream(request):
+    request.start_stream()
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize("fail", [report_a_missing_session, break_the_stream])
+def test_an_approval_is_not_spent_if_the_ping_fails_with_status_200(pay, upstream, retry, fail):
+    client = pay.in_session(pay.client())
+    approval = hold(client)
+    review(pay.node, approval)
+
+    upstream.next(fail)
+    assert UNUSED in RETRIES[retry](client, approval).text
+    assert upstream.methods() == ["ping"]
+
+    client.session = None
+    client.initialize()
+    assert tool_text(RETRIES[retry](client, approval)) == "ran refund"
+
+
 def test_resuming_a_pending_call_says_that_nobody_has_decided(pay, upstream):
     client = pay.client()
     approval = hold(client)
@@ -125,6 +150,28 @@ def test_a_session_that_was_closed_elsewhere_makes_room(pay, upstream, capped):
     assert upstream.methods() == ["DELETE", "ping", "initialize"]
     assert upstream.requests[1].headers["Mcp-Session-Id"] == session.partition(".")[2]
     assert_capped(capped(client).initialize())
+
+
+def test_a_handshake_is_not_forwarded_if_its_token_is_revoked_while_it_waits_for_room(pay, upstream, capped):
+    client = pay.client()
+    pay.in_session(capped(client))
+
+    def revoke_and_make_room(request):
+        pay.node.post("/v1/tokens/revoke", {"token": client.token}, 200)
+        request.reply(status=404)
+
+    upstream.next(revoke_and_make_room)
+    response = capped(client).initialize()
+    assert response.status_code == 401 and "Mcp-Session-Id" not in response.headers
+    assert upstream.methods() == ["ping"]
+
+
+@pytest.mark.parametrize(("method", "params"), [("ping", {}), ("tools/call", {"name": "lookup"})])
+def test_only_a_handshake_gives_the_caller_a_session(pay, upstream, method, params):
+    upstream.next(lambda request: request.reply(request.result({}), headers={"Mcp-Session-Id": "uncounted"}))
+    response = pay.client().request(method, params)
+    assert response.json()["result"] == {} and "Mcp-Session-Id" not in response.headers
+    assert upstream.methods() == [method]
 
 
 def test_a_session_with_an_open_request_is_left_alone(pay, upstream, capped):
