@@ -38,8 +38,8 @@ pub(crate) struct Route {
 
 pub(crate) const VERIFICATIONS: Route =
     Route { path: "/v1/tokens/verify/batch", field: "tokens", requests_max: 4 };
-/// Each batch costs a log entry, so a few large ones are faster than many small ones.
-pub(crate) const CALLS: Route = Route { path: "/v1/calls/batch", field: "calls", requests_max: 2 };
+/// Each batch costs a log entry, so one large batch is faster than several small ones.
+pub(crate) const CALLS: Route = Route { path: "/v1/calls/batch", field: "calls", requests_max: 1 };
 
 pub(crate) struct Batcher {
     route: Route,
@@ -99,10 +99,10 @@ impl Batcher {
     }
 
     async fn run(self: Arc<Self>, batch: Arc<Mutex<Batch>>, opened: Instant) {
-        // The batches holding the permits time out before this one, so the wait needs no timeout.
-        let _permit = self.requests.acquire().await;
         // Let callers that are ready to run join the batch.
         tokio::task::yield_now().await;
+        // The batches holding the permits time out before this one, so the wait needs no timeout.
+        let permit = self.requests.acquire().await;
         let closed = Batch { is_closed: true, ..Batch::default() };
         let Batch { items, .. } = std::mem::replace(&mut *lock(&batch), closed);
         let waiting = items.into_iter().filter(|(_, caller)| !caller.is_closed());
@@ -111,6 +111,12 @@ impl Batcher {
             return;
         }
         let mut results = self.send(&items, opened).await;
+
+        // Send the next batch first, so that the node works on it while these callers run.
+        drop(permit);
+        if self.requests.available_permits() == 0 {
+            tokio::task::yield_now().await;
+        }
         for (at, caller) in callers.into_iter().enumerate() {
             let result = results.as_mut().map(|results| results[at].take());
             let _ = caller.send(result.map_err(|error| error.clone()));

@@ -349,7 +349,9 @@ async fn read(response: &mut Response) -> Result<Vec<u8>, Error> {
     loop {
         match response.chunk().await.map_err(|error| Error::no_response(response.url(), error))? {
             None => return Ok(body),
-            Some(piece) if body.len() + piece.len() <= RESPONSE_MAX_BYTES => body.extend(piece),
+            Some(piece) if body.len() + piece.len() <= RESPONSE_MAX_BYTES => {
+                body.extend_from_slice(&piece);
+            }
             Some(_) => return Err(Error::unexpected("an end")),
         }
     }
