@@ -26,7 +26,7 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, fmt};
 
-use super::traces;
+use super::{paced_writer::PacedWriter, traces};
 use crate::limits::LOG_LINES_WAITING_MAX;
 
 /// This node's current Raft term, for log lines. 0 until known.
@@ -64,11 +64,14 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
 /// As [`start`].
 pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<LogGuard, Failure> {
     let provider = traces::provider(node)?;
-    let (lines, guard) = NonBlockingBuilder::default()
+    let queue = NonBlockingBuilder::default()
         .lossy(true)
         .buffered_lines_limit(LOG_LINES_WAITING_MAX)
-        .thread_name("log")
-        .finish(io::stderr());
+        .thread_name("log");
+    let (lines, guard) = match node {
+        Some(_) => queue.finish(io::stderr()),
+        None => queue.finish(PacedWriter::new()),
+    };
     let lines = match format {
         LogFormat::Text => fmt::layer()
             .with_ansi(io::stderr().is_terminal())

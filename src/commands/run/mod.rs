@@ -6,5 +6,6 @@ pub(super) mod dev;
 mod dev_keys;
 pub(super) mod logging;
 pub(super) mod node;
+mod paced_writer;
 pub(super) mod serve;
 pub(super) mod traces;
