@@ -139,6 +139,12 @@ impl<'a> Reader<'a> {
         offset: usize,
     ) -> Result<(), FieldError> {
         let (path, keys) = pair.name.split_at(offset);
+        if ["", "[]"].contains(&keys) && pair.text().is_empty() && place.has_nonempty_default() {
+            return Err(FieldError::Ambiguous(
+                "is empty, which some servers read as its default. Omit it",
+            ));
+        }
+
         if keys.is_empty() {
             return self.assign(slot, place, pair);
         }
@@ -201,7 +207,7 @@ impl<'a> Reader<'a> {
             if self.values > limits::PAIRS_MAX {
                 return Err(FieldError::Ambiguous("has too many items"));
             }
-            if text != value && text.trim() != text {
+            if text.trim() != text {
                 return Err(FieldError::Ambiguous(
                     "has spaces around an item, which some servers trim",
                 ));
@@ -275,12 +281,6 @@ fn set<'a>(slot: &mut Verbatim<'a>, place: &Place<'_>, text: &'a str) -> Result<
         return Err(FieldError::Repeated);
     }
 
-    if text.is_empty() && place.has_nonempty_default() {
-        return Err(FieldError::Ambiguous(
-            "is empty, which some servers read as its default. Omit it",
-        ));
-    }
-
     let is_number = (place.has_type("integer") && is_integer(text))
         || (place.has_type("number") && is_decimal(text));
     *slot = if is_number {
@@ -334,7 +334,7 @@ mod tests {
             "live": {"type": "boolean"},
             "note": {"default": "none"},
             "created[gte]": integer,
-            "tags": {"type": "array"},
+            "tags": {"type": "array", "default": ["a"]},
             "meta": {"type": "object"},
             "items": {"items": {"properties": {"count": integer, "price": {}}}},
         }}));
@@ -367,7 +367,8 @@ mod tests {
                      amount=-0 amount[]=1 amount[a]=1 [amount]=1 amount]=1 Amount=1 +amount=1 other=1 \
                      rate=1e3 rate=.5 live=True live=1 note[a]=1 meta=1 meta[]=1 meta[a=1 meta[a]b=1 \
                      meta[a]=1&meta[a][b]=2 meta[a][b]=1&meta[a]=2 meta[+]=1 \
-                     tags[]=a,b note= note meta['a']=1 tags=a,b meta[__proto__]=1 \
+                     tags[]=a,b note= note tags= tags[]= tags=+a \
+                     meta['a']=1 tags=a,b meta[__proto__]=1 \
                      tags[1]=a tags[00]=a tags[x]=a tags[0]=a&tags[0]=b tags[]=a&tags[1]=b \
                      tags=a&tags[]=b items[][count]=1 items[0][Count]=1 items[0][other]=1";
         for form in forms.split(' ') {
