@@ -45,6 +45,7 @@ pub struct Exchange {
     /// Whether the arguments may take long to validate.
     pub is_long: bool,
     key: CallerKey,
+    /// Whether a node has allowed it as a call.
     is_allowed: bool,
     body: Permit<CallerKey>,
 }
@@ -74,6 +75,10 @@ impl Exchange {
     /// Identifies the caller at this upstream.
     pub fn caller_key(&self) -> &CallerKey {
         &self.key
+    }
+
+    pub fn is_allowed(&self) -> bool {
+        self.is_allowed
     }
 
     /// Checks that the caller has `scope`, or can use it with an approval.

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use futures_util::TryFutureExt;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use tracing::Instrument;
@@ -98,11 +99,7 @@ impl Channel {
     ) -> Result<Response, Rejection> {
         let outgoing = self.peer.post(message, &[]);
         let sent = if message.method == "initialize" {
-            // A caller who hangs up must not leave an uncounted session behind.
-            let opening = tokio::spawn(self.open_session(outgoing).in_current_span());
-            opening.await.map_err(|_| {
-                Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, "the gateway is stopping")
-            })??
+            uncancelable(self.open_session(outgoing)).await?
         } else {
             self.send(outgoing).await?
         };
@@ -168,8 +165,11 @@ impl Channel {
 
     /// Opens a stream of notifications with `subscriptions/listen`.
     pub async fn subscribe(self, message: Message) -> Result<Response, Rejection> {
-        let reply = self.exchange.open_stream(self.peer.post(&message, &[])).await?;
-        self.relay_stream(reply, message.id, None).await
+        uncancelable(async move {
+            let reply = self.exchange.open_stream(self.peer.post(&message, &[])).await?;
+            self.relay_stream(reply, message.id, None).await
+        })
+        .await
     }
 
     /// Opens the session's own stream of notifications, or takes over its parked one.
@@ -231,6 +231,14 @@ impl Channel {
     }
 
     async fn send(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+        // Outside a session, hanging up is how a client cancels a call.
+        if self.has_session() || self.exchange.is_allowed() {
+            return self.forward(outgoing).await;
+        }
+        uncancelable(self.forward(outgoing)).await
+    }
+
+    async fn forward(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
         let mut sent = Sent::new(self.exchange.forward(outgoing).await?, self.peer)?;
         sent.relay_session(&self.seal);
         Ok(sent)
@@ -282,6 +290,16 @@ impl Sent {
         let body = error_body(self.reply).await?;
         Ok(self.head.map(|_| body.into()))
     }
+}
+
+/// Finishes a request that may open a session, even if its caller hangs up. That session would
+/// otherwise be neither counted nor closed.
+fn uncancelable<T: Send + 'static>(
+    request: impl Future<Output = Result<T, Rejection>> + Send + 'static,
+) -> impl Future<Output = Result<T, Rejection>> {
+    tokio::spawn(request.in_current_span()).unwrap_or_else(|_| {
+        Err(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, "the gateway is stopping"))
+    })
 }
 
 /// Adds a body that the gateway has written.
