@@ -9,6 +9,7 @@ mod diagnosis;
 mod handshake;
 mod headers;
 mod inspector;
+mod line_breaks;
 pub(crate) mod message;
 mod offer;
 mod open_sessions;

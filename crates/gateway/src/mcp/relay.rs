@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::{
     inspector::ASKED_FOR_INPUT,
+    line_breaks::move_escaped,
     peer::Peer,
     results::Envelope,
     scanner::{Progress, Scanner},
@@ -185,8 +186,14 @@ impl Relay {
             }
             _ => {}
         }
-        let mut output = text.into_bytes();
-        output.append(&mut std::mem::take(member));
+
+        let mut output = Vec::with_capacity(text.len() + member.len());
+        move_escaped(&mut text.into_bytes(), &mut output);
+        if *is_stream {
+            move_escaped(member, &mut output);
+        } else {
+            output.append(&mut std::mem::take(member));
+        }
         if *progress == Progress::Complete {
             output.extend(b"}".iter().chain(end.as_bytes()));
         }
