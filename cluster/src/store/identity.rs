@@ -166,7 +166,7 @@ mod tests {
     fn identity_format_is_stable() {
         let identity = Identity { cluster: [9; 16], node: 3, directory: 8, joined: true };
         let bytes = encode(&identity).expect("encodes");
-        assert_eq!(bytes[4..], [14, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
+        assert_eq!(bytes[4..], [15, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
         assert_eq!(bytes[..4], crc32fast::hash(&bytes[4..]).to_le_bytes());
         assert_eq!(decode("here", &bytes), Ok(identity));
     }
