@@ -139,7 +139,10 @@ impl<'a> Reader<'a> {
         offset: usize,
     ) -> Result<(), FieldError> {
         let (path, keys) = pair.name.split_at(offset);
-        if ["", "[]"].contains(&keys) && pair.text().is_empty() && place.has_nonempty_default() {
+        if ["", "[]", "[0]"].contains(&keys)
+            && pair.text().is_empty()
+            && place.has_nonempty_default()
+        {
             return Err(FieldError::Ambiguous(
                 "is empty, which some servers read as its default. Omit it",
             ));
@@ -159,6 +162,9 @@ impl<'a> Reader<'a> {
             let items = self.items(slot, path, ArrayStyle::Brackets)?;
             self.append(items, &place.item(), pair.text())
         } else if place.has_type("array") {
+            if rest.is_empty() {
+                check_item(pair.text())?;
+            }
             let index = key.parse().ok().filter(|_| is_integer(key));
             let items = self.items(slot, path, ArrayStyle::Indexed)?;
             let slot = item(items, index.ok_or(FieldError::OutOfSequence)?)?;
@@ -207,11 +213,7 @@ impl<'a> Reader<'a> {
             if self.values > limits::PAIRS_MAX {
                 return Err(FieldError::Ambiguous("has too many items"));
             }
-            if text.trim() != text {
-                return Err(FieldError::Ambiguous(
-                    "has spaces around an item, which some servers trim",
-                ));
-            }
+            check_item(text)?;
             set(item(items, items.len())?, place, text)?;
         }
         Ok(())
@@ -236,6 +238,13 @@ impl<'a> Reader<'a> {
             _ => Err(FieldError::Repeated),
         }
     }
+}
+
+fn check_item(text: &str) -> Result<(), FieldError> {
+    if text.trim() != text {
+        return Err(FieldError::Ambiguous("has spaces around an item, which some servers trim"));
+    }
+    Ok(())
 }
 
 /// Splits off the first `[key]`, unless some server would trim, unquote, skip or split it.
@@ -367,7 +376,7 @@ mod tests {
                      amount=-0 amount[]=1 amount[a]=1 [amount]=1 amount]=1 Amount=1 +amount=1 other=1 \
                      rate=1e3 rate=.5 live=True live=1 note[a]=1 meta=1 meta[]=1 meta[a=1 meta[a]b=1 \
                      meta[a]=1&meta[a][b]=2 meta[a][b]=1&meta[a]=2 meta[+]=1 \
-                     tags[]=a,b note= note tags= tags[]= tags=+a \
+                     tags[]=a,b note= note tags= tags[]= tags=+a tags[0]=+a tags[0]= \
                      meta['a']=1 tags=a,b meta[__proto__]=1 \
                      tags[1]=a tags[00]=a tags[x]=a tags[0]=a&tags[0]=b tags[]=a&tags[1]=b \
                      tags=a&tags[]=b items[][count]=1 items[0][Count]=1 items[0][other]=1";
