@@ -167,13 +167,13 @@ async fn a_token_is_consumed_only_in_the_callers_own_environment() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reviewer_sees_the_headline_and_the_log_tells_who_approved_the_call() {
     let shop = Shop::open().await;
-    let arguments = r#"{"order": 8, "cents": 14900, "note": "late"}"#;
+    let arguments = r#"{"order": 8, "note": "late", "cents": 14900}"#;
     let (id, reviewer) = shop.hold(arguments).await;
     let headline = "Refund 14900 cents of order 8 at Payments, with 1 more argument";
     assert_has(&reviewer.get(&["approval", "list"]).await, headline);
     for shown in [reviewer.get(&["approval", "get", &id]).await, watch(&reviewer, "").await] {
         assert_has(&shown, headline);
-        assert_has(&shown, r#""note":"late""#);
+        assert_has(&shown, r#""order":8,"note":"late""#);
     }
     assert_has(&reviewer.get(&["approval", "approve", &id]).await, headline);
     for exit in [0, 77] {

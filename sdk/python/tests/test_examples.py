@@ -76,8 +76,7 @@ def test_each_write_to_the_filesystem_server_needs_its_own_approval(authrai: Dev
         "write_file done.txt is waiting for your approval at",
         "write_file done.txt: Successfully wrote to done.txt",
         "write_file todo.txt is waiting for your approval at",
-        "write_file todo.txt: The call was denied and has not run. "
-        'A reviewer denied this request: "Denied by a test."',
+        'write_file todo.txt: The call was denied and has not run. A reviewer denied this request: "Denied by a test."',
         'On disk, done.txt has "Bought milk".',
         'On disk, todo.txt has "Buy milk".',
     ]
