@@ -125,7 +125,8 @@ def assert_shows(shown, done):
 
 def free_port():
     """Returns a port that no other test gets, below the range that the kernel assigns to outgoing connections."""
-    for port in random.sample(range(10_000, 20_000), 100):
+    # Browsers refuse to connect to port 10080.
+    for port in random.sample(range(10_081, 20_000), 100):
         # As in the Rust tests, a UDP socket on another loopback address reserves the port until this process exits.
         reservation = socket.socket(type=socket.SOCK_DGRAM)
         with contextlib.suppress(OSError), socket.socket() as listener:
