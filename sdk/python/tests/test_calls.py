@@ -103,7 +103,7 @@ INVALID = {
     "arguments.n must have at most 100 characters": {"n": 10**100},
     "only by case": {"to": 1, "To": 2},
     "Out of range float": {"n": float("nan")},
-    "1 MiB|1048576": {"text": "x" * 2**20},
+    "8650752": {"text": "x" * 9 * 2**20},
 }
 
 

@@ -77,10 +77,10 @@ test("a bad token, a missing scope and invalid arguments are distinct errors", a
     InvalidToken,
   );
   for (const [args, cause] of [
-    [{ cents: 2n ** 53n + 1n }, /arguments\.cents/],
+    [{ cents: 2n ** 53n + 1n }, /"cents" is beyond/],
     [{ to: 1, TO: 2 }, /only by case/],
     [{ cents: Number.NaN }, /"cents" is NaN/],
-    [{ text: "x".repeat(2 ** 20) }, /bytes|MiB/],
+    [{ text: "x".repeat(9 * 2 ** 20) }, /bytes|MiB/],
   ] as const) {
     const error = await failureOf(decide("refund", args));
     assert.ok(error instanceof InvalidRequest, `${error}`);
