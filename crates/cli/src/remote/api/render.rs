@@ -11,7 +11,7 @@ use crate::{Exit, Failure, output::print, verbatim};
 /// An output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Human-readable output from [`crate::remote::show`].
+    /// Human-readable output.
     Table,
     Json,
     Yaml,
