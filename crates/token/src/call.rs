@@ -174,11 +174,11 @@ mod tests {
 
     #[test]
     fn details_hold_exactly_one_call() {
-        let expected = call(r#"{"cents":5}"#).map(|it| it.digest);
+        let expected = call(r#"{"cents":5}"#).map(|call| call.digest);
         let details = json!([{"type": "refund", "arguments": {"cents": 5}}]);
         assert_eq!(ToolCall::from_details(&details.to_string()).map(|call| call.digest), expected);
         let with_id = json!([{"type": "refund", "arguments": {"cents": 5}, "call_id": "1"}]);
-        assert_ne!(ToolCall::from_details(&with_id.to_string()).map(|it| it.digest), expected);
+        assert_ne!(ToolCall::from_details(&with_id.to_string()).map(|call| call.digest), expected);
         for (details, field) in [
             (json!([]), ""),
             (json!([{"type": "a"}, {"type": "b"}]), ""),
@@ -190,7 +190,7 @@ mod tests {
             (json!([{"type": "a", "Arguments": {}}]), "[0].arguments"),
         ] {
             assert_eq!(
-                ToolCall::from_details(&details.to_string()).map_err(|it| it.field),
+                ToolCall::from_details(&details.to_string()).map_err(|error| error.field),
                 Err(field.into())
             );
         }

@@ -22,7 +22,7 @@ pub fn has_key(headers: &HeaderMap) -> bool {
 
 /// Replaces each key with a hash of the key and its owner, which every replica computes alike.
 pub fn scope_to(caller: &Caller, headers: &mut HeaderMap) {
-    // An empty value is no key, and must not become the same key for every request.
+    // Hashing an empty value would give unrelated requests the same key.
     for (_, key) in headers.iter_mut().filter(|(name, key)| is_key(name) && !key.is_empty()) {
         let owner = json!([caller.organization_id, caller.agent_id, caller.subject]);
         let hash = Sha256::new().chain_update(owner.to_string()).chain_update(&key).finalize();

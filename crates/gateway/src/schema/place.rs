@@ -209,6 +209,7 @@ fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
 
 /// Returns the subschemas under `keywords`, each of which holds one or a list.
 pub fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator<Item = &'a Value> {
-    let found = schemas.iter().flat_map(|schema| keywords.iter().filter_map(|it| schema.get(it)));
-    found.flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice))
+    let found =
+        schemas.iter().flat_map(|schema| keywords.iter().filter_map(|keyword| schema.get(keyword)));
+    found.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
 }

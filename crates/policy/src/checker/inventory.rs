@@ -39,7 +39,7 @@ pub struct Listing<'a> {
 
 pub struct ListedTool<'a> {
     pub lowercase: String,
-    /// A copy of the tool's flag. Reading it from every tool, for every rule, misses the CPU's caches.
+    /// Copied from the tool, to avoid a cache miss per tool and rule.
     pub is_hidden: bool,
     pub tool: &'a Tool,
 }
