@@ -11,7 +11,8 @@ export default defineConfig({
   workers: 1,
   timeout: 120_000,
   expect: { timeout: 20_000 },
-  reporter: "line",
+  // scripts/test lists the failures in this report.
+  reporter: [["line"], ["junit", { outputFile: "../target/playwright.xml" }]],
   use: {
     permissions: ["clipboard-read", "clipboard-write"],
     launchOptions: { executablePath: chromium, args: ["--disable-background-networking"] },
