@@ -141,6 +141,8 @@ export const test = base.extend<Fixtures, { node: Node }>({
       await page.goto(`${node.url}/dashboard${path}`);
       await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
     });
+    // Pages poll, so a route handler may be running. Closing the browser context would make it throw.
+    await page.unrouteAll({ behavior: "ignoreErrors" });
     expect(pageErrors).toEqual([]);
   },
   clicks: async ({ page }, use) => {
