@@ -97,7 +97,7 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   await page.getByRole("link", { name: "Simulate a request" }).click();
   await pick(page, "Agent", /clerk/);
   await page.getByLabel("Arguments").fill('{"cents": 10001}');
-  await expect(region(page, "Decision").getByRole("status")).toContainText("throttled");
+  await expect(region(page, "Decision").getByRole("status").first()).toContainText("throttled");
 });
 
 test("the overview counts calls apart from tokens, and flags an agent whose calls keep being denied", async ({
@@ -180,6 +180,7 @@ test("a call template needs a resource", async ({ page, api: root, visit }) => {
 });
 
 test("a resource's templates use the tools and arguments that it declares", async ({ page, api: root, visit }) => {
+  test.slow();
   const { key, api } = await shop(root);
   const bank = await api.post("/resources", BANK);
   const sentences = {
@@ -192,13 +193,10 @@ test("a resource's templates use the tools and arguments that it declares", asyn
 
   for (const [name, sentence] of Object.entries(sentences)) {
     await visit(`/resources/${bank.id}`, { key });
-    const add = page.getByRole("button", { name: "Add a rule" });
-    await add.click();
-    // A menu hides while its button is off screen, where cards that load later can push it.
-    await expect(async () => {
-      await add.scrollIntoViewIfNeeded();
-      await page.getByRole("menuitem", { name }).click({ timeout: 5_000 });
-    }).toPass();
+    // The table above the button loads twice: for 24 hours, and then for the organization's short history.
+    await expect(region(page, "Tools")).toContainText(/Last (5 minutes|hour).*transfer/);
+    await page.getByRole("button", { name: "Add a rule" }).click();
+    await page.getByRole("menuitem", { name }).click();
     await page.getByRole("button", { name: "Create policy" }).click();
     await expect(region(page, "Rules")).toContainText(sentence);
   }

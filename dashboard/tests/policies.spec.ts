@@ -32,7 +32,7 @@ test("What would this new rule have changed? The editor replays both form and YA
   await page.getByLabel("Scopes", { exact: true }).first().fill("shelf.sort");
   await page.keyboard.press("Enter");
   const replay = page.getByRole("region", { name: "What this would have changed" });
-  await expect(replay).toContainText(/3 of \d+ requests would have been denied/);
+  await expect(replay).toContainText(/3 of [\d,]+ requests would have been denied/);
 
   const condition = page.getByRole("textbox", { name: "Condition" });
   await condition.fill("request.t");
@@ -41,7 +41,7 @@ test("What would this new rule have changed? The editor replays both form and YA
   await expect(condition).toHaveAccessibleDescription(/\btt\b/);
   await expect(replay).not.toContainText("would have been");
   await condition.fill("request.ttl > 600");
-  await expect(replay).toContainText(/2 of \d+ requests would have been denied/);
+  await expect(replay).toContainText(/2 of [\d,]+ requests would have been denied/);
   expect(clicks()).toBe(2);
 
   await page.getByRole("radiogroup", { name: "View" }).getByText("YAML").click();
@@ -50,7 +50,7 @@ test("What would this new rule have changed? The editor replays both form and YA
   await yaml.fill("{name: Short sorting, rules: [{effect: allow, scopes: }]}");
   await expect(page.getByText("has no value").first()).toBeVisible();
   await yaml.fill("{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}");
-  await expect(replay).toContainText(/1 of \d+ requests would have been denied/);
+  await expect(replay).toContainText(/1 of [\d,]+ requests would have been denied/);
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByRole("region", { name: "Rules" })).toContainText("shelf.sort is denied if request.ttl < 600");
 });

@@ -20,6 +20,8 @@ import { Status } from "../ui/status";
 import type { Resource } from "./form";
 
 const TOOLS_SHOWN = 12;
+const HEADER_HEIGHT = 38;
+const ROW_HEIGHT = 57.5;
 
 const usePolicies = () => useAll("/v1/policies", { enabled: useCan()("policies:read") });
 
@@ -87,6 +89,10 @@ export function Tools({ resource }: { resource: Resource }) {
     limit: GROUPS_MAX,
   } as const;
   const stats = useStats(filter, period);
+
+  // Without this space, the table would push "Add a rule" off the screen, which hides its open menu.
+  const rows = Math.min(resource.tools?.length ?? 1, TOOLS_SHOWN);
+  const height = HEADER_HEIGHT + rows * ROW_HEIGHT;
   return (
     <Panel
       title="Tools"
@@ -96,7 +102,7 @@ export function Tools({ resource }: { resource: Resource }) {
       action={stats.isEnabled && <span className="dimmed">{PERIODS[period].label}</span>}
     >
       {stats.isEnabled ? (
-        <Loaded query={stats} what="the counts by tool">
+        <Loaded query={stats} what="the counts by tool" height={height}>
           {(stats) => <ToolTable resource={resource} stats={stats} />}
         </Loaded>
       ) : (
