@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use authrai_token::call::{check_tool_name, folded};
+use authrai_token::{
+    call::{check_tool_name, folded},
+    verbatim::Verbatim,
+};
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -202,6 +205,8 @@ impl Operation {
         self.check_parameters(request.query, body.as_ref().map_or(&[], |body| &body.names))?;
 
         if let Some(body) = &body {
+            self.check_repeats(request, &query, body)?;
+
             let content_type = HeaderValue::from_str(&body.content_type).ok();
             headers.forwarded.extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
             headers.has_stray_token |= body.had_token;
@@ -244,6 +249,52 @@ impl Operation {
             return Ok(());
         };
         Err(Rejection::invalid_arguments(detail))
+    }
+
+    /// Checks that the body agrees with the query and the path, since the upstream could read a
+    /// repeated name from either. `query` is the JSON that rules see.
+    fn check_repeats(
+        &self,
+        request: &Matched<'_>,
+        query: &str,
+        body: &Body,
+    ) -> Result<(), Rejection> {
+        let Some(schema) = self.body.as_ref().and_then(|shape| shape.schema.as_ref()) else {
+            return Ok(());
+        };
+        let in_url = request.query.iter().map(|pair| &pair.name).chain(request.path.keys());
+        if common_name(in_url, body.names.iter()).is_none() {
+            return Ok(());
+        }
+
+        let unreadable = || Rejection::invalid_arguments("The arguments are nested too deeply.");
+        let query = Verbatim::parse(query).ok_or_else(unreadable)?;
+        let body = Verbatim::parse(&body.json).ok_or_else(unreadable)?;
+        let place = schema.place();
+
+        // An unlisted member is the caller's data, such as the `id` in an Elasticsearch document.
+        for (name, value) in body.members().iter().filter(|(name, _)| place.lists(name)) {
+            let root = folded(root_of(name));
+            let contradicts_query = query
+                .members()
+                .iter()
+                .any(|(other, sent)| folded(root_of(other)) == root && !is_same_value(sent, value));
+            let contradicts_path = request.path.iter().any(|(variable, sent)| {
+                folded(variable) == root && sent.as_str() != text_of(value)
+            });
+
+            let conflict = if contradicts_query {
+                "query, and the upstream could read either. Send it only once"
+            } else if contradicts_path {
+                "path, and the upstream could read either. If they mean different things, rename \
+                 the variable in the operation's route"
+            } else {
+                continue;
+            };
+            let detail = format!("{} differs between the body and the {conflict}.", quote(name));
+            return Err(Rejection::invalid_arguments(detail));
+        }
+        Ok(())
     }
 
     fn check_slashes(&self, path: &Map<String, Value>) -> Result<(), Rejection> {
@@ -307,6 +358,21 @@ fn common_name<'a>(
 ) -> Option<&'a str> {
     let query: BTreeSet<_> = query.map(|name| folded(root_of(name))).collect();
     body.map(|name| root_of(name)).find(|name| !query.is_empty() && query.contains(&folded(name)))
+}
+
+/// A URL has no types, so its `5` equals both `5` and `"5"` in a body.
+fn is_same_value(left: &Verbatim<'_>, right: &Verbatim<'_>) -> bool {
+    left == right || text_of(left).is_some_and(|text| text_of(right) == Some(text))
+}
+
+/// Returns a scalar as a URL would spell it.
+fn text_of<'a>(value: &'a Verbatim<'_>) -> Option<&'a str> {
+    match value {
+        Verbatim::String(text) | Verbatim::Number(text) => Some(text),
+        Verbatim::Bool(true) => Some("true"),
+        Verbatim::Bool(false) => Some("false"),
+        Verbatim::Null | Verbatim::Array(_) | Verbatim::Object(_) => None,
+    }
 }
 
 fn join(

@@ -22,6 +22,13 @@ OPERATIONS = {
     "bulk": {"route": "POST /bulk", "content_type": "application/x-ndjson", "body": "any"},
     "render": {"route": "POST /render", "content_type": "text/plain", "body": "any"},
     "find": {"route": "POST /find", "body": "any", "query": ["limit"]},
+    "update": {
+        "route": "POST /orders/{id}",
+        "query": {"properties": {"limit": {"type": "string"}, "tags": STRINGS}},
+        "body": {"properties": {"id": {}, "Limit": {}, "tags": {}}},
+    },
+    "rename": {"route": "POST /teams/{id}", "content_type": FORM, "body": {"properties": {"id": {}}}},
+    "index": {"route": "POST /documents/{id}", "body": {"type": "object"}},
     "purge": {"route": "POST /purge", "body": "any"},
     "chat": {"route": "POST /chat", "body": {"properties": {"model": {}, "photo": {}}}, "max_body_bytes": LARGEST},
 }
@@ -114,6 +121,27 @@ def test_a_json_body_cannot_have_a_name_that_is_declared_only_for_the_query(api)
     assert "limit" in problem(post(api, "/find", '{"limit":1}'), 400, "invalid_arguments")["detail"]
     assert api.received() == []
     assert post(api, "/find", '{"page":{"limit":1}}').ok
+
+
+def test_a_name_that_is_listed_for_both_query_and_body_has_one_value(api):
+    path = "/orders/7?limit=1&tags=a&tags=b"
+    for body in ('{"Limit":9}', '{"Limit":1.0}', '{"Limit":null}', '{"Limit":[1]}', '{"tags":["b","a"]}'):
+        assert "body and the query" in problem(post(api, path, body), 400, "invalid_arguments")["detail"]
+    assert api.received() == []
+
+    assert post(api, path, '{"Limit":1,"tags":["a","b"]}').ok
+    assert post(api, "/orders/7", '{"Limit":9}').ok
+
+
+def test_a_listed_member_cannot_contradict_a_path_variable(api):
+    for body in ('{"id":8}', r'{"\u0069d":"07"}', '{"id":null}', '{"id":{"$ne":7}}'):
+        assert "rename the variable" in problem(post(api, "/orders/7", body), 400, "invalid_arguments")["detail"]
+    problem(post(api, "/teams/7", "id=8", FORM), 400, "invalid_arguments")
+    assert api.received() == []
+
+    assert post(api, "/orders/7", '{"id":7}').ok
+    assert post(api, "/teams/7", "id=7", FORM).ok
+    assert post(api, "/documents/7", '{"id":8}').ok
 
 
 def test_a_form_has_at_most_1000_pairs(api):
