@@ -2,6 +2,11 @@
 
 use axum::http::{HeaderMap, HeaderName, header};
 
+/// The headers that hold the upstream's URLs, which `http::links` rewrites. Clients poll the last
+/// two, and the `Location` of a 202.
+pub const URL_HEADERS: [&str; 5] =
+    ["location", "content-location", "link", "operation-location", "azure-asyncoperation"];
+
 const WITHHELD: &[&str] = &[
     // They describe one connection or one framing (RFC 9110, section 7.6.1).
     "connection",
@@ -16,12 +21,6 @@ const WITHHELD: &[&str] = &[
     "authorization",
     "mcp-session-id",
     "www-authenticate",
-    // They hold the upstream's URLs, which `http::links` rewrites.
-    "azure-asyncoperation",
-    "content-location",
-    "link",
-    "location",
-    "operation-location",
     // They would set policy for the gateway's origin.
     "accept-ch",
     "alt-svc",
@@ -67,6 +66,7 @@ const WITHHELD_PREFIXES: &[&str] = &[
 pub fn is_relayed(name: &HeaderName, headers: &HeaderMap) -> bool {
     let text = name.as_str();
     !WITHHELD.contains(&text)
+        && !URL_HEADERS.contains(&text)
         && !WITHHELD_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
         && !text.ends_with("cache-control")
         && !is_connection_option(name, headers)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use authrai_client::Decision;
 use axum::{
     extract::Request,
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
     response::Response,
 };
 use serde_json::{Map, Value};
@@ -29,16 +29,8 @@ use crate::{
     outcome::ToolName,
     rejection::{Rejection, quote},
     reply::Reply,
+    response_headers::URL_HEADERS,
 };
-
-/// The response headers that hold URLs. Clients poll the last two, and the `Location` of a 202.
-const URL_HEADERS: [HeaderName; 5] = [
-    header::LOCATION,
-    header::CONTENT_LOCATION,
-    header::LINK,
-    HeaderName::from_static("operation-location"),
-    HeaderName::from_static("azure-asyncoperation"),
-];
 
 /// How many dots in a path's last segment are tried as the start of an extension.
 const DOTS_MAX: usize = 8;
@@ -214,9 +206,9 @@ impl Api {
 
         let mut headers = HeaderMap::new();
         for name in URL_HEADERS {
-            for value in reply.headers().get_all(&name) {
+            for value in reply.headers().get_all(name) {
                 let text = String::from_utf8_lossy(reply.masked(value).as_bytes()).into_owned();
-                let is_followed = match name.as_str() {
+                let is_followed = match name {
                     "location" => {
                         reply.status().is_redirection() || reply.status() == StatusCode::ACCEPTED
                     }
@@ -226,13 +218,19 @@ impl Api {
                     check_redirect(reply, &links, &text, has_stray_token)?;
                 }
 
-                let rewritten = if name == header::LINK {
+                let rewritten = if name == "link" {
                     links.link(&text, |path| self.can_get(path))
                 } else {
                     links.location(&text)
                 };
+                // A client may fetch the URL with its token, but the call itself has not failed.
+                let name = match name {
+                    "location" if !is_followed && links.is_foreign(&text) => "x-authrai-location",
+                    "content-location" if links.is_foreign(&text) => "x-authrai-content-location",
+                    other => other,
+                };
                 if let Some(value) = rewritten.and_then(|text| text.try_into().ok()) {
-                    headers.append(&name, value);
+                    headers.append(name, value);
                 }
             }
         }

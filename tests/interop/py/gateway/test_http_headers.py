@@ -5,6 +5,7 @@ import uuid
 
 import pytest
 
+from consent import connect, new_host, oauth
 from gateways import SECRET, Gateway, review
 from http_gateways import Api, configuration_error, deployed, problem
 
@@ -155,6 +156,23 @@ def test_a_caller_cannot_use_anothers_idempotency_key(deployment, api):
         assert forwarded(deployment.caller(), headers)["idempotency-key"] != key
 
 
+def test_two_people_behind_one_agent_do_not_share_an_idempotency_key(node, api, tmp_path):
+    gateway = Gateway(node, tmp_path)
+    operations = {"read": OPERATIONS["read"] | {"scope": "items.read"}}
+    url = gateway.add("items", api.upstream.url, "--allow-everyone", operations=operations)
+
+    host = new_host(node)
+    tokens = []
+    for _ in range(2):
+        grant = connect(node, host, url, scope="items.read")
+        refreshed = oauth(node, grant_type="refresh_token", refresh_token=grant["refresh_token"], client_id=host)
+        tokens += [grant["access_token"], refreshed["access_token"]]
+
+    with gateway.running():
+        keys = [forwarded(Api(gateway, api.upstream, url, token), KEY)["idempotency-key"] for token in tokens]
+    assert keys[0] == keys[1] != keys[2] == keys[3]
+
+
 def test_an_echoed_idempotency_key_is_the_callers_own(api):
     api.upstream.next(lambda request: request.reply(headers={"Idempotency-Key": request.headers["Idempotency-Key"]}))
     assert api.send("POST", "/items", KEY).headers["Idempotency-Key"] == "order-1"
@@ -236,6 +254,18 @@ def test_a_202_cannot_lead_a_polling_client_away_from_the_gateway(api, name, pla
     api.upstream.next(lambda request: request.reply({}, 202, {name: f"{api.upstream.url}/items/2"}))
     local = api.send("POST", "/items", headers)
     assert (local.status_code, local.headers[name]) == (202, f"{api.url}/items/2")
+
+
+@pytest.mark.parametrize(("status", "name"), [(201, "Location"), (200, "Location"), (202, "Content-Location")])
+def test_a_success_keeps_its_status_but_leads_no_client_to_another_origin(api, status, name):
+    api.upstream.next(lambda request: request.reply({"id": 2}, status, {name: "//other.example/items/2"}))
+    foreign = api.send("POST", "/items")
+    assert (foreign.status_code, foreign.json()) == (status, {"id": 2})
+    assert name not in foreign.headers
+    assert foreign.headers[f"X-AuthRAI-{name}"] == "http://other.example/items/2"
+
+    api.upstream.next(lambda request: request.reply({}, status, {name: "/items/2"}))
+    assert api.send("POST", "/items").headers[name] == f"{api.url}/items/2"
 
 
 def test_local_redirects_and_all_page_links_lead_through_the_gateway(api):

@@ -1,20 +1,15 @@
 """How the gateway has MCP calls decided: tokens, scopes, rules, budgets and approvals."""
 
-import base64
-import hashlib
 import re
 from concurrent.futures import ThreadPoolExecutor
-from urllib.parse import parse_qs, urlparse
 
 import pytest
-import requests
 
-from conftest import TIMEOUT_S
+from consent import connect, new_host, oauth
 from gateways import LEGACY, MODERN, Client, approval_id, eventually, message, review, tool_text
 from payments import protected
 
 LARGE = {"cents": 20000, "note": "Ünïcode, and long. " * 200}
-CALLBACK, VERIFIER = "http://127.0.0.1:9/callback", "v" * 43
 
 
 @pytest.fixture(scope="module")
@@ -57,32 +52,6 @@ def approved(pay, client, *call, **options):
     approval = hold(client, *call, **options)
     review(pay.node, approval)
     return approval
-
-
-def oauth(pay, **form):
-    response = requests.post(f"{pay.node.url}/oauth/token", form, timeout=TIMEOUT_S)
-    assert response.ok, response.text
-    return response.json()
-
-
-def new_host(pay):
-    metadata = {"redirect_uris": [CALLBACK], "grant_types": ["authorization_code", "refresh_token"]}
-    return requests.post(f"{pay.node.url}/oauth/register", json=metadata, timeout=TIMEOUT_S).json()["client_id"]
-
-
-def connect(pay, host):
-    """Has a new person consent to a host's request for all scopes, and returns the token response."""
-    link = pay.node.post("/v1/people", {"name": "Ada", "roles": ["member"]}, 201)["sign_in_url"]
-    browser, options = requests.Session(), {"allow_redirects": False, "timeout": TIMEOUT_S}
-    browser.post(f"{pay.node.url}/sign-in/link", {"secret": link}, headers={"Origin": pay.node.url}, **options)
-    challenge = base64.urlsafe_b64encode(hashlib.sha256(VERIFIER.encode()).digest()).rstrip(b"=")
-    client = {"client_id": host, "redirect_uri": CALLBACK, "resource": pay.url}
-    query = client | {"response_type": "code", "code_challenge": challenge, "code_challenge_method": "S256"}
-    page = browser.get(f"{pay.node.url}/oauth/authorize", params=query, **options)
-    form = dict(re.findall(r'name="([^"]+)" value="([^"]*)"', page.text))
-    allowed = browser.post(page.url, form | {"decision": "allow"}, headers={"Origin": pay.node.url}, **options)
-    (code,) = parse_qs(urlparse(allowed.headers["Location"]).query)["code"]
-    return oauth(pay, grant_type="authorization_code", code=code, code_verifier=VERIFIER, **client)
 
 
 def test_only_a_live_token_for_this_resource_is_accepted(pay, agent, upstream):
@@ -293,15 +262,15 @@ def test_a_held_read_runs_when_it_is_repeated(pay, upstream, rule):
 
 
 def test_a_session_and_an_approval_survive_a_refresh_but_belong_to_one_person(pay, upstream):
-    host = new_host(pay)
-    tokens = connect(pay, host)
+    host = new_host(pay.node)
+    tokens = connect(pay.node, host, pay.url)
     client = pay.in_session(Client(pay.url, tokens["access_token"]))
     approval = approved(pay, client)
-    colleague = Client(pay.url, connect(pay, host)["access_token"])
+    colleague = Client(pay.url, connect(pay.node, host, pay.url)["access_token"])
     assert "no held call" in tool_text(colleague.resume(approval), is_error=True)
     assert colleague.call("lookup", headers={"Mcp-Session-Id": client.session}).status_code == 404
     refresh = {"grant_type": "refresh_token", "client_id": host, "refresh_token": tokens["refresh_token"]}
-    client.token = oauth(pay, **refresh)["access_token"]
+    client.token = oauth(pay.node, **refresh)["access_token"]
     assert tool_text(client.resume(approval)) == "ran refund"
     assert [it.headers["Mcp-Session-Id"] for it in upstream.requests] == [client.session.partition(".")[2]] * 2
     assert upstream.methods() == ["ping", "tools/call"]
@@ -311,7 +280,7 @@ def test_a_delegated_token_cannot_use_its_parents_session(pay, upstream):
     agent = pay.node.agent()
     parent = pay.in_session(pay.client(agent_id=agent["id"]))
     child = oauth(
-        pay,
+        pay.node,
         grant_type="urn:ietf:params:oauth:grant-type:token-exchange",
         subject_token=parent.token,
         subject_token_type="urn:ietf:params:oauth:token-type:access_token",
@@ -325,7 +294,7 @@ def test_a_delegated_token_cannot_use_its_parents_session(pay, upstream):
 
 def test_a_scope_that_asks_each_time_is_listed_and_needs_an_approval(pay, upstream, rule):
     rule(effect="require_approval", scopes=["pay.write"])
-    tokens = connect(pay, new_host(pay))
+    tokens = connect(pay.node, new_host(pay.node), pay.url)
     client = Client(pay.url, tokens["access_token"])
     assert tokens["scope"] == "pay.read"
     assert "tag" in [it["name"] for it in message(client.request("tools/list"))["result"]["tools"]]
