@@ -10,7 +10,7 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 import wrk
 from figures import Row, Spread, Unit, compared, limited, repeat
@@ -23,13 +23,16 @@ from wrk import Load, RequestFile
 AGENTS = 100
 CONNECTIONS = 64
 RATE_TIMES, RATE_SECONDS = 3, 10
-#: 50 per agent, within the default `requests_per_caller` of 256 and the burst of 200 undecided requests.
+#: 50 per agent, within the default `requests_per_caller` of 128 and the burst of 200 undecided requests.
 STREAMS = 5_000
 #: How long the gateway is left alone before its memory is read. It verifies the streams' tokens every second.
 SETTLE_S = 5
 DOWNLOAD_BYTES = 10**9
 READ_BYTES_PER_S = 50 * 10**6
 IDLE_MAX_MIB, STREAMS_MAX_MIB, GROWTH_MAX_MIB = 32, 400, 8
+PAUSING_CALLERS = 3
+#: A fifth of the Helm chart's limit, which must also cover the kernel's socket buffers.
+PAUSED_MAX_MIB = 400
 
 VERSION = "2026-07-28"
 META = {"io.modelcontextprotocol/protocolVersion": VERSION, "io.modelcontextprotocol/clientCapabilities": {}}
@@ -150,7 +153,7 @@ def _rate(gateway: Gateway, calls: RequestFile, fastmcp: int, plain: RequestFile
 
 
 def memory(session: Session) -> Iterator[Row]:
-    """Measures a gateway that is idle, one with many open streams, and one that relays a huge response."""
+    """Measures a gateway that is idle, one with many open streams, and one that relays huge responses."""
     gateway = Gateway(session, "gateway-memory")
     upstreams = Upstreams(session.target, gateway.directory)
     with upstreams.grafana() as grafana, upstreams.nginx("root .;") as nginx:
@@ -168,6 +171,7 @@ def memory(session: Session) -> Iterator[Row]:
             yield _streams(gateway.port, process, tokens)
         with gateway.running() as process:
             yield _download(gateway, process)
+            yield _paused_downloads(gateway, process)
     gateway.node.stop()
 
 
@@ -229,6 +233,34 @@ def _download(gateway: Gateway, process: Process) -> Row:
     what = f"Gateway memory growth, a response of {DOWNLOAD_BYTES / 1e9:g} GB to a slow reader"
     notes = [f"The peak, minus {_mib(before).text()} before. The reader takes at most {READ_BYTES_PER_S / 1e6:g} MB/s."]
     return limited(what, _mib(process.peak_bytes() - before), GROWTH_MAX_MIB, notes)
+
+
+def _paused_downloads(gateway: Gateway, process: Process) -> Row:
+    say("pausing as many downloads as the gateway allows")
+    with ExitStack() as stack:
+        tokens = gateway.tokens("/files", "files.read", PAUSING_CALLERS)
+        counts = [_pause_until_rejected(stack, gateway.port, token) for token in tokens]
+        time.sleep(SETTLE_S)
+        peak = process.peak_bytes()
+
+    if not all(counts):
+        raise RuntimeError(f"the callers started {counts} downloads")
+    notes = [f"The peak, with {sum(counts):,} unread responses. It excludes the kernel's socket buffers."]
+    return limited(f"Gateway memory, {PAUSING_CALLERS} callers' paused downloads", _mib(peak), PAUSED_MAX_MIB, notes)
+
+
+def _pause_until_rejected(stack: ExitStack, port: int, token: str) -> int:
+    """Starts downloads without reading their bodies, until the caller is at its limit. Returns how many."""
+    for count in range(STREAMS):
+        connection = stack.enter_context(closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)))
+        connection.request("GET", "/files/download", headers={"Authorization": f"Bearer {token}"})
+        response = connection.getresponse()
+        if response.status == 200:
+            continue
+        if b"too_many_requests" not in (body := response.read()):
+            raise RuntimeError(f"a download did not start: {response.status} {body!r}")
+        return count
+    raise RuntimeError("a caller's downloads are not limited")
 
 
 def _mib(size: int) -> Spread:

@@ -20,14 +20,14 @@ daemon off;
 user root;
 pid nginx-{port}.pid;
 error_log stderr;
-events {{}}
+events {{ worker_connections 1024; }}
 http {{
   access_log off;
   client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
   keepalive_requests 1000000;
   {http}
   server {{
-    listen 127.0.0.1:{port};
+    listen 127.0.0.1:{port} sndbuf=128k;
     {server}
   }}
 }}

@@ -16,7 +16,10 @@ use serde_json::Value;
 use url::Url;
 
 use crate::{
-    config::{Config, ConfigError, UpstreamConfig, is_loopback, parse_url, read, read_secret},
+    config::{
+        Config, ConfigError, ProtocolName, UpstreamConfig, is_loopback, parse_url, read,
+        read_secret,
+    },
     limits,
     media_type::JSON,
     rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
@@ -40,6 +43,7 @@ pub struct Endpoint {
     pub timeout: Duration,
     /// The header that carries the secret.
     pub secret_header: HeaderName,
+    protocol: ProtocolName,
     client: Client,
     /// The configured headers, including the secret.
     headers: HeaderMap,
@@ -91,6 +95,7 @@ impl Endpoint {
             url,
             timeout: Duration::from_secs(seconds.into()),
             secret_header,
+            protocol: own.protocol,
             headers,
             secrets,
             secret_source: own.secret_env.clone().or(file.map(|it| it.display().to_string())),
@@ -154,7 +159,7 @@ impl Endpoint {
     }
 
     /// Quotes the start of a response's body for an error message, without the secret.
-    pub fn quote(&self, body: &[u8]) -> String {
+    fn quote(&self, body: &[u8]) -> String {
         let json: Value = serde_json::from_slice(body).unwrap_or_default();
         let text = match json["error"]["message"].as_str().or(json["message"].as_str()) {
             Some(message) => message.to_owned(),
@@ -162,7 +167,11 @@ impl Endpoint {
             None => json.to_string(),
         };
 
-        self.quote_text(&text)
+        match self.protocol {
+            ProtocolName::Http => self.quote_text(&text),
+            // The body may be a URL elicitation, and the model would show its link to the user.
+            ProtocolName::Mcp => self.quote_text(&without_urls(&text)),
+        }
     }
 
     /// Quotes something that the upstream said, without the secret.
@@ -245,7 +254,7 @@ impl Endpoint {
         };
 
         let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &why);
-        self.with_quote(rejection, &start_of(response).await)
+        self.with_quote(rejection, &start_of(response, |_| false).await)
     }
 
     fn logged(&self, rejection: Rejection) -> Rejection {
@@ -291,14 +300,35 @@ fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
     vec![STANDARD.encode(pair).into(), key.into()]
 }
 
-/// Reads as much of a short response as arrives promptly.
-async fn start_of(mut response: reqwest::Response) -> Vec<u8> {
+/// Replaces each word that contains a URL, or a JSON escape that could disguise one.
+fn without_urls(text: &str) -> String {
+    let is_boundary = |c: char| c.is_whitespace() || c == '"';
+
+    let mut kept = String::new();
+    for piece in text.split_inclusive(is_boundary) {
+        let word = piece.trim_end_matches(is_boundary);
+        let may_be_url = [":/", r":\", r"\u00"].iter().any(|mark| word.contains(mark));
+        kept += if may_be_url { "[omitted]" } else { word };
+        kept += &piece[word.len()..];
+    }
+    kept
+}
+
+/// Reads the start of a response that is not relayed: as much as arrives promptly, up to the chunk
+/// that `is_last`.
+pub async fn start_of(
+    mut response: reqwest::Response,
+    mut is_last: impl FnMut(&[u8]) -> bool,
+) -> Vec<u8> {
     let mut start = Vec::new();
     let reading = async {
         while start.len() <= limits::READ_AHEAD_BYTES
             && let Ok(Some(chunk)) = response.chunk().await
         {
             start.extend_from_slice(&chunk);
+            if is_last(&chunk) {
+                break;
+            }
         }
     };
     let _ = tokio::time::timeout(limits::PROBE_TIMEOUT, reading).await;

@@ -52,8 +52,9 @@ pub const CALLERS_MAX: usize = 8_192;
 /// How long a token stays remembered without a verdict. A revoked one could otherwise use up its
 /// agent's limits with requests that never finish.
 pub const CALLER_TTL: Duration = Duration::from_secs(10);
-/// The default for `requests_per_caller`. A response that is not being read holds up to 1 MB.
-pub const REQUESTS_PER_CALLER: usize = 256;
+/// The default for `requests_per_caller`. A response that is not being read holds up to 1 MB, and
+/// about 3 MB of socket buffers, which also count against a container's memory limit.
+pub const REQUESTS_PER_CALLER: usize = 128;
 /// The default for `sessions_per_caller`.
 pub const SESSIONS_PER_CALLER: usize = 100;
 /// How long a session must be idle before it is closed to make room for its caller's next one.
@@ -70,10 +71,14 @@ pub const UNDECIDED_PER_SECOND: usize = 100;
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum calls that are remembered as awaiting approval.
 pub const PENDING_CALLS_MAX: usize = 64 * 1024;
+/// The same per caller.
+pub const PENDING_CALLS_PER_CALLER: usize = 256;
 
 /// How long an upstream's stream stays open after its caller's token has expired.
 pub const PARKED_TIMEOUT: Duration = Duration::from_secs(45);
-/// How much longer it waits for a ping, so that the next one does not fall between two streams.
+/// Maximum size of the notifications that are kept for the caller meanwhile.
+pub const MISSED_MAX_BYTES: usize = 64 * 1024;
+/// How much longer the stream waits for a ping, so that the next one does not fall between two streams.
 pub const LAST_PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new stream waits for another replica to close the session's parked one.
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(55);

@@ -79,7 +79,7 @@ gateway:
   replicas: 2
   resources:
     requests: { cpu: 100m, memory: 64Mi }
-    # Each unread response holds up to 1 MB. Raise this with requests_per_caller (256) in gateway.yaml.
+    # Each unread response holds about 4 MB, with its socket buffers. Raise this with requests_per_caller (128).
     limits: { memory: 2Gi }
   ingress:
     enabled: false

@@ -14,6 +14,7 @@ pub(crate) mod message;
 mod offer;
 mod open_sessions;
 mod peer;
+mod pending;
 mod pins;
 mod relay;
 mod results;

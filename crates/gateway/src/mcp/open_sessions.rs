@@ -163,3 +163,115 @@ fn too_many() -> Rejection {
     Rejection::new(StatusCode::TOO_MANY_REQUESTS, "too_many_sessions", detail)
         .with_header(header::RETRY_AFTER, limits::SESSION_IDLE_MIN.as_secs())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeSet, path::Path};
+
+    use authrai_client::{Options, Transport};
+    use axum::{Json, Router, http::HeaderMap, routing::post};
+    use serde_json::json;
+    use tokio::{net::TcpListener, sync::mpsc, time};
+
+    use super::*;
+    use crate::{
+        config::Config,
+        endpoint::Endpoint,
+        mcp::headers::SESSION,
+        upstream::{Nodes, Upstream},
+    };
+
+    const FIRST: HeaderValue = HeaderValue::from_static("first");
+    const SECOND: HeaderValue = HeaderValue::from_static("second");
+
+    /// A caller with two sessions, which is its cap.
+    struct Capped {
+        sessions: OpenSessions,
+        caller: CallerKey,
+        peer: Peer,
+        /// The sessions that the upstream was asked to close.
+        deleted: mpsc::Receiver<HeaderValue>,
+    }
+
+    impl Capped {
+        async fn new(are_shared: bool, delete_status: StatusCode) -> Self {
+            let (sender, deleted) = mpsc::channel(8);
+            let methods = post(|| async { Json(json!({"result": {}})) }).delete(
+                move |headers: HeaderMap| async move {
+                    sender.try_send(headers[SESSION].clone()).unwrap();
+                    delete_status
+                },
+            );
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let peer = peer_at(&format!("http://{}", listener.local_addr().unwrap()));
+            tokio::spawn(axum::serve(listener, Router::new().route("/", methods)).into_future());
+
+            let sessions = OpenSessions::new(2, are_shared);
+            let caller = CallerKey::from("caller");
+            for id in [FIRST, SECOND] {
+                sessions.insert(id, sessions.limiter.enter(Arc::clone(&caller)).unwrap());
+            }
+            Self { sessions, caller, peer, deleted }
+        }
+
+        async fn has_room_after(&self, idle: Duration) -> bool {
+            // A clock that stayed paused would skip to the request's timeout.
+            time::pause();
+            time::advance(idle).await;
+            time::resume();
+
+            self.sessions.make_room(&self.caller, &self.peer).await;
+            self.sessions.limiter.check(&self.caller).is_ok()
+        }
+    }
+
+    fn peer_at(url: &str) -> Peer {
+        authrai_net::install_crypto_provider();
+
+        let organization = "org_01mb5xkb2ksdpdsqkb1b5ptb16";
+        let file = json!({
+            "public_url": url,
+            "authrai": {"urls": [url], "issuer": url, "organization": organization, "environment": "live"},
+            "upstreams": {"pay": {"url": url}},
+        });
+        let config = Config::parse(&file.to_string(), Path::new("gateway.yaml")).unwrap();
+        let transport = Transport::new(url, Options::default()).unwrap();
+        let nodes = Nodes { requests: transport.clone(), background: transport };
+
+        let endpoint = Endpoint::new(&config, "pay").unwrap();
+        let upstream = Upstream::new(&config, &nodes, endpoint, BTreeSet::new()).unwrap();
+        Peer { upstream: Arc::new(upstream), headers: HeaderMap::new() }
+    }
+
+    #[tokio::test]
+    async fn the_least_recently_used_session_is_closed_at_the_cap_once_it_is_idle() {
+        for (are_shared, idle_min) in
+            [(false, limits::SESSION_IDLE_MIN), (true, limits::SHARED_SESSION_IDLE_MIN)]
+        {
+            let mut capped = Capped::new(are_shared, StatusCode::OK).await;
+            assert!(!capped.has_room_after(idle_min / 4).await);
+            drop(capped.sessions.touch(&capped.caller, &FIRST));
+
+            assert!(capped.has_room_after(idle_min).await);
+            assert_eq!(capped.deleted.try_recv(), Ok(SECOND));
+            assert!(capped.deleted.is_empty());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_session_with_an_open_request_is_never_idle() {
+        let capped = Capped::new(false, StatusCode::OK).await;
+        let _requests = [FIRST, SECOND].map(|id| capped.sessions.touch(&capped.caller, &id));
+
+        assert!(!capped.has_room_after(limits::SESSION_IDLE_MAX).await);
+        assert!(capped.deleted.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_session_that_the_upstream_will_not_close_counts_for_longer() {
+        let capped = Capped::new(false, StatusCode::METHOD_NOT_ALLOWED).await;
+
+        assert!(!capped.has_room_after(limits::SESSION_IDLE_MIN).await);
+        assert!(capped.has_room_after(limits::UNCLOSABLE_SESSION_IDLE_MAX).await);
+    }
+}

@@ -13,7 +13,7 @@ use super::{
     scanner::Scanner,
 };
 use crate::{
-    endpoint::Outgoing,
+    endpoint::{Outgoing, start_of},
     limits,
     rejection::{OUTCOME_UNKNOWN, Rejection, UNREACHABLE},
     upstream::Upstream,
@@ -39,20 +39,6 @@ pub enum ProbeError {
 /// Returns a request ID that no caller can guess.
 pub fn random_id() -> Value {
     hex::encode(mint::salt()).into()
-}
-
-/// Reads the start of a body, up to the end of any JSON-RPC response. Returns both.
-async fn read(mut response: reqwest::Response) -> (Vec<u8>, Value) {
-    let mut scanner = Scanner::new(response.headers());
-    let mut body = Vec::new();
-    while !scanner.is_done()
-        && body.len() <= limits::READ_AHEAD_BYTES
-        && let Ok(Some(chunk)) = response.chunk().await
-    {
-        scanner.push(&chunk);
-        body.extend_from_slice(&chunk);
-    }
-    (body, scanner.response().unwrap_or_default())
 }
 
 impl Peer {
@@ -93,9 +79,14 @@ impl Peer {
         let response = self.send(self.post(&message, &[])).await.map_err(ProbeError::Down)?;
         let status = response.status();
         let endpoint = &self.upstream.endpoint;
-        let Ok((body, json)) = timeout(limits::PROBE_TIMEOUT, read(response)).await else {
-            return Err(ProbeError::Down(endpoint.bad_gateway(UNREACHABLE, "is not responding")));
-        };
+
+        let mut scanner = Scanner::new(response.headers());
+        let reading = start_of(response, |chunk| {
+            scanner.push(chunk);
+            scanner.is_done()
+        });
+        let body = reading.await;
+        let json = scanner.response().unwrap_or_default();
 
         // MCP prescribes 404, but many servers use 400 or an ordinary error.
         let is_refusal = status == StatusCode::BAD_REQUEST

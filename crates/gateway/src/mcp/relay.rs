@@ -34,6 +34,9 @@ const RELAYED: [&str; 6] = [
     "notifications/subscriptions/acknowledged",
 ];
 
+/// An empty comment, which stands in for a chunk with nothing to relay.
+pub const KEEP_ALIVE: &str = ":\n\n";
+
 /// A server's request or notification.
 #[derive(Deserialize)]
 struct ServerMessage<'a> {
@@ -178,8 +181,7 @@ impl Relay {
         let Scanner { is_stream, progress, member, .. } = &mut self.scanner;
         let (start, end) = if *is_stream { ("event: message\ndata: ", "\n\n") } else { ("", "") };
         match progress {
-            // An empty comment passes on a keep-alive.
-            Progress::Waiting if *is_stream && text.is_empty() => text += ":\n\n",
+            Progress::Waiting if *is_stream && text.is_empty() => text += KEEP_ALIVE,
             Progress::Waiting => {}
             _ if was_waiting => {
                 text += &format!(r#"{start}{{"jsonrpc":"2.0","id":{},"#, self.envelope.id);

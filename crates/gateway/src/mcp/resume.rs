@@ -1,18 +1,11 @@
 //! `authrai_resume`, which runs an approved call so that a model need not reproduce its arguments.
 
-use std::{
-    collections::HashSet,
-    hash::BuildHasher,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
-
 use authrai_client::{ApprovalStatus, HeldCall};
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    message::Message,
     peer::{Peer, ProbeError},
     results::{self, RESUME},
 };
@@ -20,43 +13,7 @@ use crate::{
     exchange::Exchange,
     limits,
     rejection::{Rejection, UNREACHABLE},
-    shared::CallerKey,
 };
-
-/// The hashes of the calls that this replica has seen held. Repeating one may spend an approval,
-/// just as resuming it does.
-#[derive(Default)]
-pub struct PendingCalls(Mutex<HashSet<u64>>);
-
-impl PendingCalls {
-    pub fn contains(&self, caller: &CallerKey, call: &Message) -> bool {
-        let calls = self.lock();
-        !calls.is_empty() && calls.contains(&hash(&calls, caller, call))
-    }
-
-    pub fn insert(&self, caller: &CallerKey, call: &Message) {
-        let mut calls = self.lock();
-        if calls.len() >= limits::PENDING_CALLS_MAX {
-            calls.clear();
-        }
-        let hash = hash(&calls, caller, call);
-        calls.insert(hash);
-    }
-
-    pub fn remove(&self, caller: &CallerKey, call: &Message) {
-        let mut calls = self.lock();
-        let hash = hash(&calls, caller, call);
-        calls.remove(&hash);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashSet<u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-fn hash(calls: &HashSet<u64>, caller: &CallerKey, call: &Message) -> u64 {
-    calls.hasher().hash_one((caller, &call.params["name"], &call.params["arguments"]))
-}
 
 /// Checks that a call could run now, before its approval is spent on it.
 pub async fn check_upstream(exchange: &Exchange, peer: &Peer) -> Result<(), Rejection> {

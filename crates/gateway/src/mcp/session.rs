@@ -15,7 +15,7 @@ use serde_json::json;
 use sha2::Sha256;
 
 use super::{
-    headers::SESSION, open_sessions::OpenSessions, resume::PendingCalls, streams::ParkedStreams,
+    headers::SESSION, open_sessions::OpenSessions, pending::PendingCalls, streams::ParkedStreams,
 };
 use crate::{
     config::{Config, ConfigError, read_secret},

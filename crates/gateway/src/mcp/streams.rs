@@ -10,21 +10,25 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use authrai_sys::log_limit::log_limited;
 use axum::{
     body::{Body, Bytes},
     http::HeaderValue,
 };
 use futures_util::stream;
+use serde_json::json;
 use tokio::{sync::oneshot, time::timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::relay::Relay;
+use super::relay::{KEEP_ALIVE, Relay};
 use crate::{limits, watcher::Status};
 
 /// An upstream's stream, and the events that the caller has not received yet.
 pub struct Stream {
     pub relay: Relay,
     missed: Vec<u8>,
+    /// Whether `missed` is full, and ends with a warning that says so.
+    has_overflowed: bool,
 }
 
 /// Asks the task that reads a parked stream to send it back.
@@ -67,11 +71,12 @@ impl Listener {
 
 impl Stream {
     pub fn new(relay: Relay) -> Self {
-        Self { relay, missed: Vec::new() }
+        Self { relay, missed: Vec::new(), has_overflowed: false }
     }
 
     async fn next(&mut self) -> Option<Bytes> {
         if !self.missed.is_empty() {
+            self.has_overflowed = false;
             return Some(std::mem::take(&mut self.missed).into());
         }
         self.relay.next().await.ok()?
@@ -93,10 +98,33 @@ impl Stream {
     /// Returns whether the stream is still open.
     async fn buffer(&mut self) -> bool {
         let Ok(Some(events)) = self.relay.next().await else { return false };
-        if self.missed.len() + events.len() <= limits::READ_AHEAD_BYTES {
+        if self.has_overflowed || events == KEEP_ALIVE {
+            return true;
+        }
+
+        if self.missed.len() + events.len() <= limits::MISSED_MAX_BYTES {
             self.missed.extend_from_slice(&events);
+        } else {
+            self.report_overflow();
         }
         true
+    }
+
+    /// Tells the caller and the operator that notifications are being dropped. Pausing the stream
+    /// instead would leave its pings unanswered, and cost the caller its session.
+    fn report_overflow(&mut self) {
+        let upstream = &self.relay.reply.upstream.endpoint.name;
+        log_limited!(warn, upstream, "dropping a disconnected caller's notifications", %upstream);
+
+        let text = "Some notifications were dropped, because too many arrived while this stream \
+                    was disconnected. Read any subscribed resources and lists again.";
+        let warning = json!({
+            "jsonrpc": "2.0",
+            "method": "notifications/message",
+            "params": {"level": "warning", "logger": "authrai", "data": text},
+        });
+        self.missed.extend(format!("event: message\ndata: {warning}\n\n").bytes());
+        self.has_overflowed = true;
     }
 }
 

@@ -146,6 +146,24 @@ def test_a_stream_is_kept_after_expiry_for_its_owners_next_token(pay, upstream):
     assert list(stream) == []
 
 
+def test_a_caller_is_told_where_its_parked_stream_dropped_notifications(pay, upstream):
+    client, lasting = expiring_client(pay)
+    stream, source = open_stream(pay, client)
+    assert list(stream) == []
+
+    large = notification() | {"params": {"level": "info", "data": "x" * 40_000}}
+    for event in (large, large, large, notification("debug")):
+        source.event(event)
+    assert_ping_is_answered(upstream, source)
+
+    client.token = lasting
+    stream = events(client.send("GET", stream=True))
+    source.event(notification("error"))
+    assert next(stream) == large
+    assert "notifications were dropped" in next(stream)["params"]["data"]
+    assert next(stream) == notification("error")
+
+
 @pytest.mark.nightly
 def test_another_replica_waits_until_a_parked_stream_is_released(pay, upstream, monkeypatch):
     client, lasting = expiring_client(pay)
