@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai_core::{Rejection, verify::View};
+use authrai_core::verify::View;
 use authrai_http::{
     app::App,
     auth::{Anyone, access_token::AccessToken},
@@ -31,7 +31,7 @@ use axum::{
 use serde_json::value::RawValue;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::calls::CheckedCall;
+use super::calls::{CheckedCall, approval_denial};
 
 /// How long a batch runs before it lets other requests use the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);
@@ -171,7 +171,7 @@ async fn respond(app: &App, calls: Vec<ApiResult<Enqueued<'_>>>) -> ApiResult<Re
         };
 
         let decision = match queued.outcome().await {
-            Some(Err(CommandError::Refused(why))) if concerns_approval(&why) => {
+            Some(Err(CommandError::Refused(why))) if approval_denial(&why).is_some() => {
                 Err(send_alone("its approval cannot be used, and recording that takes longer"))
             }
             Some(outcome) => {
@@ -189,18 +189,6 @@ async fn respond(app: &App, calls: Vec<ApiResult<Enqueued<'_>>>) -> ApiResult<Re
         response.headers_mut().insert(LOG_INDEX.clone(), HeaderValue::from(index));
     }
     Ok(response)
-}
-
-fn concerns_approval(why: &Rejection) -> bool {
-    matches!(
-        why,
-        Rejection::ApprovalDenied(_)
-            | Rejection::ApprovalWrongStatus(_)
-            | Rejection::ApprovalStale(())
-            | Rejection::ApprovalMismatch(())
-            | Rejection::NotFound(_)
-            | Rejection::Forbidden(_)
-    )
 }
 
 fn append(text: &mut Vec<u8>, result: &BatchDecision<'_>) -> ApiResult<()> {

@@ -209,6 +209,24 @@ async fn rejected<'a>(
         {
             return find(app, token, id, |approval, _| Some(CallDecision::pending(approval))).await;
         }
+        Rejection::CallerUnknown(())
+        | Rejection::OrganizationSuspended(())
+        | Rejection::AgentNotActive(_)
+        | Rejection::AgentSuspended(()) => {
+            return Err(invalid_token("it was revoked or has expired"));
+        }
+        other => approval_denial(&other).ok_or(other)?,
+    };
+
+    let reason = DenialReason::NotAllowed(Rejected::Approval);
+    let agents = app.requests.agents();
+    agents.record_rejection(token.context(), RequestRef::Call(request), reason).await;
+    Ok(CallDecision::denied(message, None))
+}
+
+/// Returns the message for the caller if the rejection concerns the call's approval.
+pub(super) fn approval_denial(why: &Rejection) -> Option<String> {
+    Some(match why {
         Rejection::ApprovalDenied(reason) => reviewer_message(reason.as_deref()),
         Rejection::ApprovalWrongStatus(ApprovalStatus::Consumed) => {
             "The approval for this call was already used.".to_owned()
@@ -227,19 +245,8 @@ async fn rejected<'a>(
         Rejection::Forbidden(_) => {
             "The caller cannot use this approval, because it is linked to a reviewer.".to_owned()
         }
-        Rejection::CallerUnknown(())
-        | Rejection::OrganizationSuspended(())
-        | Rejection::AgentNotActive(_)
-        | Rejection::AgentSuspended(()) => {
-            return Err(invalid_token("it was revoked or has expired"));
-        }
-        other => return Err(other.into()),
-    };
-
-    let reason = DenialReason::NotAllowed(Rejected::Approval);
-    let agents = app.requests.agents();
-    agents.record_rejection(token.context(), RequestRef::Call(request), reason).await;
-    Ok(CallDecision::denied(message, None))
+        _ => return None,
+    })
 }
 
 /// Get a held call
