@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import fnmatch
 import json
 import shlex
 import shutil
@@ -22,7 +23,7 @@ from figures import Row
 from plan import GROUPS, PEER_TOOL_GROUPS, Group
 from process import busy_share
 from progress import say
-from session import Scale, Session
+from session import Scale, Selection, Session
 
 MISSED, USAGE = 1, 64
 #: The maximum CPU usage before a measurement. Above it, the row gets a note.
@@ -46,6 +47,9 @@ def _arguments() -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--only", metavar="ROW,…", help="measure only these rows")
+    parser.add_argument("--cases", metavar="GLOB,…", help="of baseline and cluster-overload; see benches/README.md")
+    parser.add_argument("--seconds", metavar="N", type=int, help="of baseline, capacity, ceiling, cluster-overload")
+    parser.add_argument("--runs", metavar="N", type=int, help="per binary and case of baseline")
     parser.add_argument("--binary", metavar="PATH", type=Path, help="measure this authrai")
     parser.add_argument("--baseline", metavar="PATH", type=Path, help="also compare speed with this older authrai")
     parser.add_argument("--tools", metavar="PATH", type=Path, help="use this authrai-bench")
@@ -81,6 +85,15 @@ def _arguments() -> argparse.Namespace:
     arguments.tokens = arguments.tokens or (5_000_000 if arguments.full else 1_000_000)
     if arguments.organizations < 20 or arguments.tokens < arguments.organizations:
         parser.error("--organizations must be at least 20, and --tokens at least --organizations")
+    if any(number is not None and number < 1 for number in (arguments.seconds, arguments.runs)):
+        parser.error("--seconds and --runs must be at least 1")
+
+    arguments.cases = arguments.cases.split(",") if arguments.cases else []
+    cases = [case for name in names for case in GROUPS[name].cases]
+    for pattern in arguments.cases:
+        if not fnmatch.filter(cases, pattern):
+            parser.error(f"no case of the selected rows matches {pattern}")
+
     arguments.only = [name for name in GROUPS if name in names]
     return arguments
 
@@ -165,7 +178,8 @@ def main() -> int:
     scratch.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=scratch))
     scale = Scale(arguments.organizations, arguments.tokens)
-    session = Session(built, arguments.baseline, directory, arguments.full, scale)
+    selection = Selection(arguments.cases, arguments.seconds, arguments.runs)
+    session = Session(built, arguments.baseline, directory, arguments.full, scale, selection)
     try:
         return 0 if _run(session, arguments) else MISSED
     finally:

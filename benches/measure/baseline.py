@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 
 import calls
 import instructions
@@ -20,6 +21,19 @@ CONNECTIONS = 256
 SECONDS, TIMES = 2, 25
 #: The minimum rate, as a fraction of the older binary's.
 RATE_MIN = 0.97
+TITLES = {"verify": "Verify", "issue": "Issue", "calls": "Calls with a condition"}
+#: A kind of request, and the number of clients.
+TIMED_CASES = ["verify/256", "issue/1", "calls/1", "issue/256", "calls/256"]
+CASES = [*TIMED_CASES, "instructions"]
+
+
+@dataclass
+class _Runs:
+    """One binary's rate in each run, and its costs per request."""
+
+    rates: list[float] = field(default_factory=list)
+    cpu_us: list[float] = field(default_factory=list)
+    switches: list[float] = field(default_factory=list)
 
 
 class _Side:
@@ -28,47 +42,66 @@ class _Side:
     def __init__(self, session: Session, node: Node) -> None:
         self.node = node
         self._process = node.running_on(None)
+        self._seconds = session.selection.seconds or SECONDS
+
         tenant = Tenant(node, session.client, agents=AGENTS)
         tenant.fill(TOKENS)
-        self.issuances, self.verifications = tenant.plain_requests(), tenant.verifications(TOKENS)
-        self.calls = calls.Callers(session, node, [calls.APPROVAL_RULE])
+        callers = calls.Callers(session, node, [calls.APPROVAL_RULE])
         # Fails unless the calls are admitted.
-        self.calls.rate(CONNECTIONS, SECONDS)
+        callers.rate(CONNECTIONS, self._seconds)
 
-    def run(self, requests: wrk.RequestFile) -> tuple[float, float]:
-        """Returns the rate, and the CPU time per request in microseconds."""
-        before = self._process.cpu_seconds()
-        rate = wrk.load(self.node.port, requests, connections=CONNECTIONS, seconds=SECONDS).rate
-        return rate, (self._process.cpu_seconds() - before) / (rate * SECONDS) * 1e6
+        self._requests = {
+            "verify": tenant.verifications(TOKENS),
+            "issue": tenant.plain_requests(),
+            "calls": callers.requests,
+        }
+
+    def run(self, kind: str, clients: int, runs: _Runs) -> None:
+        """Measures one run, and adds it to `runs`."""
+        cpu_before = self._process.cpu_seconds()
+        switches_before = self._process.context_switches()
+        load = wrk.load(self.node.port, self._requests[kind], connections=clients, seconds=self._seconds)
+
+        runs.rates.append(load.rate)
+        runs.cpu_us.append((self._process.cpu_seconds() - cpu_before) / load.requests * 1e6)
+        runs.switches.append((self._process.context_switches() - switches_before).total() / load.requests)
 
 
-def _alternate(what: str, sides: list[_Side], requests: Callable[[_Side], wrk.RequestFile]) -> list[Row]:
+def _alternate(case: str, sides: list[_Side], times: int) -> list[Row]:
+    kind, clients = case.split("/")
+    what = f"{TITLES[kind]}, one client" if clients == "1" else f"{TITLES[kind]}, {clients} clients"
     say(f"{what}: alternating between the two binaries")
-    runs: dict[_Side, list[tuple[float, float]]] = {side: [] for side in sides}
-    for turn in range(TIMES):
+
+    runs = {side: _Runs() for side in sides}
+    for turn in range(times):
         # A node keeps working after its run, which must not always slow down the same side.
         for side in reversed(sides) if turn % 2 else sides:
-            runs[side].append(side.run(requests(side)))
-    (new_rates, new_times), (old_rates, old_times) = (map(list, zip(*runs[side], strict=True)) for side in sides)
-    rates = Spread(new_rates, Unit.PER_SECOND), Spread(old_rates, Unit.PER_SECOND)
-    times = Spread(new_times, Unit.MICROSECONDS), Spread(old_times, Unit.MICROSECONDS)
+            side.run(kind, int(clients), runs[side])
+
+    new, old = runs.values()
+    rates = Spread(new.rates, Unit.PER_SECOND), Spread(old.rates, Unit.PER_SECOND)
+    cpu = Spread(new.cpu_us, Unit.MICROSECONDS), Spread(old.cpu_us, Unit.MICROSECONDS)
+    switches = Spread(new.switches, Unit.PER_REQUEST), Spread(old.switches, Unit.PER_REQUEST)
     return [
-        compared(f"{what}, {CONNECTIONS} clients vs. the baseline", rates, ("≥", RATE_MIN)),
-        compared(f"{what}, {CONNECTIONS} clients, CPU time vs. the baseline", times, None),
+        compared(f"{what} vs. the baseline", rates, ("≥", RATE_MIN)),
+        compared(f"{what}, CPU time vs. the baseline", cpu, None),
+        compared(f"{what}, context switches vs. the baseline", switches, None),
     ]
 
 
-def compare(session: Session) -> list[Row]:
-    """Measures rate, CPU time and instruction count for both binaries."""
+def compare(session: Session) -> Iterator[Row]:
+    """Measures rate, CPU time, context switches and instruction count for both binaries."""
     programs = {"new": session.binary, "old": session.baseline}
-    sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
-    rows = _alternate("Verify", sides, lambda side: side.verifications)
-    rows += _alternate("Issue", sides, lambda side: side.issuances)
-    rows += _alternate("Calls with a condition", sides, lambda side: side.calls.requests)
-    for side in sides:
-        side.node.stop()
-    counts = [instructions.count(session, session.node(f"counted-{name}", it)) for name, it in programs.items()]
-    for name in ("verify", "issue"):
-        counted = Spread([counts[0][name]], Unit.COUNT), Spread([counts[1][name]], Unit.COUNT)
-        rows.append(compared(f"{name.capitalize()}, one client, instructions vs. the baseline", counted, None))
-    return rows
+    if cases := [case for case in TIMED_CASES if session.selection.includes(case)]:
+        sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
+        for case in cases:
+            yield from _alternate(case, sides, session.selection.runs or TIMES)
+        for side in sides:
+            side.node.stop()
+
+    if session.selection.includes("instructions"):
+        nodes = [session.node(f"counted-{name}", binary) for name, binary in programs.items()]
+        new, old = (instructions.count(session, node) for node in nodes)
+        for kind in ("verify", "issue"):
+            counted = Spread([new[kind]], Unit.COUNT), Spread([old[kind]], Unit.COUNT)
+            yield compared(f"{TITLES[kind]}, one client, instructions vs. the baseline", counted, None)

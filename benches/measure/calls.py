@@ -57,6 +57,19 @@ HEAVY_CONNECTIONS = 8
 STEADY_CONNECTIONS = 128
 
 
+def refund(tenant: Tenant) -> dict[str, object]:
+    """Returns the body of a call that `RULES` admit."""
+    return {
+        "tool": "refund",
+        "arguments": ARGUMENTS,
+        "target_service": TARGET,
+        "required_scope": SCOPE[:1],
+        "environment": "live",
+        "organization_id": tenant.id,
+        "attempt_id": wrk.UNIQUE,
+    }
+
+
 class Callers:
     """An organization with call rules, in which each agent has a token."""
 
@@ -65,15 +78,7 @@ class Callers:
         self._tenant = Tenant(node, session.client, "callers")
         self._tenant.fill(AGENTS)
         self._tenant.api.call("POST", "/v1/policies", {"name": "refunds", "rules": rules})
-        self._body = {
-            "tool": "refund",
-            "arguments": ARGUMENTS,
-            "target_service": TARGET,
-            "required_scope": SCOPE[:1],
-            "environment": "live",
-            "organization_id": self._tenant.id,
-            "attempt_id": wrk.UNIQUE,
-        }
+        self._body = refund(self._tenant)
         self._heavy_token, *tokens = self._tenant.tokens(AGENTS)
         requests = (wrk.post("/v1/calls", self._body, token) for token in tokens)
         self.requests = RequestFile.write(node.directory / "calls", requests)

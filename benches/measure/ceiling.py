@@ -120,7 +120,7 @@ def _three_nodes(session: Session) -> list[Row]:
 
 
 def _seconds(session: Session) -> int:
-    return SECONDS_FULL if session.full else SECONDS
+    return session.selection.seconds or (SECONDS_FULL if session.full else SECONDS)
 
 
 @contextmanager

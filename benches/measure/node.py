@@ -57,11 +57,12 @@ class Peer:
 class Api:
     """A client for single requests. `wrk` sends the load."""
 
-    def __init__(self, port: int, key: str | None = None, retries: int = 0) -> None:
+    def __init__(self, port: int, key: str | None = None, retries: int = 0, timeout_s: float = 60) -> None:
         self.port = port
         self.key = key
         #: How many times a request is retried after a 503.
         self.retries = retries
+        self._timeout_s = timeout_s
 
     def call(self, method: str, path: str, body: object = None, request_id: str | None = None) -> Any:
         """Sends a request and returns the JSON of a successful response."""
@@ -72,7 +73,7 @@ class Api:
             headers["X-Request-Id"] = request_id
         content = json.dumps(body) if body is not None else None
         for retries_left in range(self.retries, -1, -1):
-            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=self._timeout_s)
             connection.request(method, path, content, headers)
             response = connection.getresponse()
             text = response.read().decode()

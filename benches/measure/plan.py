@@ -5,15 +5,17 @@ The first rows need an empty store, and the later ones share a full one.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 import baseline
 import calls
+import capacity
 import catch_up
 import ceiling
 import cerbos
 import check
+import cluster_overload
 import core
 import flood
 import gateway
@@ -45,6 +47,8 @@ class Group:
     measure: Callable[[Session], Iterable[Row]]
     #: The option that this group requires.
     needs: str | None = None
+    #: The names that `--cases` selects from.
+    cases: Sequence[str] = ()
 
 
 def five_million(session: Session) -> list[Row]:
@@ -63,19 +67,27 @@ def five_million(session: Session) -> list[Row]:
 PEER_TOOL_GROUPS = {"ceiling", "core"}
 GROUPS = {
     "ceiling": Group("tokens issued by one node and by three, compared with the ceiling", ceiling.issue),
-    "baseline": Group("speed compared with an older binary (needs --baseline)", baseline.compare, "baseline"),
+    "baseline": Group(
+        "speed compared with an older binary (needs --baseline)", baseline.compare, "baseline", baseline.CASES
+    ),
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
     "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
     "check": Group("`authrai check` with 1,000 rules, 10,000 tools and 1,000 tests", check.times),
     "gateway": Group("tool calls through the gateway, compared with FastMCP's proxy", gateway.speed),
     "gateway-overhead": Group("gateway calls, compared with one nginx hop plus one decision", gateway_overhead.measure),
-    "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and relaying 1 GB", gateway.memory),
+    "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and in downloads", gateway.memory),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
     "ways": Group("forward auth and introspection, compared with verification", verify.other_methods),
     "delegated": Group("verifications of a person's token at depth 3", verify.delegated),
     "services": Group("FastAPI and Hono with an SDK's verifier", services.with_verifier),
     "overload": Group("four times as many requests as a node can handle", overload.issue),
+    "cluster-overload": Group(
+        "leases, verdicts and revocations while one of three nodes is overloaded",
+        cluster_overload.measure,
+        cases=cluster_overload.CASES,
+    ),
+    "capacity": Group("a hostile agent for ten minutes, with 512 MiB of memory per node", capacity.measure),
     "forged": Group("a flood of forged tokens", overload.forged),
     "flood": Group("revocations and another tenant during authenticated and unauthenticated floods", flood.measure),
     "oidc": Group("oidc-provider (needs --peers)", providers.against_oidc, "peers"),

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import Path
 
@@ -39,6 +40,19 @@ class Scale:
 
 
 @dataclass(frozen=True)
+class Selection:
+    """The options that shorten a row. Without them, each row uses its own defaults."""
+
+    patterns: Sequence[str]
+    seconds: int | None
+    runs: int | None
+
+    def includes(self, case: str) -> bool:
+        """Returns whether to measure this case."""
+        return not self.patterns or any(fnmatchcase(case, pattern) for pattern in self.patterns)
+
+
+@dataclass(frozen=True)
 class Shared:
     """A node with many organizations, the voters that can join it, and its initial memory usage."""
 
@@ -50,7 +64,9 @@ class Shared:
 class Session:
     """One benchmark run, with its binaries and its directory."""
 
-    def __init__(self, programs: Programs, baseline: Path | None, directory: Path, full: bool, scale: Scale) -> None:
+    def __init__(
+        self, programs: Programs, baseline: Path | None, directory: Path, full: bool, scale: Scale, selection: Selection
+    ) -> None:
         self.target = programs.target
         self.binary = programs.authrai
         self.tools = programs.tools
@@ -62,6 +78,7 @@ class Session:
         #: Whether to include the long-running measurements.
         self.full = full
         self.scale = scale
+        self.selection = selection
         self.client = Client(self.tools)
         self._running: list[Node | Cluster | Voters] = []
 

@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from http.client import HTTPException
 from pathlib import Path
 
@@ -34,6 +34,11 @@ class Voters:
         self.first.operator.retries = PATIENT
         self._others: list[Node] = []
 
+    @property
+    def nodes(self) -> list[Node]:
+        """All nodes, ordered by id."""
+        return [self.first, *self._others]
+
     @contextlib.contextmanager
     def trial(self) -> Iterator[None]:
         """Rolls back everything in the block, even on failure: the first node ends up alone, with its old data."""
@@ -53,12 +58,12 @@ class Voters:
             saved.rename(self.first.data)
             self.first.start()
 
-    def join(self, max_s: float) -> tuple[Node, float]:
+    def join(self, max_s: float, wrapper: Sequence[str] = ()) -> tuple[Node, float]:
         """Starts and admits a new node. Returns it, and the seconds until it is a voter and ready."""
         number, operator = len(self._others) + 2, self.first.operator
         node = Node(self._binary, self._directory / f"node-{number}", self._peer(number), operator.key)
         self._others.append(node)
-        node.spawn("cluster", "join", f"1@127.0.0.1:{self._first_peer.advertised}")
+        node.spawn("cluster", "join", f"1@127.0.0.1:{self._first_peer.advertised}", wrapper=wrapper)
 
         def votes() -> bool:
             status = operator.call("GET", "/v1/cluster")
@@ -72,11 +77,11 @@ class Voters:
 
     def leader(self) -> Node:
         """Returns the leader."""
-        return [self.first, *self._others][self.first.operator.call("GET", "/v1/cluster")["leader"] - 1]
+        return self.nodes[self.first.operator.call("GET", "/v1/cluster")["leader"] - 1]
 
     def stop(self) -> None:
         """Kills all nodes."""
-        for node in [self.first, *self._others]:
+        for node in self.nodes:
             node.stop(signal.SIGKILL)
 
     def _peer(self, number: int) -> Peer:
