@@ -15,13 +15,12 @@ capacities! {
     /// Commands proposed but not yet committed. Bounds how many can be ahead of another
     /// organization's next command. The rest wait.
     COMMANDS_PROPOSED { total: 4_096, per_key: 1_024 }
-    /// Queued or in-flight token requests. The total adapts to the node's throughput.
+    /// Queued or in-flight token requests.
     TOKEN_REQUESTS { total: 4_096, per_key: 4_096 }
     /// Rejections of token requests that are being delayed. The rest are sent immediately.
     TOKEN_REJECTIONS { total: 16_384, per_key: 16_384 }
-    /// Queued or in-flight calls, keyed by person or agent. They are also token requests, so one
-    /// caller gets half of an organization's smallest share of those.
-    CALLS { total: 4 * TOKEN_REQUESTS.total, per_key: TOKEN_REQUESTS_MIN / 4 }
+    /// Queued or in-flight calls, keyed by person or agent. They also count as token requests.
+    CALLS { total: 4 * TOKEN_REQUESTS.total, per_key: TOKEN_BATCH_MAX_REQUESTS }
     /// Pending consumptions of single-use tokens.
     CONSUMPTIONS { total: 4_096, per_key: 4_096 }
     /// Consumptions in progress, keyed by token to serialize attempts on the same token. The rest
@@ -117,6 +116,10 @@ pub const DOMAIN_CHECK_ATTEMPTS_MAX: usize = 3;
 
 /// How often disk space and certificates are checked.
 pub const HOST_MEASURED_EVERY_S: u64 = 10;
+/// The memory that a node assumes if the system does not report it.
+pub const MEMORY_ASSUMED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
+/// The disk space that is kept free for the log and for revocations, besides room for a snapshot.
+pub const DISK_RESERVE_BYTES: u64 = 1024 * 1024 * 1024;
 /// The pause between disk growth measurements, multiplied by the number of audit chains. About 100
 /// times as long as measuring one chain takes.
 pub const GROWTH_PAUSE_PER_CHAIN_MS: u64 = 300;
@@ -233,18 +236,16 @@ pub const SUMMARY_BEHIND_MAX_RECORDS: u64 = 2_048;
 /// How often a node checks for summaries that have fallen that far behind.
 pub const SUMMARY_LOOK_EVERY_MS: u64 = 500;
 
-/// The floor for the adaptive total of [`TOKEN_REQUESTS`], on a node with low throughput.
-pub const TOKEN_REQUESTS_MIN: usize = 512;
-/// How long a token request may wait in a long queue before it gets a 503.
+/// How long a token request may wait on an overloaded node before it gets a 503.
 pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 /// The rate at which an overloaded node sends rejections of token requests, per worker thread. Each
 /// costs about as much CPU time as four verifications.
 pub const TOKEN_REJECTIONS_PER_THREAD_SECOND: u64 = 500;
 /// The longest that a rejection is delayed to keep to that rate. A gateway waits for 5 s.
 pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 4_000;
-/// How long a token request may wait in a short queue, where the only cause of delay is a brief
-/// stall, such as a slow disk.
-pub const TOKEN_WAIT_BEHIND_FEW_MAX_MS: u64 = 3_000;
+/// How long a token request may wait during a burst or a stall. A node whose backlog lasts longer is
+/// overloaded.
+pub const TOKEN_BURST_MAX_MS: u64 = 3_000;
 /// Maximum token requests per batch. Each batch is one log entry.
 pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
 /// After this long, the next batch is dispatched without waiting for in-flight batches. Otherwise
@@ -254,26 +255,13 @@ pub const TOKEN_BATCH_GAP_MAX_MS: u64 = 10;
 pub const TOKEN_BATCHES_IN_FLIGHT: usize = 3;
 /// A batch is full once its encoded requests and evaluations reach this size.
 pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
-/// The token window: maximum token requests across all in-flight batches.
+/// Maximum token requests across all in-flight batches.
 pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
-/// The token rate per worker thread that a node sustains while its window is closed, regardless of
-/// commit latency.
+/// The token rate per worker thread that verifications cannot take away.
 pub const TOKENS_PER_THREAD_SECOND_MIN: u64 = 500;
-/// The minimum time between batches that only sustain that rate. A commit costs as much CPU time as
-/// several tokens.
-pub const TOKEN_PACED_BATCH_GAP_MS: u64 = 20;
-/// Maximum requests in a batch dispatched only to sustain the minimum token rate. Signing them
-/// takes about [`TASK_WAIT_MAX_US`].
-pub const TOKEN_PACED_BATCH_MAX_REQUESTS: usize = 32;
-/// How much the window grows after a measurement in which verifications were not delayed.
-pub const TOKENS_IN_FLIGHT_STEP: usize = 4;
-/// How often a node measures its capacity while token requests are queued.
-pub const PACE_MEASURED_EVERY_MS: u64 = 10;
-/// How long a verification may wait for a thread before the node shrinks the window.
-pub const TASK_WAIT_MAX_US: u64 = 700;
-/// The number of verifications in one measurement that counts as a steady stream.
-pub const VERIFICATIONS_STEADY: u64 = 10;
-/// How busy the threads may be during such a stream before the node shrinks the window.
+/// How often a node measures its load while token requests are queued.
+pub const LOAD_MEASURED_EVERY_MS: u64 = 20;
+/// How busy token requests may make the worker threads while the node serves verifications.
 pub const THREADS_BUSY_MAX_PERCENT: u64 = 80;
 
 /// Timeout for a delivery attempt, from DNS lookup to the end of the response.

@@ -3,10 +3,7 @@
 //! No key may hold more than remains free (the dynamic thresholds of Choudhury and Hahne, 1998):
 //! `n` greedy keys each get 1/(n+1) of the total, leaving one share free for a new key.
 
-use std::{
-    num::NonZeroUsize,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{
     capacity::Capacity,
@@ -64,20 +61,9 @@ impl<K: Ord + Clone> Limiter<K> {
         usage.of(key) > 0 && usage.check(key, 1).is_err()
     }
 
-    /// Changes the total capacity. Running operations are unaffected.
-    pub fn resize(&self, total: NonZeroUsize) {
-        self.usage().capacity.total = total.get();
-    }
-
     /// Returns how many units all keys hold together.
     pub fn used(&self) -> usize {
         self.usage().total
-    }
-
-    /// Returns whether at least half the capacity is in use. Below that, no operation is rejected.
-    pub fn is_half_full(&self) -> bool {
-        let usage = self.usage();
-        usage.total >= usage.free()
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage<K>> {

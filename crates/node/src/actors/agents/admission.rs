@@ -9,10 +9,9 @@
 //! This state is shared by the handlers and the actor, and survives actor restarts.
 
 use std::{
-    num::NonZeroUsize,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
@@ -21,7 +20,7 @@ use authrai_core::id::OrgId;
 use authrai_sys::fair::{Full, Limiter, Permit};
 use tokio::time::sleep;
 
-use super::load::worker_threads;
+use super::cpu_share::worker_threads;
 use crate::limits;
 
 /// A permit for one token request, released when the last clone is dropped.
@@ -48,8 +47,7 @@ pub(in crate::actors) struct Admission {
     rejections: Limiter<OrgId>,
     /// Keeps one person or agent from filling their organization's share with calls.
     callers: Limiter<[u8; 16]>,
-    /// Recent verifications, counted up to [`limits::VERIFICATIONS_STEADY`].
-    verifications: Arc<AtomicU64>,
+    has_verified: Arc<AtomicBool>,
 }
 
 impl Default for Admission {
@@ -58,7 +56,7 @@ impl Default for Admission {
             requests: Limiter::new(limits::TOKEN_REQUESTS),
             rejections: Limiter::new(limits::TOKEN_REJECTIONS),
             callers: Limiter::new(limits::CALLS),
-            verifications: Arc::default(),
+            has_verified: Arc::default(),
         }
     }
 }
@@ -106,40 +104,33 @@ impl Admission {
         sleep(Duration::from_millis(ms).saturating_sub(waited)).await;
     }
 
-    /// Sets how many requests may be queued or in flight.
-    pub(super) fn resize(&self, requests: usize) {
-        self.requests.resize(NonZeroUsize::new(requests).unwrap_or(NonZeroUsize::MIN));
-    }
-
-    /// Returns how long an admitted request may wait before it is shed.
-    pub(super) fn wait_max(&self) -> Duration {
-        Duration::from_millis(match self.requests.is_half_full() {
-            true => limits::TOKEN_WAIT_MAX_MS,
-            false => limits::TOKEN_WAIT_BEHIND_FEW_MAX_MS,
-        })
-    }
-
     pub(super) fn note_verification(&self) {
-        // All threads share this counter, so they stop writing it as soon as they can.
-        if self.verifications.load(Ordering::Relaxed) < limits::VERIFICATIONS_STEADY {
-            self.verifications.fetch_add(1, Ordering::Relaxed);
+        // All threads share this flag, so they avoid writing it.
+        if !self.has_verified.load(Ordering::Relaxed) {
+            self.has_verified.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Returns the count of verifications since the last call.
-    pub(super) fn take_verifications(&self) -> u64 {
-        self.verifications.swap(0, Ordering::Relaxed)
+    /// Returns whether the node has verified a token since the last call.
+    pub(super) fn take_has_verified(&self) -> bool {
+        self.has_verified.swap(false, Ordering::Relaxed)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use authrai_sys::fair::Capacity;
+
     use super::*;
+
+    fn with_one_permit() -> Admission {
+        Admission { requests: Limiter::new(Capacity::new(1, 1)), ..Admission::default() }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn rejections_are_delayed_and_permits_are_immediate() {
-        let (admission, org) = (Admission::default(), OrgId::from_ulid(1));
-        admission.resize(1);
+        let admission = with_one_permit();
+        let org = OrgId::from_ulid(1);
         let began = tokio::time::Instant::now();
         let _permit = admission.enter(org).await.expect("the only permit");
         assert_eq!(began.elapsed(), Duration::ZERO);
@@ -151,8 +142,8 @@ mod tests {
     async fn clients_that_retry_immediately_get_a_bounded_rate_of_rejections() {
         const SECONDS: u64 = 60;
         for clients in [500, 2_000] {
-            let (admission, org) = (Admission::default(), OrgId::from_ulid(1));
-            admission.resize(1);
+            let admission = with_one_permit();
+            let org = OrgId::from_ulid(1);
             let _permit = admission.enter(org).await.expect("the only permit");
             let until = tokio::time::Instant::now() + Duration::from_secs(SECONDS);
             let client = |admission: Admission| async move {

@@ -135,8 +135,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     // them.
     let ids: Vec<_> = batch.iter().map(|_| ApprovalId::from_ulid(mint::ulid())).collect();
     let entropy = Zeroizing::new(mint::entropy(batch.len()));
-    // Don't yield in this loop: each yield would put the batch behind every ready task. The
-    // adaptive limit bounds the batch size.
+    // Don't yield in this loop: each yield would put the batch behind every ready task.
     for ((waiting, id), entropy) in batch.into_iter().zip(ids).zip(entropy.iter()) {
         let PendingRequest { permit, context, evaluated, reply, .. } = waiting;
         match builder.command(evaluated, id, entropy) {

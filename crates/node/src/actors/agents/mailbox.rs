@@ -3,7 +3,10 @@
 //!
 //! It never signs or waits for a commit, so each message takes only a few microseconds.
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use authrai_core::id::OrgId;
 use authrai_sys::fair::RoundRobin;
@@ -14,12 +17,11 @@ use tracing::{Instrument, Span};
 use super::{
     admission::Admission,
     batch::{self, PendingRequest},
-    load::{Load, worker_threads},
+    cpu_share::Load,
 };
 use crate::{
     actors::{
         CommandError, Keys, NodeContext,
-        agents::adaptive_limit::AdaptiveLimit,
         proposals::{Admitted, UntypedResult},
     },
     limits,
@@ -62,13 +64,21 @@ pub(in crate::actors) struct AgentsState {
     admission: Admission,
     /// Needs no bound of its own, because each request holds a permit.
     queue: RoundRobin<OrgId, Box<PendingRequest>>,
-    pace: AdaptiveLimit,
+    /// When the queue grew beyond one batch, unless it has been empty since.
+    backlog_since: Option<Instant>,
     /// The number of in-flight batches, and of requests in them.
     batches: usize,
     in_flight: usize,
     last_batch_at: Instant,
-    /// When the current measurement started, and how many requests have completed since.
-    measurement: Option<(Instant, usize)>,
+    /// `None` while requests do not have to wait.
+    interval: Option<Interval>,
+}
+
+/// The requests of the interval that is being measured.
+struct Interval {
+    started: usize,
+    /// `None` if the node serves no verifications.
+    allowed: Option<usize>,
 }
 
 impl Actor for AgentsActor {
@@ -86,11 +96,11 @@ impl Actor for AgentsActor {
             keys,
             admission,
             queue: RoundRobin::default(),
-            pace: AdaptiveLimit::new(worker_threads()),
+            backlog_since: None,
             batches: 0,
             in_flight: 0,
             last_batch_at: Instant::now(),
-            measurement: None,
+            interval: None,
         })
     }
 
@@ -110,7 +120,7 @@ impl Actor for AgentsActor {
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),
             AgentsMessage::BatchEnded(requests) => state.end_batch(requests),
             AgentsMessage::Measured(load) => {
-                state.adapt(load);
+                state.end_interval(&myself, load);
                 state.shed();
             }
         }
@@ -119,17 +129,30 @@ impl Actor for AgentsActor {
         {
             state.start_batch(myself.clone(), most);
         }
-        if !state.queue.is_empty() && state.measurement.is_none() {
-            state.measurement = Some((Instant::now(), 0));
-            tokio::spawn(measure(myself));
+
+        if state.queue.is_empty() {
+            state.backlog_since = None;
+        } else if state.interval.is_none() {
+            state.start_interval(&myself, None);
         }
         Ok(())
     }
 }
 
 impl AgentsState {
+    /// Returns the maximum size of the next batch, or 0 if it must wait.
     fn batch_size(&self) -> usize {
-        self.pace.batch_size(self.batches, self.in_flight, self.last_batch_at.elapsed())
+        let gap_max = Duration::from_millis(limits::TOKEN_BATCH_GAP_MAX_MS);
+        if self.batches >= limits::TOKEN_BATCHES_IN_FLIGHT && self.last_batch_at.elapsed() < gap_max
+        {
+            return 0;
+        }
+
+        let mut room = limits::TOKENS_IN_FLIGHT_MAX - self.in_flight;
+        if let Some(Interval { started, allowed: Some(allowed) }) = self.interval {
+            room = room.min(allowed - started);
+        }
+        room.min(limits::TOKEN_BATCH_MAX_REQUESTS)
     }
 
     fn start_batch(&mut self, actor: ActorRef<AgentsMessage>, most: usize) {
@@ -140,6 +163,9 @@ impl AgentsState {
         {
             bytes += waiting.bytes();
             requests.push(*waiting);
+        }
+        if let Some(interval) = &mut self.interval {
+            interval.started += requests.len();
         }
         self.batches += 1;
         self.in_flight += requests.len();
@@ -155,23 +181,36 @@ impl AgentsState {
     fn end_batch(&mut self, requests: usize) {
         self.batches -= 1;
         self.in_flight -= requests;
-        if let Some((_, completed)) = &mut self.measurement {
-            *completed += requests;
+    }
+
+    fn start_interval(&mut self, actor: &ActorRef<AgentsMessage>, allowed: Option<usize>) {
+        self.interval = Some(Interval { started: 0, allowed });
+        tokio::spawn(measure(actor.clone()));
+    }
+
+    fn end_interval(&mut self, actor: &ActorRef<AgentsMessage>, load: Load) {
+        let started = self.interval.take().map_or(0, |interval| interval.started);
+        let is_in_demand = started > 0 || !self.queue.is_empty();
+        if self.admission.take_has_verified() && is_in_demand {
+            self.start_interval(actor, Some(load.allowance(started)));
         }
     }
 
-    fn adapt(&mut self, load: Load) {
-        let Some((since, completed)) = self.measurement.take() else { return };
-        let rate = completed as f64 / since.elapsed().as_secs_f64();
-        let delays_verifications = load.delays(self.admission.take_verifications());
-        // A short queue does not imply saturation: it also forms on a node with spare capacity.
-        let is_saturated = self.queue.len() >= limits::TOKEN_BATCH_MAX_REQUESTS;
-        self.pace = self.pace.next(delays_verifications, is_saturated.then_some(rate));
-        self.admission.resize(self.pace.requests());
-    }
-
+    /// Rejects requests that have waited too long. As in CoDel (Nichols and Jacobson, 2012), a burst
+    /// may wait, but a backlog that never drains only adds latency.
     fn shed(&mut self) {
-        let (now, wait_max) = (Instant::now(), self.admission.wait_max());
+        let now = Instant::now();
+        if self.queue.len() > limits::TOKEN_BATCH_MAX_REQUESTS {
+            self.backlog_since.get_or_insert(now);
+        }
+
+        let burst_max = Duration::from_millis(limits::TOKEN_BURST_MAX_MS);
+        let is_overloaded = self.backlog_since.is_some_and(|since| now - since > burst_max);
+        let wait_max = if is_overloaded {
+            Duration::from_millis(limits::TOKEN_WAIT_MAX_MS)
+        } else {
+            burst_max
+        };
         for late in self.queue.remove_late(|waiting| now.duration_since(waiting.since) > wait_max) {
             // Fails if the client has disconnected.
             let _ = late.reply.send(Err(CommandError::Overloaded));

@@ -7,7 +7,8 @@
 //!    policies actor.
 //! 2. The actor puts it in a single round-robin queue, and sheds it if it waits too long
 //!    (`mailbox`).
-//! 3. The actor drains the queue into a batch. A lone request is dispatched immediately.
+//! 3. The actor drains the queue into a batch. A lone request is dispatched immediately, but a
+//!    flood leaves room for verifications (`cpu_share`).
 //! 4. A task signs the tokens, proposes the batch as one log entry, and replies to each handler
 //!    (`batch`). The core makes the final decision, so a token leaves the node only after it is
 //!    committed.
@@ -17,12 +18,11 @@
 //!
 //! Agent mutations bypass the queue (`changes`).
 
-mod adaptive_limit;
 mod admission;
 mod batch;
 mod call_batch;
 mod changes;
-mod load;
+mod cpu_share;
 mod mailbox;
 mod outcome;
 
