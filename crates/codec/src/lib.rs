@@ -7,6 +7,9 @@
 //! `tag =`, `skip_serializing_if` or `serde_json::Value`.
 
 mod enums;
+mod sha256;
+
+pub use sha256::Sha256;
 
 use bincode::enc::write::SizeWriter;
 use serde::{Serialize, de::DeserializeOwned};

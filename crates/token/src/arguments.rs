@@ -6,8 +6,8 @@
 
 use std::{borrow::Cow, collections::BTreeSet, fmt};
 
+use authrai_codec::Sha256;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use sha2::{Digest, Sha256};
 use unicase::UniCase;
 
 use crate::{json::JSON_INTEGER_MAX, verbatim::Verbatim};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use serde_json::json;
-use sha2::{Digest, Sha256};
 
 pub use crate::arguments::{ARGUMENTS_DEPTH_MAX, CallError, folded, folds_to, shown_name};
 use crate::{
@@ -69,7 +69,7 @@ impl ToolCall {
             .chain_update(format!("[\"{tool}\",{},", json!(call_id)))
             .chain_update(arguments.into_canonical())
             .chain_update("]");
-        Ok(Self { tool, call_id, arguments: json, visible, digest: digest.finalize().into() })
+        Ok(Self { tool, call_id, arguments: json, visible, digest: digest.finalize() })
     }
 
     /// Reads a call from the JSON of `authorization_details` (RFC 9396), which must hold exactly
@@ -148,7 +148,7 @@ mod tests {
         ] {
             let digest = Sha256::digest(format!(r#"["refund",null,{canonical}]"#));
             for one in spellings.map(|it| call(it).expect("valid")) {
-                assert_eq!(one.digest, *digest, "{canonical}");
+                assert_eq!(one.digest, digest, "{canonical}");
             }
         }
     }

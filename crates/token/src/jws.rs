@@ -4,11 +4,11 @@
 //! The caller checks the claims, chooses the key, and then verifies the signature with
 //! [`Jws::is_signed_by`].
 
+use authrai_codec::Sha256;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, VerifyingKey};
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::{Map, Value};
-use sha2::{Digest, Sha256};
 
 use super::key::{Algorithm, Point, PublicKey, RSA_BYTES, RsaKey};
 use crate::json::{self, JSON_INTEGER_MAX};
@@ -141,7 +141,7 @@ impl<'a> Jws<'a> {
     /// The signature is excluded because ECDSA signatures are malleable. Hashing gives a fixed
     /// size, however long a `jti` the issuer chooses.
     pub fn nonce(&self) -> [u8; 32] {
-        Sha256::digest(self.text("jti").unwrap_or(self.signed)).into()
+        Sha256::digest(self.text("jti").unwrap_or(self.signed))
     }
 
     /// Returns the `alg` algorithm, if supported. `Ed25519` is an alias for `EdDSA` (RFC 9864).

@@ -2,11 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use authrai_codec::Sha256;
 use authrai_codec::{stored_enum, stored_tags};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 stored_tags! {
     /// A signature algorithm (RFC 7518, section 3.1; RFC 8037).

@@ -33,7 +33,7 @@ pub use opaque::OpaqueToken;
 pub use parse::{ParsedToken, parse, peek_id, read_claims};
 pub use sign::{Signer, signed_len};
 
-use ring::digest::{SHA256, digest};
+use authrai_codec::Sha256;
 
 /// Maximum token length, including the prefix.
 pub const TOKEN_MAX_BYTES: usize = 8 * 1024;
@@ -69,10 +69,7 @@ impl Prefix {
 
 /// Returns the SHA-256 of the whole token, including the prefix, as stored in its record.
 pub fn hash(token: &str) -> [u8; 32] {
-    // On CPUs without SHA instructions, `sha2` would take a fifth of the verification time.
-    let mut hash = [0; 32];
-    hash.copy_from_slice(digest(&SHA256, token.as_bytes()).as_ref());
-    hash
+    Sha256::digest(token)
 }
 
 #[cfg(test)]

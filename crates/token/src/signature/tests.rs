@@ -1,9 +1,9 @@
 //! Tests for valid and invalid request signatures.
 
+use authrai_codec::Sha256;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ed25519_dalek::{Signer as _, SigningKey};
 use proptest::prelude::*;
-use sha2::{Digest as _, Sha256};
 
 use super::*;
 

@@ -2,10 +2,10 @@
 
 use std::{fmt, str::FromStr};
 
+use authrai_codec::Sha256;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use sha2::{Digest, Sha256};
 
 use super::{Error, Error::Malformed, NOTE_MAX_BYTES, NOTE_MAX_SIGNATURES};
 use crate::strong_ed25519;
