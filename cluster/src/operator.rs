@@ -74,7 +74,12 @@ impl<M: Machine> Handle<M> {
     }
 
     async fn admit(&self, admit: AdmitRequest, deadline: Duration) -> Result<(), MemberError> {
-        self.run_on_leader(Rpc::Admit, &admit, || self.core.admit(&admit), deadline, || false).await
+        let here = || {
+            let core = self.core.clone();
+            let admit = admit.clone();
+            async move { core.admit(&admit).await }
+        };
+        self.run_on_leader(Rpc::Admit, &admit, here, deadline, || false).await
     }
 
     /// Returns whether this node's configuration lists `node` with its certificate.
@@ -112,13 +117,16 @@ impl<M: Machine> Handle<M> {
     }
 
     async fn change(&self, change: Change, deadline: Duration) -> Result<(), MemberError> {
-        let here = || self.core.change(change);
+        let here = || {
+            let core = self.core.clone();
+            async move { core.change(change).await }
+        };
         self.run_on_leader(Rpc::Change, &change, here, deadline, || self.has_taken_effect(change))
             .await
     }
 
     /// Sends `request` to the leader, or calls `here` if no other node is the leader.
-    async fn run_on_leader<F: Future<Output = ChangeResponse>>(
+    async fn run_on_leader<F: Future<Output = ChangeResponse> + Send + 'static>(
         &self,
         rpc: Rpc,
         request: &impl Message,
@@ -135,7 +143,7 @@ impl<M: Machine> Handle<M> {
             })?;
             let response = match core.leader_elsewhere() {
                 Some(leader) => core.ask(&leader, rpc, request, until).await.ok(),
-                None => Some(here().await),
+                None => Some(core.environment.tasks.run(Box::pin(here())).await),
             };
             match response {
                 Some(ChangeResponse::Done) => return Ok(()),

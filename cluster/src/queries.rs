@@ -14,7 +14,7 @@ use crate::base::limits::RETRY_PAUSE_MAX;
 use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::node::attempt::wait_ms;
-use crate::node::core::QueryHandler;
+use crate::node::core::{Application, QueryHandler};
 use crate::peer::link::Target;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::queries::{Query, QueryResponse};
@@ -31,9 +31,11 @@ pub enum PeerQueryError {
 }
 
 impl<M: Machine> Handle<M> {
-    /// Handles other nodes' queries with `query_handler` until the node shuts down.
-    pub fn set_query_handler(&self, query_handler: Arc<dyn QueryHandler>) {
-        self.core.set_query_handler(Some(query_handler));
+    /// Handles other nodes' queries with `handler` until the node shuts down. It runs on the
+    /// caller's runtime, because queries are work for clients.
+    pub fn set_query_handler(&self, handler: Arc<dyn QueryHandler>) {
+        let runtime = tokio::runtime::Handle::current();
+        self.core.set_application(Some(Application { handler, runtime }));
     }
 
     /// Sends `query` to all other voters concurrently. Returns each voter's response, or `None`

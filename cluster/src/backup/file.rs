@@ -17,7 +17,7 @@
 
 use std::io::{self, Read, Write};
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 use zstd::bulk::Compressor;
 
 use super::{BackupError, BackupHeader, Size};
@@ -69,7 +69,7 @@ impl<W: Write> Writer<W> {
     pub(super) fn new(mut out: W, origin: &BackupHeader) -> io::Result<Writer<W>> {
         let prefix = [MAGIC.as_slice(), &[FORMAT]].concat();
         out.write_all(&prefix)?;
-        let hash = Sha256::new_with_prefix(&prefix);
+        let hash = Sha256::new().chain_update(&prefix);
         let state = Vec::with_capacity(BACKUP_FRAME_BYTES);
         let zstd = Compressor::new(BACKUP_ZSTD_LEVEL)?;
         let mut writer = Writer { out, frames: 0, hash, state, zstd };
@@ -107,7 +107,7 @@ impl<W: Write> Writer<W> {
     }
 
     pub(super) fn finish(mut self) -> io::Result<W> {
-        let hash: [u8; 32] = self.hash.clone().finalize().into();
+        let hash: [u8; 32] = self.hash.clone().finalize();
         let end = [self.frames.to_le_bytes().as_slice(), &hash].concat();
         self.frame(kind::END, &end)?;
         self.out.flush()?;
@@ -157,7 +157,7 @@ impl<R: Read> Reader<R> {
         if found != FORMAT {
             return Err(BackupError::Version { found, supported: FORMAT });
         }
-        let hash = Sha256::new_with_prefix(start);
+        let hash = Sha256::new().chain_update(start);
         let offset = start.len() as u64;
         Ok(Reader { from, frames: 0, began: offset, offset, expanded: offset, hash })
     }
@@ -223,7 +223,7 @@ impl<R: Read> Reader<R> {
     }
 
     fn end(&mut self, data: &[u8]) -> Result<Frame, BackupError> {
-        let hash: [u8; 32] = self.hash.clone().finalize().into();
+        let hash: [u8; 32] = self.hash.clone().finalize();
         let end = [(self.frames - 1).to_le_bytes().as_slice(), &hash].concat();
         if data != end {
             return Err(self.damaged("it does not match the frames before it"));

@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 /// An entry to skip, written as `INDEX:SHA256`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +20,7 @@ pub struct SkipEntry {
 impl SkipEntry {
     /// Identifies the entry at `index` with the encoded `command`.
     pub(crate) fn of(index: u64, command: &[u8]) -> SkipEntry {
-        SkipEntry { index, sha256: Sha256::digest(command).into() }
+        SkipEntry { index, sha256: Sha256::digest(command) }
     }
 
     /// Returns the hash in lowercase hex.

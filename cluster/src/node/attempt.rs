@@ -17,8 +17,9 @@ use super::core::Core;
 use crate::base::attached::Attached;
 use crate::base::clock::ClockError;
 use crate::base::environment::network::CallError;
+use crate::base::environment::runtime::blocking;
 use crate::base::error::{Fatal, ProposeError, Unavailable};
-use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX};
+use crate::base::limits::{COMMAND_MAX_BYTES, DECODED_INLINE_MAX_BYTES, FORWARD_WAIT_MAX};
 use crate::base::machine::{Machine, Unproposable};
 use crate::base::metrics;
 use crate::base::types::{Command, Proposed};
@@ -229,7 +230,13 @@ pub(crate) fn check_length(bytes: &[u8]) -> Result<(), ProposeError> {
 /// forever. Returns the decoded command, like [`Machine::check_command`].
 pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Command>, ProposeError> {
     check_length(bytes)?;
-    M::check_command(bytes).map_err(|why| match why {
+
+    let checked = if bytes.len() > DECODED_INLINE_MAX_BYTES {
+        blocking(|| M::check_command(bytes))
+    } else {
+        M::check_command(bytes)
+    };
+    checked.map_err(|why| match why {
         Unproposable::TooLarge { limit } => ProposeError::DecodedTooLarge { limit },
         Unproposable::Unreadable(detail) => ProposeError::Unreadable { detail },
     })

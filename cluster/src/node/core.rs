@@ -52,6 +52,13 @@ pub trait QueryHandler: Send + Sync + 'static {
     fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture;
 }
 
+/// The application's [`QueryHandler`], and the runtime that it runs on.
+#[derive(Clone)]
+pub(crate) struct Application {
+    pub handler: Arc<dyn QueryHandler>,
+    pub runtime: tokio::runtime::Handle,
+}
+
 /// The shared state of a running node.
 pub(crate) struct Core<M: Machine> {
     pub environment: Environment,
@@ -88,7 +95,7 @@ pub(crate) struct Core<M: Machine> {
     /// `None` for a node without peers.
     pub links: Option<Links>,
     /// Handles queries from other nodes.
-    pub query_handler: Mutex<Option<Arc<dyn QueryHandler>>>,
+    pub application: Mutex<Option<Application>>,
     pub listed: ListedNodes,
     /// The roster that this directory is durably pledged to.
     pub pledge: OnceLock<Roster>,

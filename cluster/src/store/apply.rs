@@ -26,6 +26,7 @@ use super::snapshot::tail::Size;
 use super::snapshot::{Builder, Snapshots, file_error};
 use crate::base::cluster_state::ClusterState;
 use crate::base::environment::files::File;
+use crate::base::environment::runtime::blocking;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::{Fatal, JournalError, panic_message};
 use crate::base::fatal::FatalCell;
@@ -293,14 +294,16 @@ impl<M: Machine> Apply<M> {
             responses.extend(responder.map(|responder| (responder, outcome)));
         }
         self.journal.append(self.index(), records)?;
-        if let Some(index) = last_command {
-            self.skips.save(&self.store, index)?;
-        }
+        self.skips.save(&self.store)?;
         self.progress.recent.extend(digests);
         self.publish();
         self.progress.tail.add(size, || self.snapshots.newest_bytes());
         for (responder, outcome) in responses {
             responder.send(outcome);
+        }
+        // This is not durable before the next sync, so the replies need not wait for it.
+        if let Some(index) = last_command {
+            self.skips.save_applied(&self.store, index)?;
         }
         Ok(())
     }
@@ -382,13 +385,16 @@ impl<M: Machine> Apply<M> {
         let journal = self.journal.clone();
         self.tasks.run_blocking(move || journal.seal()).await?;
         self.writer.execute(Job::Barrier).await?;
-        // Restore the snapshot before it replaces the previous one and the log.
-        let file =
-            self.snapshots.files.open(&temp).map_err(|e| file_error(&temp, "opening", &e))?;
-        self.restore(meta, &temp, file)?;
+        blocking(|| self.adopt(meta, &temp))
+    }
+
+    /// Restores a received snapshot, which only then replaces the previous one and the log.
+    fn adopt(&mut self, meta: &SnapshotMeta, temp: &Path) -> Result<(), Fatal> {
+        let file = self.snapshots.files.open(temp).map_err(|e| file_error(temp, "opening", &e))?;
+        self.restore(meta, temp, file)?;
         self.check_journal()?;
         self.check_starts()?;
-        self.snapshots.finalize(&temp, meta)?;
+        self.snapshots.finalize(temp, meta)?;
         self.journal.needs.reduce_to(self.retained());
         self.snapshots.installed();
         Ok(())
@@ -411,7 +417,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         while let Some(batch) = batches.next().await {
             let batch = batch.into_iter().collect::<Result<Vec<_>, _>>()?;
             // A panic would silently kill the engine's task.
-            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_all(batch)));
+            let applied = blocking(|| catch_unwind(AssertUnwindSafe(|| self.apply_all(batch))));
             let applied = applied.unwrap_or_else(|panic| {
                 let detail = format!("panicked while applying entries: {}", panic_message(&*panic));
                 Err(Fatal::Consensus { detail })
@@ -435,7 +441,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         let state = self.cluster.state();
         let last_membership = state.membership.clone();
         Builder {
-            frozen: Arc::new(self.machine.freeze()),
+            frozen: Some(self.machine.freeze()),
             meta: SnapshotMeta { last_log_id: self.last_applied, last_membership },
             state,
             digest: self.positions.digest,

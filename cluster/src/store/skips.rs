@@ -94,15 +94,19 @@ impl Skips {
         self.unsaved |= self.recorded.insert(entry.index, entry.sha256).is_none();
     }
 
-    /// Writes the recorded entries, and `applied` as the last applied or skipped command. They
-    /// become durable on the store's next sync; if the node crashes first, the next run needs the
-    /// same request again.
-    pub(crate) fn save(&mut self, store: &Store, applied: u64) -> Result<(), Fatal> {
+    /// Writes the recorded entries, if they have changed.
+    pub(crate) fn save(&mut self, store: &Store) -> Result<(), Fatal> {
         if std::mem::take(&mut self.unsaved) {
             store.put_meta(keys::SKIPS, &self.recorded, WRITING)?;
             let bytes = stored::encode(&self.recorded).map_err(damaged)?;
             self.data_dir.replace(FILE, &bytes).map_err(|error| Fatal::disk(WRITING, &error))?;
         }
+        Ok(())
+    }
+
+    /// Writes the index of the last applied or skipped command. It becomes durable on the store's
+    /// next sync.
+    pub(crate) fn save_applied(&mut self, store: &Store, applied: u64) -> Result<(), Fatal> {
         if applied > self.applied {
             store.put_meta(keys::APPLIED, &applied, WRITING)?;
             self.applied = applied;

@@ -12,6 +12,7 @@ mod damaged;
 mod diverged;
 mod failover;
 mod harness;
+mod isolation;
 mod learners;
 mod links;
 mod members;

@@ -6,6 +6,7 @@ mod descriptors;
 pub(crate) mod files;
 pub(crate) mod network;
 pub(crate) mod rows;
+pub(crate) mod runtime;
 pub(crate) mod sled_files;
 pub(crate) mod system_files;
 pub(crate) mod tasks;
@@ -16,6 +17,7 @@ use self::files::Files;
 use self::network::Network;
 use self::tasks::Tasks;
 use super::clock::Clock;
+use super::error::Fatal;
 
 /// A node's external dependencies.
 #[derive(Clone)]
@@ -28,12 +30,12 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    pub(crate) fn system() -> Environment {
-        Environment {
+    pub(crate) fn system() -> Result<Environment, Fatal> {
+        Ok(Environment {
             clock: Clock::default(),
-            tasks: Tasks::default(),
+            tasks: Tasks::dedicated()?,
             files: system_files::system(),
             network: None,
-        }
+        })
     }
 }

@@ -2,6 +2,7 @@
 //! simulation's.
 
 use std::future::Future;
+use std::panic::resume_unwind;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
@@ -12,7 +13,11 @@ use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::oneshot;
+use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument;
 
+use super::network::Pending;
+use super::runtime::{self, Runtime};
 use crate::base::error::Fatal;
 
 pub(crate) type Boxed = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -31,14 +36,31 @@ tokio::task_local! {
     static CURRENT: Tasks;
 }
 
-/// Spawns tasks. Clones share the scheduler; the default is tokio.
+/// Spawns tasks. Clones share the scheduler.
 #[derive(Clone, Default)]
-pub(crate) struct Tasks(Option<Arc<dyn Scheduler>>);
+pub(crate) enum Tasks {
+    /// On the caller's runtime.
+    #[default]
+    Current,
+    /// On the node's own runtime.
+    Dedicated(Arc<Runtime>),
+    Custom(Arc<dyn Scheduler>),
+}
 
 impl Tasks {
+    /// Starts a runtime, which runs until the last clone is dropped.
+    pub(crate) fn dedicated() -> Result<Tasks, Fatal> {
+        match Runtime::new() {
+            Ok(runtime) => Ok(Tasks::Dedicated(Arc::new(runtime))),
+            Err(error) => {
+                Err(Fatal::Consensus { detail: format!("cannot start its runtime: {error}") })
+            }
+        }
+    }
+
     #[cfg_attr(not(test), expect(dead_code, reason = "production runs on tokio"))]
     pub(crate) fn on(scheduler: Arc<dyn Scheduler>) -> Tasks {
-        Tasks(Some(scheduler))
+        Tasks::Custom(scheduler)
     }
 
     pub(crate) fn spawn<F>(&self, future: F) -> Task<F::Output>
@@ -46,10 +68,26 @@ impl Tasks {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        match &self.0 {
-            None => Task::Tokio(tokio::spawn(future)),
-            Some(scheduler) => self.scheduled(future, |task| scheduler.spawn(task)),
+        match self {
+            Tasks::Current => Task::Tokio(tokio::spawn(future)),
+            Tasks::Dedicated(runtime) => Task::Tokio(runtime.handle.spawn(future)),
+            Tasks::Custom(scheduler) => self.scheduled(future, |task| scheduler.spawn(task)),
         }
+    }
+
+    /// Runs `future` on the node's runtime, whichever runtime awaits it. Dropping the call cancels it.
+    ///
+    /// Use this for work that opens a socket or takes an async lock. On an overloaded runtime, such
+    /// work would stall everything that shares them.
+    pub(crate) async fn run<T: Send + 'static>(&self, future: Pending<'static, T>) -> T {
+        let runtime = match self {
+            Tasks::Dedicated(runtime) if !runtime::is_current() => runtime,
+            Tasks::Dedicated(_) | Tasks::Current | Tasks::Custom(_) => return future.await,
+        };
+
+        let task = AbortOnDropHandle::new(runtime.handle.spawn(future.in_current_span()));
+        // `self` keeps the runtime alive, so the task can only fail by panicking.
+        task.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))
     }
 
     /// Runs `work`, which may block.
@@ -57,9 +95,10 @@ impl Tasks {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Task<T> {
-        match &self.0 {
-            None => Task::Tokio(tokio::task::spawn_blocking(work)),
-            Some(_) => self.spawn(async move { work() }),
+        match self {
+            Tasks::Current => Task::Tokio(tokio::task::spawn_blocking(work)),
+            Tasks::Dedicated(runtime) => Task::Tokio(runtime.handle.spawn_blocking(work)),
+            Tasks::Custom(_) => self.spawn(async move { work() }),
         }
     }
 
@@ -74,9 +113,11 @@ impl Tasks {
 
     /// Runs `work` on a dedicated thread, where it may block.
     pub(crate) fn worker(&self, work: impl Future<Output = ()> + Send + 'static) -> Worker {
-        match &self.0 {
-            None => Worker::Thread(thread::spawn(move || block_on(work))),
-            Some(scheduler) => {
+        match self {
+            Tasks::Current | Tasks::Dedicated(_) => {
+                Worker::Thread(thread::spawn(move || block_on(work)))
+            }
+            Tasks::Custom(scheduler) => {
                 Worker::Task(self.scheduled(work, |task| scheduler.spawn_worker(task)))
             }
         }
@@ -85,16 +126,16 @@ impl Tasks {
     /// Runs a read-only check on a dedicated thread, where it may block. With a custom scheduler,
     /// the check is skipped.
     pub(crate) fn background_check(&self, check: impl FnOnce() + Send + 'static) -> Worker {
-        match &self.0 {
-            None => Worker::Thread(thread::spawn(check)),
-            Some(_) => Worker::Omitted,
+        match self {
+            Tasks::Current | Tasks::Dedicated(_) => Worker::Thread(thread::spawn(check)),
+            Tasks::Custom(_) => Worker::Omitted,
         }
     }
 
     pub(crate) fn fill_random(&self, bytes: &mut [u8]) -> Result<(), getrandom::Error> {
-        match &self.0 {
-            None => getrandom::fill(bytes),
-            Some(scheduler) => {
+        match self {
+            Tasks::Current | Tasks::Dedicated(_) => getrandom::fill(bytes),
+            Tasks::Custom(scheduler) => {
                 scheduler.fill_random(bytes);
                 Ok(())
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use crate::base::ids::Fingerprint;
 use crate::base::roster::SettingsDigest;
@@ -20,12 +20,12 @@ impl ListedNodes {
     pub(crate) fn new(founding: &Founding, certificates: &BTreeMap<u64, Fingerprint>) -> Self {
         let entry = |it: &ListedNode| Some((it.id, (it.clone(), *certificates.get(&it.id)?)));
         let nodes: BTreeMap<_, _> = founding.nodes.iter().filter_map(entry).collect();
-        let mut digest = Sha256::new_with_prefix(founding.secrets);
+        let mut digest = Sha256::new().chain_update(founding.secrets);
         for (node, certificate) in nodes.values().filter(|(node, _)| node.voter) {
             digest.update(certificate);
             digest.update(Sha256::digest(&node.address));
         }
-        ListedNodes { nodes, settings: digest.finalize().into() }
+        ListedNodes { nodes, settings: digest.finalize() }
     }
 
     /// Returns all listed nodes, ordered by id.

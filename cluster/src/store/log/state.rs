@@ -14,6 +14,7 @@ use super::rows::{Position, missing};
 use super::sync_mark::SyncMark;
 use super::tree::LogTree;
 use crate::base::environment::rows::Tree;
+use crate::base::environment::runtime::blocking;
 use crate::base::error::Fatal;
 use crate::base::fatal::FatalCell;
 use crate::base::limits::{DISK_WRITE_MAX, LOG_CACHE_MAX_BYTES};
@@ -201,8 +202,9 @@ impl LogShared {
             if stored.is_empty() {
                 return Ok(newest);
             }
-            let read =
-                self.store.with(|trees| read_stored(LogTree(&trees.log), &stored, max_bytes));
+            let read = blocking(|| {
+                self.store.with(|trees| read_stored(LogTree(&trees.log), &stored, max_bytes))
+            });
             let state = self.state();
             // The result is valid only if the writer removed no rows during the read.
             if state.removals == removals {

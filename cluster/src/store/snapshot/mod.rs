@@ -26,6 +26,7 @@ use super::synced::SyncedInSteps;
 use crate::base::cluster_state::ClusterState;
 use crate::base::codec::CodecError;
 use crate::base::environment::files::{File, Files};
+use crate::base::environment::runtime::blocking;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::{DamagedPart, Fatal, is_unreadable, panic_message};
 use crate::base::fatal::FatalCell;
@@ -47,6 +48,8 @@ pub(crate) struct Snapshots {
     pub(super) files: Files,
     cluster: ClusterId,
     current: Mutex<Option<Current>>,
+    /// Held while replacing the newest snapshot, so that readers of `current` never wait for a sync.
+    finalizing: Mutex<()>,
     /// Why and when the last locally written snapshot was rejected.
     refused: watch::Sender<Option<(String, Instant)>>,
     /// Why the last snapshot from a peer was rejected.
@@ -92,8 +95,15 @@ impl Snapshots {
         complete.sort();
         let newest = complete.pop();
         let (current, refused, received_refused) = Default::default();
-        let this =
-            Snapshots { dir: dir.clone(), files, cluster, current, refused, received_refused };
+        let this = Snapshots {
+            dir: dir.clone(),
+            files,
+            cluster,
+            current,
+            finalizing: Mutex::default(),
+            refused,
+            received_refused,
+        };
         if let Some(path) = newest {
             let meta = this.read_meta(&path, data_dir)?;
             let bytes = this.files.open(&path).and_then(|file| file.size()).unwrap_or(0);
@@ -319,15 +329,16 @@ impl Snapshots {
     /// newer one exists by now. All of the state's journal records must be durable.
     pub(crate) fn finalize(&self, temp: &Path, meta: &SnapshotMeta) -> Result<(), Fatal> {
         let error = |e: io::Error| Fatal::disk(format!("renaming {}", temp.display()), &e);
-        let mut current = self.current();
-        if current.as_ref().is_some_and(|c| c.meta.last_log_id > meta.last_log_id) {
+        let _finalizing = self.finalizing.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.last_log_id() > meta.last_log_id {
             return self.files.remove_file(temp).map_err(error);
         }
         let path = self.path(meta, EXTENSION);
         let bytes = self.files.open(temp).and_then(|file| file.size()).map_err(error)?;
         self.files.rename(temp, &path).map_err(error)?;
         self.files.sync_dir(&self.dir).map_err(error)?;
-        let before = current.replace(Current { meta: meta.clone(), path: path.clone(), bytes });
+        let before =
+            self.current().replace(Current { meta: meta.clone(), path: path.clone(), bytes });
         if let Some(before) = before.filter(|b| b.path != path)
             && let Err(e) = self.files.remove_file(&before.path)
         {
@@ -367,7 +378,8 @@ pub(crate) fn meta_of(header: Header) -> io::Result<SnapshotMeta> {
 
 /// Writes one snapshot while the state machine keeps running.
 pub(crate) struct Builder<M: Machine> {
-    pub frozen: Arc<M::Frozen>,
+    /// Taken by the writing thread, which also frees it.
+    pub frozen: Option<M::Frozen>,
     pub meta: SnapshotMeta,
     pub state: Arc<ClusterState>,
     pub digest: Digest,
@@ -381,9 +393,10 @@ pub(crate) struct Builder<M: Machine> {
 
 impl<M: Machine> Builder<M> {
     /// Returns whether the new snapshot replaced the previous one.
-    async fn build(&self) -> Result<bool, Fatal> {
-        let (snapshots, frozen, meta) =
-            (self.snapshots.clone(), self.frozen.clone(), self.meta.clone());
+    async fn build(&mut self) -> Result<bool, Fatal> {
+        let Some(frozen) = self.frozen.take() else { return Ok(false) };
+        let snapshots = self.snapshots.clone();
+        let meta = self.meta.clone();
         let (state, digest) = (self.state.clone(), self.digest);
         let written = self.tasks.spawn_blocking(move || {
             let checking = || snapshots.write_checked::<M>(&frozen, &meta, &state, digest);
@@ -398,7 +411,7 @@ impl<M: Machine> Builder<M> {
         let temp = match written {
             Ok(temp) => temp,
             Err(detail) => {
-                self.snapshots.refuse(&self.meta, detail);
+                blocking(|| self.snapshots.refuse(&self.meta, detail));
                 return Ok(false);
             }
         };
@@ -421,7 +434,8 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
     type SnapshotData = File;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        let built = self.fatal.check(self.build().await)?;
+        let built = self.build().await;
+        let built = self.fatal.check(built)?;
         let read = self.fatal.check(self.snapshots.read())?;
         let (meta, file) = match read {
             Some((_, _, file)) if built => (self.meta.clone(), file),

@@ -113,7 +113,7 @@ pub async fn child() {
             (peers::join(&dir, first.handle()).await, vec![first])
         }
         Scenario::Rebuild => {
-            let others = peers::start_with_damaged_node(&dir).await;
+            let others = Box::pin(peers::start_with_damaged_node(&dir)).await;
             (peers::start_rebuilt(&dir).await, others.into())
         }
         _ => (alone(scenario, &dir).await, Vec::new()),
