@@ -42,7 +42,7 @@ type Decoder = fn(&[u8]) -> bool;
 
 /// A decoder for every peer message. Only append to this list: the stored seeds refer to decoders
 /// by index.
-const MESSAGES: [Decoder; 30] = [
+const MESSAGES: [Decoder; 32] = [
     message::<raft::Append>,
     message::<raft::AppendResponse>,
     message::<raft::RequestVote>,
@@ -73,6 +73,8 @@ const MESSAGES: [Decoder; 30] = [
     message::<members::AdmitRequest>,
     message::<founding::FoundingRequest>,
     message::<founding::FoundingReport>,
+    message::<members::VotersRequest>,
+    message::<members::VotersResponse>,
 ];
 
 /// Decoders for stored values: log entries, log rows, journal chunks, votes, marks and snapshot

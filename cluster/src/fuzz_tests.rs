@@ -57,6 +57,7 @@ fn messages_of(rpc: Rpc) -> &'static [&'static str] {
         Rpc::Admit => &["AskAdmit", "ChangeAnswer"],
         Rpc::Waiting => &["AskWaiting", "WaitingAnswer"],
         Rpc::Founding => &["FoundingRequest", "FoundingReport"],
+        Rpc::Voters => &["VotersRequest", "VotersResponse"],
     }
 }
 

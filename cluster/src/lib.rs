@@ -7,6 +7,9 @@
 //! [`Journal`] stores the history that the machine writes. Nodes communicate over mutual TLS
 //! ([`PeerConfig`]), and every voter accepts proposals.
 //!
+//! A node runs on its own runtime and threads, so an overloaded application costs it neither its
+//! lease nor its leadership.
+//!
 //! openraft orders the commands. sled stores the log and the vote; snapshots and journal segments
 //! are plain files. Neither crate's types are exposed, and commands are never interpreted here.
 //!
@@ -77,7 +80,7 @@ pub use node::membership::joining::JoinTarget;
 pub use node::run::Node;
 pub use operator::MemberError;
 pub use peer::config::{Founding, ListedNode, PeerConfig};
-pub use peer::tls::{certificate_name, parse_hex as parse_cluster_id};
+pub use peer::tls::{certificate_names, is_voter_certificate, parse_hex as parse_cluster_id};
 pub use peer::wire::members::{
     Admission, Rejection as MemberRejection, Role, StatusResponse, WaitingNode,
 };
@@ -85,3 +88,4 @@ pub use proposing::Committed;
 pub use status::{MemberStatus, Status};
 pub use store::damage::{Damage, Remedy};
 pub use store::journal::reader::{Direction, Journal};
+pub use store::journal::record::RecordRange;

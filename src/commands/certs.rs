@@ -4,6 +4,7 @@
 //! Intended for evaluation and for operators without a CA. All files go in one directory. A later
 //! run adds missing nodes under the same CA and cluster.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +12,7 @@ use authrai_cli::{
     Exit, Failure,
     output::{draft, print, replace, unwritable},
 };
-use authrai_cluster::{ClusterId, certificate_name, parse_cluster_id};
+use authrai_cluster::{ClusterId, certificate_names, is_voter_certificate, parse_cluster_id};
 use authrai_node::config::Config;
 use authrai_sys::secrets::{KeyFile, KeyHash, KeyKind, Secret};
 use clap::Args;
@@ -36,6 +37,9 @@ pub struct Certs {
     /// Create certificates for nodes 1 to N
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=NODES_MAX))]
     nodes: u64,
+    /// Create learners' certificates for these nodes, even above N; all others get voters'
+    #[arg(long, value_name = "ID,...", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=NODES_MAX))]
+    learner_ids: Vec<u64>,
     /// ID of an existing cluster, as 32 hex digits [default: a new ID]
     #[arg(long, value_name = "HEX")]
     cluster_id: Option<String>,
@@ -44,7 +48,8 @@ pub struct Certs {
 /// Runs `authrai cluster certs`.
 ///
 /// # Errors
-/// If a file cannot be written, or the directory belongs to another cluster.
+/// If a file cannot be written, the directory belongs to another cluster, or a learner already has
+/// a voter's certificate.
 pub fn run(certs: &Certs) -> Result<(), Failure> {
     let dir = &certs.out;
     fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
@@ -62,22 +67,42 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
     }
     let issuer = Issuer::from_params(&params, &key);
     let mut made = Vec::new();
-    for node in 1..=certs.nodes {
+    let nodes: BTreeSet<u64> = (1..=certs.nodes).chain(certs.learner_ids.iter().copied()).collect();
+    for node in nodes {
+        let voter = !certs.learner_ids.contains(&node);
         let certificate = dir.join(format!("node-{node}.pem"));
         if certificate.exists() {
+            if !voter {
+                check_is_learner(&certificate)?;
+            }
             continue;
         }
         let own = KeyPair::generate().map_err(|error| failed(&error))?;
-        let named = CertificateParams::new(vec![certificate_name(&cluster, node)]);
+        let named = CertificateParams::new(certificate_names(&cluster, node, voter));
         let signed = named.and_then(|named| named.signed_by(&own, &issuer));
         let signed = signed.map_err(|error| failed(&error))?;
         let key = dir.join(format!("node-{node}.key"));
         // An interrupted run may have left this key without a certificate.
         replace(&key, 0o600, own.serialize_pem().as_bytes())?;
         write(&certificate, 0o644, signed.pem().as_bytes())?;
-        made.push(node.to_string());
+        made.push(if voter { node.to_string() } else { format!("{node} (learner)") });
     }
     print(&next_steps(dir, &cluster, &made))
+}
+
+fn check_is_learner(certificate: &Path) -> Result<(), Failure> {
+    if !is_voter_certificate(certificate)
+        .map_err(|error| Failure::new(Exit::Data, error.to_string()))?
+    {
+        return Ok(());
+    }
+
+    let message = format!(
+        "{} is a voter's certificate; give the learner another ID, or delete the file if no node \
+         has ever had its key",
+        certificate.display()
+    );
+    Err(Failure::new(Exit::Usage, message))
 }
 
 /// Creates the files for `[founding]`, and the operator key. An interrupted run starts over.

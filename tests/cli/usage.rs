@@ -176,6 +176,9 @@ async fn every_start_of_dev_prints_keys_that_work() {
     node.caller(&first).delete(&format!("/v1/api-keys/{id}")).await.expect(200);
     node.stop();
 
+    let served = run(&["serve", "--data-dir", data_dir.to_str().expect("UTF-8")], &[]);
+    assert!(error_message(&served, CONFIG).contains("belongs to a development node"));
+
     // A deleted key is replaced, never restored.
     let mut node = Node::dev(&data_dir, &[]).ready().await;
     node.api().get("/v1/agents").await.expect(200);
@@ -304,6 +307,16 @@ async fn no_secret_is_logged_even_at_the_lowest_level() {
     let log = node.log();
     for secret in [key, operator, text(&agent, "secret_key"), token] {
         assert!(!log.contains(&secret), "logged: {}…", &secret[..12]);
+    }
+}
+
+#[test]
+fn a_voters_certificate_is_never_kept_for_a_learner() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (learners, succeeds) in [("3,101", true), ("101", true), ("2", false)] {
+        let mut command = authrai(&["cluster", "certs", "--learner-ids", learners, "--out"]);
+        let output = command.arg(folder.path()).output().expect("the binary");
+        assert_eq!(output.status.success(), succeeds, "{output:?}");
     }
 }
 

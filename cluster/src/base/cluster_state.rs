@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::ids::DirectoryId;
 use super::types::{Admitted, Member, StoredMembership};
 
 /// The state machine version of a new cluster.
@@ -43,6 +44,16 @@ impl ClusterState {
     /// Returns whether `node` is a voter, or is admitted as one.
     pub(crate) fn is_or_will_be_voter(&self, node: u64) -> bool {
         self.is_voter(node) || self.admitted.get(&node).is_some_and(|admitted| admitted.voter)
+    }
+
+    /// Returns whether `node` may ask for this role from `directory`. An id keeps the role in its
+    /// membership or admission, except that a learner may ask for a promotion.
+    pub(crate) fn allows_role(&self, node: u64, directory: DirectoryId, voter: bool) -> bool {
+        match self.member(node) {
+            Some(member) if member.directory == directory => voter || !self.is_voter(node),
+            None if !self.admitted.contains_key(&node) => true,
+            Some(_) | None => voter == self.is_or_will_be_voter(node),
+        }
     }
 
     pub(crate) fn has_single_voter(&self) -> bool {

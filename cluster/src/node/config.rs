@@ -52,7 +52,7 @@ pub struct Config {
     /// Peer timeouts.
     pub timing: Timing,
     /// Whether this node asks to become a voter once it has caught up. A learner still replicates
-    /// the log and serves requests.
+    /// the log and serves requests. Must match the role in the certificate.
     pub voter: bool,
     /// The source of timestamps.
     pub wall_clock: WallClock,

@@ -9,14 +9,14 @@ use super::config::Config;
 use super::core::Core;
 use crate::base::environment::Environment;
 use crate::base::environment::network::Network;
-use crate::base::environment::tasks::Task;
+use crate::base::environment::tasks::{Task, Tasks};
 use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::node::state::listed::ListedNodes;
 use crate::peer::link::{Links, Transport};
 use crate::peer::server::{self, Server};
-use crate::peer::tls::Credentials;
+use crate::peer::tls::{Credentials, check_role};
 
 /// The source of peer requests.
 enum Listener {
@@ -52,9 +52,13 @@ impl Endpoint {
         };
         if let Some(network) = &environment.network {
             let listener = Some(Listener::Custom(network.clone()));
-            return Ok(Endpoint { listener, address, ..Endpoint::default() });
+            let nodes = config.founding.nodes.iter();
+            let certificates = nodes.map(|node| (node.id, Fingerprint::default())).collect();
+            let listed = ListedNodes::new(&config.founding, &certificates);
+            return Ok(Endpoint { listener, address, listed, ..Endpoint::default() });
         }
         let credentials = Credentials::of_node(peers, config.node_id)?;
+        check_role(&peers.certificate, "peers.voter", config.voter)?;
         let credentials = credentials.with_listed(&config.founding.nodes)?;
         if let Some(expected) = config.cluster_id.filter(|id| *id != credentials.cluster) {
             return Err(StartError::foreign_cluster(
@@ -63,7 +67,8 @@ impl Endpoint {
                 credentials.cluster,
             ));
         }
-        let (listener, bound) = server::listen(peers.listen).await?;
+        let (listener, bound) =
+            environment.tasks.run(Box::pin(server::listen(peers.listen))).await?;
         if address.is_empty() {
             address = bound.to_string();
         }
@@ -75,12 +80,12 @@ impl Endpoint {
     }
 
     /// Creates the peer links, if the node has peers. `own` identifies this node's data directory.
-    pub(crate) fn links(&self, own: DirectoryId) -> Option<Links> {
+    pub(crate) fn links(&self, own: DirectoryId, tasks: &Tasks) -> Option<Links> {
         let transport = match self.listener.as_ref()? {
             Listener::Tls(_, credentials) => Transport::Tls(credentials.clone()),
             Listener::Custom(network) => Transport::Custom(network.clone()),
         };
-        Some(Links::new(transport, own))
+        Some(Links::new(transport, own, tasks.clone()))
     }
 
     /// Starts the peer server, if the node has peers.

@@ -12,7 +12,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::timeout_at;
 
 use super::attempt::{Attempt, PendingWrite, check_length, until};
-use super::core::{Core, QueryHandler};
+use super::core::{Application, Core};
 use super::recovery::{backfill::backfill, fetch};
 use crate::base::codec::Message;
 use crate::base::environment::files::File;
@@ -147,6 +147,9 @@ impl<M: Machine> Service for Arc<Core<M>> {
             Rpc::Join => {
                 let join: Join = decode(from, &message)?;
                 check_sender(from, join.node)?;
+                if join.voter != from.may_vote {
+                    return Err(Rejected);
+                }
                 encode(&self.handle_join(&join, from.fingerprint).await)
             }
             Rpc::Founding => {
@@ -154,6 +157,7 @@ impl<M: Machine> Service for Arc<Core<M>> {
                 self.listed.find(from.node, from.fingerprint).ok_or(Rejected)?;
                 encode(&self.founding_report())
             }
+            Rpc::Voters => encode(&self.report_voters(decode(from, &message)?)),
             Rpc::Change => encode(&self.change(decode(from, &message)?).await),
             Rpc::Admit => {
                 let admit: AdmitRequest = decode(from, &message)?;
@@ -266,9 +270,9 @@ impl<M: Machine> Core<M> {
         })
     }
 
-    /// Sets or removes the [`QueryHandler`] of this node.
-    pub(crate) fn set_query_handler(&self, query_handler: Option<Arc<dyn QueryHandler>>) {
-        *self.query_handler.lock().unwrap_or_else(PoisonError::into_inner) = query_handler;
+    /// Sets or removes the application that handles queries.
+    pub(crate) fn set_application(&self, application: Option<Application>) {
+        *self.application.lock().unwrap_or_else(PoisonError::into_inner) = application;
     }
 
     /// Handles a query from the member `from`. An error means that the outcome is unknown.
@@ -279,15 +283,15 @@ impl<M: Machine> Core<M> {
         permit: RequestPermit,
     ) -> Result<QueryResponse, Rejected> {
         let Query { wait_ms, bytes } = query;
-        let query_handler =
-            self.query_handler.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(query_handler) = query_handler.filter(|_| self.check_running().is_ok()) else {
+        let application = self.application.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let running = application.filter(|_| self.check_running().is_ok());
+        let Some(Application { handler, runtime }) = running else {
             return Ok(QueryResponse::NotAccepted);
         };
-        // Run the handler in its own task, so it completes even if the sender disconnects.
-        let answering = query_handler.answer(from, bytes);
-        let answering = self.environment.tasks.spawn(async move {
-            let answer = answering.await;
+
+        // The task completes even if the sender disconnects.
+        let answering = runtime.spawn(async move {
+            let answer = handler.answer(from, bytes).await;
             drop(permit);
             answer
         });
@@ -308,7 +312,8 @@ mod tests {
 
     #[test]
     fn messages_with_a_spoofed_sender_are_rejected() {
-        let from = Requester { node: 7, fingerprint: [0; 32], peer_role: PeerRole::Voter };
+        let from =
+            Requester { node: 7, fingerprint: [0; 32], may_vote: true, peer_role: PeerRole::Voter };
         for (node, expected) in [(7, Ok(())), (1, Err(Rejected)), (0, Err(Rejected))] {
             assert_eq!(check_sender(from, node), expected, "{node}");
             let vote = Vote::new_committed(3, node);

@@ -21,7 +21,7 @@ use super::endpoint::Endpoint;
 use super::health::readiness;
 use super::leasing::driver;
 use super::membership::joining::JoinTarget;
-use super::membership::{changes, founding, joining, rolled_back};
+use super::membership::{changes, founding, joining, returned, rolled_back, stale};
 use super::network::EngineNetwork;
 use super::open::{NewDirectory, Opened, Parts, open};
 use super::recovery::{next_start, rebuild, repair};
@@ -54,7 +54,7 @@ use crate::store::journal::scrub::Scrub;
 use crate::store::log::Log;
 
 /// A running node. Stop it with [`Node::shutdown`]; if it is merely dropped, it keeps running until
-/// the runtime exits.
+/// the process exits.
 pub struct Node<M: Machine> {
     pub(crate) core: Arc<Core<M>>,
     opened: Opened,
@@ -76,7 +76,8 @@ impl<M: Machine> Node<M> {
     /// true, bootstraps a new cluster with this node as its only member.
     pub async fn start(config: Config, machine: M, bootstrap: bool) -> Result<Node<M>, StartError> {
         let new_directory = if bootstrap { NewDirectory::Bootstrap } else { NewDirectory::None };
-        Node::begin(Environment::system(), config, machine, new_directory, Vec::new()).await
+        let environment = Environment::system().map_err(StartError::Fatal)?;
+        Node::begin(environment, config, machine, new_directory, Vec::new()).await
     }
 
     /// Opens a node in `config.data_dir` and joins the cluster that `join_targets` belong to. The
@@ -93,7 +94,8 @@ impl<M: Machine> Node<M> {
         join_targets: Vec<JoinTarget>,
         on_waiting: impl FnOnce(&WaitingNode) + Send,
     ) -> Result<Node<M>, StartError> {
-        Node::join_in(Environment::system(), config, machine, join_targets, on_waiting).await
+        let environment = Environment::system().map_err(StartError::Fatal)?;
+        Node::join_in(environment, config, machine, join_targets, on_waiting).await
     }
 
     /// [`Node::join`] in the given environment.
@@ -154,7 +156,7 @@ impl<M: Machine> Node<M> {
             tasks: tasks.clone(),
             own: identity.node,
             timing: config.timing,
-            links: endpoint.links(identity.directory),
+            links: endpoint.links(identity.directory, &tasks),
             peer_roles: Arc::new(PeerRoles::new(parts.members.clone())),
             journal: parts.journal.clone(),
             log_retention: Arc::default(),
@@ -216,7 +218,7 @@ impl<M: Machine> Node<M> {
             leasing,
             timestamps,
             links,
-            query_handler: Mutex::default(),
+            application: Mutex::default(),
             clock_file: parts.clock_file,
             stalls: Stalls::default(),
             leader_rejects_writes: watch::Sender::new(None),
@@ -243,7 +245,7 @@ impl<M: Machine> Node<M> {
             tasks.spawn(snapshots::write_for_removal(core.clone())),
             tasks.spawn(snapshots::write_on_request(core.clone())),
             tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
-            tasks.spawn(joining::find_leader(core.clone(), join_targets)),
+            tasks.spawn(stale::look_up_voters(core.clone(), join_targets)),
             tasks.spawn(leadership::send_heartbeats(core.clone())),
             tasks.spawn(version::activate_or_remind(core.clone())),
             tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
@@ -252,8 +254,10 @@ impl<M: Machine> Node<M> {
             tasks.spawn(next_start::keep_voters(core.clone(), opened.writer.clone())),
             tasks.spawn(next_start::keep_commit(core.clone(), opened.writer.clone())),
             tasks.spawn(rolled_back::watch_logs(core.clone())),
+            tasks.spawn(returned::withdraw_replacements(core.clone())),
             tasks.spawn(changes::finish_changes(core.clone())),
             tasks.spawn(repair::repair(core.clone())),
+            tasks.spawn(repair::repair_journal(core.clone())),
             tasks.spawn(repair::check_snapshots(core.clone(), config.scrub_pause)),
             tasks.spawn(rebuild::enable_elections(core.clone())),
             tasks.spawn(founding::found(core.clone())),
@@ -326,7 +330,7 @@ impl<M: Machine> Node<M> {
             tracing::warn!(error = %e, "the consensus engine did not stop cleanly");
         }
         // The query handler may hold references to this node.
-        core.set_query_handler(None);
+        core.set_application(None);
         if let Some(links) = &core.links {
             links.close();
         }
@@ -410,10 +414,13 @@ async fn stop_serving_on_fatal<M: Machine>(core: Arc<Core<M>>) {
 
 /// Reports a fatal error if the engine stops unexpectedly.
 async fn watch_consensus<M: Machine>(core: Arc<Core<M>>) {
-    let stopped = core.raft.metrics().wait_until(|now| now.running_state.is_err()).await;
-    let detail = match stopped.map(|metrics| metrics.running_state) {
-        Ok(Err(e)) => e.to_string(),
-        Ok(Ok(())) | Err(_) => "the engine's task exited".to_owned(),
+    // The channel closes with the engine. Unlike the full metrics, it is quiet during writes.
+    let mut server = core.raft.server_metrics();
+    while server.changed().await.is_ok() {}
+
+    let detail = match core.metrics().running_state {
+        Err(error) => error.to_string(),
+        Ok(()) => "the engine's task exited".to_owned(),
     };
     if !*core.stopping.borrow() {
         core.fatal.fail(Fatal::Consensus { detail });

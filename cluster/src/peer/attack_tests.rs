@@ -23,7 +23,7 @@ use crate::base::ids::ClusterId;
 use crate::base::limits::COMMAND_MAX_BYTES;
 use crate::base::machine::Machine;
 use crate::base::types::{Command as Logged, Entry, LogId, Member, Proposed, Vote};
-use crate::certs::Ca;
+use crate::certs::{Ca, Files};
 use crate::handle::Handle;
 use crate::node::config::Config;
 use crate::node::membership::joining::JoinTarget;
@@ -54,9 +54,17 @@ struct Victim {
     node: Node<Counter>,
 }
 
-/// Returns the settings for `node`, with a new certificate issued by `ca`.
+/// Returns the settings for `node`, with a new voter's certificate issued by `ca`.
 pub(super) fn peers(ca: &Ca, dir: &Path, node: u64) -> PeerConfig {
-    let files = ca.issue(dir, &CLUSTER, node);
+    peers_with(ca, ca.issue(dir, &CLUSTER, node))
+}
+
+/// Like [`peers`], with a learner's certificate.
+pub(super) fn learner_peers(ca: &Ca, dir: &Path, node: u64) -> PeerConfig {
+    peers_with(ca, ca.issue_as(dir, &CLUSTER, node, false))
+}
+
+fn peers_with(ca: &Ca, files: Files) -> PeerConfig {
     PeerConfig {
         listen: (Ipv4Addr::LOCALHOST, 0).into(),
         advertise: String::new(),
@@ -115,9 +123,10 @@ impl Victim {
         rpc: Rpc,
         message: &impl Message,
     ) -> Result<Bytes, CallError> {
-        let links = Links::new(Transport::Tls(self.credentials(node)), directory(node));
+        let links =
+            Links::new(Transport::Tls(self.credentials(node)), directory(node), Tasks::default());
         let message = message.to_wire().expect("encodes");
-        links.call(&target(to), ConnectionKind::Request, rpc, message, DEADLINE).await
+        links.call(&target(to), ConnectionKind::Log, rpc, message, DEADLINE).await
     }
 
     async fn learner(&self, node: u64, address: String) {

@@ -15,7 +15,7 @@ pub struct PeerConfig {
     /// The cluster's CA certificates, in PEM format.
     pub ca: PathBuf,
     /// This node's certificate and its chain up to the CA, in PEM format. The certificate
-    /// identifies the node and the cluster; see [`crate::certificate_name`].
+    /// identifies the node, its role and the cluster; see [`crate::certificate_names`].
     pub certificate: PathBuf,
     /// The certificate's private key, in PEM format.
     pub key: PathBuf,

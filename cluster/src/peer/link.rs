@@ -22,10 +22,11 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::directories::{DIRECTORIES, Directories};
-use super::tls::{Credentials, certificate_name, fingerprint};
+use super::tls::{Certified, Credentials, certificate_name};
 use super::wire::{REMOVED, Rpc};
 use crate::base::codec::Message;
 use crate::base::environment::network::{Body, CallError, Network};
+use crate::base::environment::tasks::Tasks;
 use crate::base::ids::DirectoryId;
 use crate::base::limits;
 use crate::base::trace;
@@ -34,6 +35,8 @@ use crate::peer::permissions::RequestRule;
 
 const NO_RESPONSE: &str =
     "the connection timed out. Check the address and any firewalls in between";
+/// Why a request for a voter was not sent.
+pub(crate) const NOT_A_VOTER: &str = "it has a learner's certificate. Use a voter's address";
 
 /// The connection that a request uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -45,7 +48,7 @@ pub(crate) enum ConnectionKind {
     Snapshot,
     /// Founding requests, which go only to the certificate that the configuration lists.
     Founding,
-    /// All other requests.
+    /// All other requests. Their responses are trusted, so they go only to a voter's certificate.
     Request,
 }
 
@@ -82,6 +85,7 @@ pub(crate) struct Links(Arc<Shared>);
 struct Shared {
     transport: Transport,
     own: DirectoryId,
+    tasks: Tasks,
     links: Mutex<HashMap<(u64, ConnectionKind), Link>>,
     /// The peers whose last response said that this node was removed.
     removed_by: Mutex<BTreeSet<u64>>,
@@ -97,10 +101,10 @@ struct Link {
 }
 
 impl Links {
-    pub(crate) fn new(transport: Transport, own: DirectoryId) -> Links {
+    pub(crate) fn new(transport: Transport, own: DirectoryId, tasks: Tasks) -> Links {
         let sent = [const { AtomicU64::new(0) }; Rpc::ALL.len()];
         let (links, removed_by) = Default::default();
-        Links(Arc::new(Shared { transport, own, links, removed_by, sent }))
+        Links(Arc::new(Shared { transport, own, tasks, links, removed_by, sent }))
     }
 
     /// Sends `msg` to `target` and decodes the response.
@@ -139,15 +143,20 @@ impl Links {
         body: Body,
         deadline: Duration,
     ) -> Result<Bytes, CallError> {
-        let sent = AtomicBool::new(false);
-        match timeout(deadline, self.exchange(target, kind, rpc, body, &sent)).await {
-            Ok(response) => {
-                self.note_removal(target.node, &response);
-                response
+        let links = self.clone();
+        let target = target.clone();
+        let call = async move {
+            let sent = AtomicBool::new(false);
+            match timeout(deadline, links.exchange(&target, kind, rpc, body, &sent)).await {
+                Ok(response) => {
+                    links.note_removal(target.node, &response);
+                    response
+                }
+                Err(_) if sent.load(Ordering::Relaxed) => Err(CallError::TimedOut),
+                Err(_) => Err(CallError::NotSent("the connection was not ready in time".into())),
             }
-            Err(_) if sent.load(Ordering::Relaxed) => Err(CallError::TimedOut),
-            Err(_) => Err(CallError::NotSent("the connection was not ready in time".into())),
-        }
+        };
+        self.0.tasks.run(Box::pin(call)).await
     }
 
     /// Records whether `node` responded that this node was removed.
@@ -270,8 +279,15 @@ pub(super) async fn connect(
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());
     let stream = connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?;
-    let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(fingerprint);
-    let is_listed = presented.is_some_and(|it| credentials.listed.get(&target.node) == Some(&it));
+
+    let peer = stream.get_ref().1.peer_certificates().and_then(Certified::of);
+    let Some(peer) = peer.filter(|peer| peer.cluster == credentials.cluster) else {
+        return Err(io::Error::other("its certificate must name exactly one node and one role"));
+    };
+    if kind == ConnectionKind::Request && !peer.voter {
+        return Err(io::Error::other(NOT_A_VOTER));
+    }
+    let is_listed = credentials.listed.get(&target.node) == Some(&peer.fingerprint);
     if kind == ConnectionKind::Founding && !is_listed {
         return Err(io::Error::other("its certificate is not the one in founding.members"));
     }

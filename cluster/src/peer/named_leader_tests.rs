@@ -1,6 +1,7 @@
 //! Attacks on a node's trust in the leaders that other nodes report to it.
 
 use super::*;
+use crate::peer::wire::members::{VotersRequest, VotersResponse};
 
 /// Starts node 2 as a learner in the victim's cluster, with these join targets.
 async fn join_learner(victim: &Victim, join_targets: Vec<JoinTarget>) -> Node<Counter> {
@@ -8,7 +9,7 @@ async fn join_learner(victim: &Victim, join_targets: Vec<JoinTarget>) -> Node<Co
         node_id: 2,
         voter: false,
         snapshot_every_entries: 5,
-        peers: Some(peers(&victim.ca, victim.dir.path(), 2)),
+        peers: Some(learner_peers(&victim.ca, victim.dir.path(), 2)),
         ..Config::new(victim.dir.path().join("data-2"))
     };
     let through = victim.handle();
@@ -62,5 +63,19 @@ async fn the_leaders_certificate_with_another_data_directory_cannot_lead() {
         victim.check_unharmed(term).await;
     }
     node.shutdown().await.expect("stops");
+    victim.node.shutdown().await.expect("stops");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_vouches_only_for_voters_in_a_newer_membership() {
+    let victim = Victim::start().await;
+    victim.learner(3, "127.0.0.1:1".into()).await;
+    let newest = victim.handle().last_log_index();
+
+    for (after, expected) in [(None, vec![1]), (Some(newest), vec![])] {
+        let response = victim.send(3, Rpc::Voters, &VotersRequest { after }).await;
+        let response = VotersResponse::from_wire(&response.expect("responds")).expect("decodes");
+        assert_eq!(response.voters.into_keys().collect::<Vec<_>>(), expected);
+    }
     victim.node.shutdown().await.expect("stops");
 }

@@ -1,7 +1,7 @@
 //! The permission table for peer requests: which roles may send each kind of request, and its size
 //! limits.
 //!
-//! A certificate authenticates the sender, and the membership alone determines its permissions.
+//! The membership grants a sender's permissions, and the role in its certificate limits them.
 //! Consensus messages are accepted only from voters, because the engine trusts any sender that
 //! claims to lead a higher term. A learner may send the requests it needs to replicate the log and
 //! serve clients. A non-member may only ask to join or to found a cluster. See
@@ -31,11 +31,23 @@ pub(crate) enum PeerRole {
     /// Not a member: the node is awaiting admission, is unknown, or has a different data directory
     /// from the member with its id.
     NonMember,
-    /// Not a known voter, but reported as the leader by a join target or a known voter. This
-    /// happens when this node is joining, or was offline during a membership change.
+    /// Not a known voter, but reported as one or as the leader by a join target or a known voter.
+    /// This happens when this node is joining, or was offline during a membership change.
     NamedLeader,
     /// A former member.
     Removed,
+}
+
+impl PeerRole {
+    /// A learner's certificate gets a learner's permissions at most, and none once its node has
+    /// been promoted under a new certificate.
+    pub(crate) fn limited_by_certificate(self, may_vote: bool) -> PeerRole {
+        let needs_voter = match self {
+            PeerRole::Voter | PeerRole::ChangingVoter | PeerRole::NamedLeader => true,
+            PeerRole::Learner | PeerRole::NonMember | PeerRole::Removed => false,
+        };
+        if needs_voter && !may_vote { PeerRole::NonMember } else { self }
+    }
 }
 
 /// Looks up peer roles. Implemented by the node's membership.
@@ -91,7 +103,7 @@ impl RequestRule {
                 let most = QUERY_MAX_BYTES + FRAME_MAX_BYTES;
                 rule(MEMBERS, most, most)
             }
-            Rpc::Waiting => rule(MEMBERS, SMALL, FRAME_MAX_BYTES),
+            Rpc::Waiting | Rpc::Voters => rule(MEMBERS, SMALL, FRAME_MAX_BYTES),
             Rpc::Records => rule(MEMBERS, FRAME_MAX_BYTES, JOURNAL_FETCH_RESPONSE_MAX_BYTES),
             Rpc::Status => rule([YES, YES, YES, NO, YES, NO], SMALL, SMALL),
             Rpc::Join | Rpc::Founding => {
@@ -115,9 +127,9 @@ pub(crate) const fn is_allowed(peer_role: PeerRole, rpc: Rpc) -> bool {
     RequestRule::of(rpc).roles[peer_role as usize]
 }
 
-/// Returns whether this kind of request may come from a node that knows no member yet.
+/// Returns whether this kind of request may omit the receiver's data directory.
 pub(crate) const fn is_first_contact(rpc: Rpc) -> bool {
-    matches!(rpc, Rpc::Join | Rpc::Founding)
+    matches!(rpc, Rpc::Join | Rpc::Founding | Rpc::Voters)
 }
 
 /// Returns whether this kind of request is a consensus message.

@@ -32,7 +32,7 @@ use super::budget::{Budgets, RequestPermit};
 use super::directories::{DIRECTORIES, Directories};
 use super::response::{ResponseBody, UnsentResponses};
 use super::snapshot;
-use super::tls::{Credentials, fingerprint, holder};
+use super::tls::{Certified, Credentials};
 use super::wire::raft::SnapshotHead;
 use super::wire::{REMOVED, Rpc, overloaded};
 use crate::base::environment::files::{File, Files};
@@ -57,6 +57,8 @@ pub(crate) struct Requester {
     pub node: u64,
     /// The fingerprint of the sender's certificate.
     pub fingerprint: Fingerprint,
+    /// Whether that certificate is a voter's.
+    pub may_vote: bool,
     pub peer_role: PeerRole,
 }
 
@@ -124,7 +126,8 @@ pub(crate) fn serve_on<S: Service>(network: Arc<dyn Network>, server: Server<S>)
     network.listen(Arc::new(move |node, request| {
         let serving = serving.clone();
         Box::pin(async move {
-            let response = serving.request(node, Fingerprint::default(), request).await.ok()?;
+            let peer = Certified { node, voter: true, ..Certified::default() };
+            let response = serving.request(peer, request).await.ok()?;
             Some(response.into_body().collect().await.ok()?.to_bytes())
         })
     }));
@@ -238,8 +241,8 @@ async fn accept<S: Service>(
                 timeout(limits::PEER_CONNECT_MAX, authenticate(&credentials, stream));
             let authenticated = authenticated.await.ok().flatten();
             drop((permit, counted));
-            if let Some((node, fingerprint, stream)) = authenticated {
-                serving.connection(node, fingerprint, stream).await;
+            if let Some((peer, stream)) = authenticated {
+                serving.connection(peer, stream).await;
             }
         });
     }
@@ -247,18 +250,13 @@ async fn accept<S: Service>(
 
 type Stream = tokio_rustls::server::TlsStream<TcpStream>;
 
-/// Completes the TLS handshake. If the client is another node of this cluster, returns its id and
-/// certificate fingerprint.
-async fn authenticate(
-    credentials: &Credentials,
-    stream: TcpStream,
-) -> Option<(u64, Fingerprint, Stream)> {
+/// Completes the TLS handshake, if the client is another node of this cluster.
+async fn authenticate(credentials: &Credentials, stream: TcpStream) -> Option<(Certified, Stream)> {
     stream.set_nodelay(true).ok()?;
     let stream = TlsAcceptor::from(credentials.server.clone()).accept(stream).await.ok()?;
-    let certificate = stream.get_ref().1.peer_certificates()?.first()?;
-    let ((cluster, node), fingerprint) = (holder(certificate)?, fingerprint(certificate));
-    let ours = cluster == credentials.cluster && node != credentials.node;
-    ours.then_some((node, fingerprint, stream))
+    let peer = Certified::of(stream.get_ref().1.peer_certificates()?)?;
+    let ours = peer.cluster == credentials.cluster && peer.node != credentials.node;
+    ours.then_some((peer, stream))
 }
 
 impl<S: Service> RunningServer<S> {
@@ -267,7 +265,8 @@ impl<S: Service> RunningServer<S> {
         RunningServer { server, receiving: Semaphore::new(1), open, handshaking, budgets }
     }
 
-    async fn connection(self: Arc<Self>, node: u64, fingerprint: Fingerprint, stream: Stream) {
+    async fn connection(self: Arc<Self>, peer: Certified, stream: Stream) {
+        let node = peer.node;
         let max = limits::PEER_CONNECTIONS_PER_NODE_MAX;
         let Some(_open) = CountedConnection::count(&self.open, node, max) else {
             log_limited!(
@@ -284,7 +283,7 @@ impl<S: Service> RunningServer<S> {
             let (serving, unsent) = (self.clone(), unsent.clone());
             let request = request.map(|body| body.map_err(io::Error::other).boxed_unsync());
             async move {
-                let response = serving.request(node, fingerprint, request).await?;
+                let response = serving.request(peer, request).await?;
                 Ok::<_, Rejected>(response.map(|response| response.tracked_by(&unsent)))
             }
         });
@@ -317,13 +316,13 @@ impl<S: Service> RunningServer<S> {
         }
     }
 
-    /// Handles a request from `node`, whose certificate has this fingerprint.
+    /// Handles a request from `peer`.
     async fn request(
         &self,
-        node: u64,
-        fingerprint: Fingerprint,
+        peer: Certified,
         request: Request<Body>,
     ) -> Result<Response<ResponseBody>, Rejected> {
+        let Certified { node, fingerprint, voter: may_vote, .. } = peer;
         let rpc = Rpc::at(request.uri().path()).filter(|_| request.method() == Method::POST);
         let rpc = rpc.ok_or(Rejected)?;
         let directories = request.headers().get(DIRECTORIES).and_then(Directories::parse);
@@ -332,20 +331,20 @@ impl<S: Service> RunningServer<S> {
         if !to.map_or(is_first_contact(rpc), |to| to == self.server.own) {
             return Err(Rejected);
         }
-        let peer_role = self.server.members.peer_role(node, from);
+        let peer_role = self.server.members.peer_role(node, from).limited_by_certificate(may_vote);
         if !is_allowed(peer_role, rpc) {
             if peer_role == PeerRole::Removed {
                 let mut response = Response::new(ResponseBody::default());
                 *response.status_mut() = REMOVED;
                 return Ok(response);
             }
-            if is_consensus(rpc) {
+            if is_consensus(rpc) && may_vote {
                 tracing::debug!(node, ?peer_role, ?rpc, "rejected a consensus message");
                 self.server.members.note_unknown_leader();
             }
             return Err(Rejected);
         }
-        let from = Requester { node, fingerprint, peer_role };
+        let from = Requester { node, fingerprint, may_vote, peer_role };
         let span = trace::server_span(request.headers(), rpc.as_str());
         let body = request.into_body();
         let max = RequestRule::of(rpc).message_max_bytes;

@@ -22,7 +22,7 @@ use crate::base::types::{LogId, Member, Membership, SnapshotMeta, StoredMembersh
 use crate::certs::Ca;
 use crate::node::state::members::Members;
 use crate::node::state::peer_roles::PeerRoles;
-use crate::peer::attack_tests::peers;
+use crate::peer::attack_tests::{learner_peers, peers};
 use crate::peer::link::{ConnectionKind, Links, Target, Transport, connect};
 use crate::peer::wire::members::{ChangeResponse, JoinResponse, StatusResponse};
 use crate::peer::wire::queries::QueryResponse;
@@ -195,8 +195,8 @@ async fn each_request_is_allowed_for_exactly_the_roles_in_the_table() {
     for peer_role in PeerRole::ALL {
         let node = node_of(peer_role);
         let transport = || Transport::Tls(credentials(&ca, dir.path(), node));
-        let links = Links::new(transport(), directory(node));
-        let wiped = Links::new(transport(), directory(node) + 1);
+        let links = Links::new(transport(), directory(node), Tasks::default());
+        let wiped = Links::new(transport(), directory(node) + 1, Tasks::default());
         for rpc in Rpc::ALL {
             let response = answer_of(&links, &target(Some(OWN)), node, rpc).await;
             let expected = is_allowed(peer_role, rpc).then(|| format!("{peer_role:?}"));
@@ -208,11 +208,12 @@ async fn each_request_is_allowed_for_exactly_the_roles_in_the_table() {
             // The message is addressed to a previous data directory of this node.
             let response = answer_of(&links, &target(Some(OWN + 1)), node, rpc).await;
             assert_eq!(response, None, "{peer_role:?} {rpc:?} to another directory");
-            // Only a join request may omit the receiver's data directory.
+            // Only these requests may omit the receiver's data directory.
             let response = answer_of(&links, &target(None), node, rpc).await;
             assert_eq!(
                 response.is_some(),
-                [Rpc::Join, Rpc::Founding].contains(&rpc) && is_allowed(peer_role, rpc),
+                [Rpc::Join, Rpc::Founding, Rpc::Voters].contains(&rpc)
+                    && is_allowed(peer_role, rpc),
                 "{peer_role:?} {rpc:?}"
             );
             // Sent from a different data directory than the member's.
@@ -237,7 +238,11 @@ async fn only_a_removed_node_learns_of_its_removal_and_of_nothing_else() {
     let target = |to| Target { node: 1, address: address.to_string(), directory: to };
     for peer_role in PeerRole::ALL {
         let node = node_of(peer_role);
-        let links = Links::new(Transport::Tls(credentials(&ca, dir.path(), node)), directory(node));
+        let links = Links::new(
+            Transport::Tls(credentials(&ca, dir.path(), node)),
+            directory(node),
+            Tasks::default(),
+        );
         for rpc in Rpc::ALL {
             let removed = peer_role == PeerRole::Removed;
             let response = ask(&links, &target(Some(OWN)), node, rpc).await;
@@ -260,12 +265,33 @@ async fn only_a_removed_node_learns_of_its_removal_and_of_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_learners_certificate_never_gets_a_voters_permissions() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let ca = Ca::new(dir.path(), "ca");
+    let (address, stop) = start_server(&ca, dir.path()).await;
+    let target = Target { node: 1, address: address.to_string(), directory: Some(OWN) };
+
+    for peer_role in [PeerRole::Voter, PeerRole::ChangingVoter, PeerRole::NamedLeader] {
+        let node = node_of(peer_role);
+        let credentials = Credentials::of_node(&learner_peers(&ca, dir.path(), node), node);
+        let transport = Transport::Tls(credentials.expect("they fit"));
+        let links = Links::new(transport, directory(node), Tasks::default());
+        for rpc in Rpc::ALL {
+            let is_served = ask(&links, &target, node, rpc).await.is_ok();
+            assert_eq!(is_served, is_allowed(PeerRole::NonMember, rpc), "{peer_role:?} {rpc:?}");
+        }
+    }
+    stop.send_replace(true);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn oversized_messages_are_not_read() {
     let dir = tempfile::tempdir().expect("a directory");
     let ca = Ca::new(dir.path(), "ca");
     let (address, stop) = start_server(&ca, dir.path()).await;
     let target = Target { node: 1, address: address.to_string(), directory: Some(OWN) };
-    let links = Links::new(Transport::Tls(credentials(&ca, dir.path(), 2)), directory(2));
+    let links =
+        Links::new(Transport::Tls(credentials(&ca, dir.path(), 2)), directory(2), Tasks::default());
     for rpc in Rpc::ALL.into_iter().filter(|rpc| *rpc != Rpc::Snapshot) {
         let most = RequestRule::of(rpc).message_max_bytes;
         for (size, is_read) in [(most, true), (most + 1, false)] {
@@ -297,7 +323,7 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
         // The response headers arrive, but the body is never read.
         unread.spawn(learner.send_request(request.expect("valid")));
     }
-    let voter = Links::new(Transport::Tls(own(2)), directory(2));
+    let voter = Links::new(Transport::Tls(own(2)), directory(2), Tasks::default());
     let begun = std::time::Instant::now();
     while !learner.is_closed() {
         let response = answer_of(&voter, &target, 2, Rpc::Records).await;
@@ -329,7 +355,8 @@ async fn proposal_over_budget_is_rejected_but_an_applied_one_gets_its_response()
     let all_came = Arc::new(Barrier::new(held.len() + 1));
     let (address, stop) = start_server_with(&ca, dir.path(), HoldRecords(all_came.clone())).await;
     let target = Target { node: 1, address: address.to_string(), directory: Some(OWN) };
-    let links = Links::new(Transport::Tls(credentials(&ca, dir.path(), 2)), directory(2));
+    let links =
+        Links::new(Transport::Tls(credentials(&ca, dir.path(), 2)), directory(2), Tasks::default());
     let mut kept = JoinSet::new();
     for rpc in held {
         let (links, target) = (links.clone(), target.clone());

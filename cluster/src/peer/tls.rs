@@ -1,4 +1,4 @@
-//! Identifies peers by the names in their certificates.
+//! Reads a peer's identity and role from the names in its certificate.
 //!
 //! TLS 1.3 only, with an explicit crypto provider and no session resumption, so every connection
 //! authenticates both ends.
@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use rustls::client::Resumption;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
@@ -15,7 +16,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use sha2::{Digest, Sha256};
 use webpki::EndEntityCert;
 
 use super::config::{ListedNode, PeerConfig};
@@ -25,8 +25,21 @@ use crate::base::start_error::StartError;
 const SUFFIX: &str = "authrai.internal";
 const ALPN: &[u8] = b"h2";
 
-/// Returns the DNS name that the certificate of `node` in `cluster` must contain.
-pub fn certificate_name(cluster: &ClusterId, node: u64) -> String {
+/// Returns the two DNS names that a node's certificate must contain: its identity and its role.
+pub fn certificate_names(cluster: &ClusterId, node: u64, voter: bool) -> [String; 2] {
+    [certificate_name(cluster, node), role_name(cluster, voter)]
+}
+
+fn role_name(cluster: &ClusterId, voter: bool) -> String {
+    format!("{}.{}.{SUFFIX}", role(voter), hex::encode(cluster))
+}
+
+fn role(voter: bool) -> &'static str {
+    if voter { "voter" } else { "learner" }
+}
+
+/// Returns the DNS name that identifies `node` in `cluster`.
+pub(super) fn certificate_name(cluster: &ClusterId, node: u64) -> String {
     format!("node-{node}.{}.{SUFFIX}", hex::encode(cluster))
 }
 
@@ -46,18 +59,64 @@ pub fn parse_hex(digits: &str) -> Option<ClusterId> {
     hex::decode_to_slice(digits, &mut cluster).ok().map(|()| cluster)
 }
 
-/// Returns the cluster and node that `certificate` identifies, if it contains exactly one name of
-/// that form.
-pub(crate) fn holder(certificate: &CertificateDer<'_>) -> Option<(ClusterId, u64)> {
-    let certificate = EndEntityCert::try_from(certificate).ok()?;
-    let mut names = certificate.valid_dns_names().filter_map(parse_name);
-    let name = names.next()?;
-    names.next().is_none().then_some(name)
+/// What a certificate says about the node that holds it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Certified {
+    pub cluster: ClusterId,
+    pub node: u64,
+    /// Whether the node may become a voter. Only the membership makes it one.
+    pub voter: bool,
+    pub fingerprint: Fingerprint,
 }
 
-/// Returns the SHA-256 hash of `certificate`.
-pub(crate) fn fingerprint(certificate: &CertificateDer<'_>) -> Fingerprint {
-    Sha256::digest(certificate).into()
+impl Certified {
+    /// Reads the first certificate in `chain`, which must name exactly one node and one role.
+    pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Option<Certified> {
+        let leaf = chain.first()?;
+        let certificate = EndEntityCert::try_from(leaf).ok()?;
+        let names: Vec<&str> = certificate.valid_dns_names().collect();
+
+        let mut nodes = names.iter().copied().filter_map(parse_name);
+        let (cluster, node) = nodes.next()?;
+        let voter = names.contains(&role_name(&cluster, true).as_str());
+        let learner = names.contains(&role_name(&cluster, false).as_str());
+        if nodes.next().is_some() || voter == learner {
+            return None;
+        }
+
+        Some(Certified { cluster, node, voter, fingerprint: Sha256::digest(leaf) })
+    }
+
+    /// Like [`Certified::of`], for a `chain` that was read from `path`.
+    fn of_file(path: &Path, chain: &[CertificateDer<'_>]) -> Result<Certified, StartError> {
+        Certified::of(chain).ok_or_else(|| {
+            let detail = format!(
+                "it must contain exactly one name of the form node-ID.CLUSTER.{SUFFIX}, and either \
+                 voter.CLUSTER.{SUFFIX} or learner.CLUSTER.{SUFFIX}"
+            );
+            unusable(path, &detail)
+        })
+    }
+}
+
+/// Returns whether the node certificate in the PEM file at `path` is a voter's.
+pub fn is_voter_certificate(path: &Path) -> Result<bool, StartError> {
+    Ok(Certified::of_file(path, &certificates(path)?)?.voter)
+}
+
+/// Checks that the certificate at `path` has the role that `setting` gives its node.
+pub(crate) fn check_role(path: &Path, setting: &str, voter: bool) -> Result<(), StartError> {
+    if is_voter_certificate(path)? == voter {
+        return Ok(());
+    }
+
+    let detail = format!(
+        "it is a {}'s certificate, but {setting} makes the node a {}. `authrai cluster certs` \
+         creates learners' certificates for the nodes in --learner-ids, and voters' for the rest",
+        role(!voter),
+        role(voter),
+    );
+    Err(unusable(path, &detail))
 }
 
 /// This node's certificate and the TLS settings for verifying peers.
@@ -85,14 +144,10 @@ impl Credentials {
         let chain = certificates(&config.certificate)?;
         let key =
             PrivateKeyDer::from_pem_file(&config.key).map_err(|e| unusable(&config.key, &e))?;
-        let (cluster, named) = chain.first().and_then(holder).ok_or_else(|| {
-            let want = format!("node-<id>.<32 hex digits of the cluster id>.{SUFFIX}");
-            let detail = format!("it must contain exactly one name of the form {want}");
-            unusable(&config.certificate, &detail)
-        })?;
+        let Certified { cluster, node: named, fingerprint, .. } =
+            Certified::of_file(&config.certificate, &chain)?;
         let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
         let wrong = |e: rustls::Error| unusable(&config.certificate, &e);
-        let own = chain.first().map(fingerprint).unwrap_or_default();
         let mut client = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&TLS13])
             .map_err(wrong)?
@@ -120,7 +175,7 @@ impl Credentials {
         Ok(Credentials {
             cluster,
             node,
-            fingerprint: own,
+            fingerprint,
             client: Arc::new(client),
             server: Arc::new(server),
             connect_from: config.connect_from,
@@ -128,17 +183,21 @@ impl Credentials {
         })
     }
 
-    /// Loads the certificates of the `listed` nodes, and checks that each identifies its node.
+    /// Loads the certificates of the `listed` nodes, and checks each one's identity and role.
     pub(crate) fn with_listed(self, listed: &[ListedNode]) -> Result<Credentials, StartError> {
-        let load = |ListedNode { id, certificate: path, .. }: &ListedNode| {
-            let chain = certificates(path)?;
-            let own = chain.first().filter(|first| holder(first) == Some((self.cluster, *id)));
-            let name = certificate_name(&self.cluster, *id);
-            let wrong = || unusable(path, &format!("it is listed for node {id}, but lacks {name}"));
-            Ok((*id, fingerprint(own.ok_or_else(wrong)?)))
-        };
-        let listed = Arc::new(listed.iter().map(load).collect::<Result<_, StartError>>()?);
-        Ok(Credentials { listed, ..self })
+        let mut fingerprints = BTreeMap::new();
+        for ListedNode { id, certificate: path, voter, .. } in listed {
+            let certified = Certified::of_file(path, &certificates(path)?)?;
+            if certified.cluster != self.cluster || certified.node != *id {
+                let name = certificate_name(&self.cluster, *id);
+                let detail = format!("it is listed for node {id}, but lacks {name}");
+                return Err(unusable(path, &detail));
+            }
+
+            check_role(path, "founding.members", *voter)?;
+            fingerprints.insert(*id, certified.fingerprint);
+        }
+        Ok(Credentials { listed: Arc::new(fingerprints), ..self })
     }
 }
 
@@ -178,6 +237,25 @@ mod tests {
             "node-1".to_owned(),
         ] {
             assert_eq!(parse_name(&other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_needs_exactly_one_role_in_its_own_cluster() {
+        let voter = role_name(&CLUSTER, true);
+        let learner = role_name(&CLUSTER, false);
+        for (mut names, expected) in [
+            (vec![voter.clone()], Some(true)),
+            (vec![learner.clone()], Some(false)),
+            (vec![], None),
+            (vec![voter.replace("voter", "*")], None),
+            (vec![voter, learner], None),
+            (vec![role_name(&[1; 16], true)], None),
+        ] {
+            names.push(certificate_name(&CLUSTER, 1));
+            let issued = rcgen::generate_simple_self_signed(names.clone()).expect("issued");
+            let certified = Certified::of(std::slice::from_ref(issued.cert.der()));
+            assert_eq!(certified.map(|certified| certified.voter), expected, "{names:?}");
         }
     }
 

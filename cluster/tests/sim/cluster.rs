@@ -9,8 +9,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use authrai_cluster::{
-    Admission, ClusterId, Config, Fatal, Handle, JoinTarget, Node, PeerConfig, StartError, Timing,
-    WaitingNode,
+    Admission, ClusterId, Config, Fatal, Founding, Handle, JoinTarget, ListedNode, Node,
+    PeerConfig, StartError, Timing, WaitingNode,
 };
 
 use super::clocks::{Clocks, RATE_ERROR_MAX_PPM};
@@ -40,6 +40,12 @@ pub struct NodeSlot {
     pub refused: bool,
     /// Whether the node is down and its restart is scheduled.
     pub restarting: bool,
+    /// Whether the node's restart is postponed.
+    pub held: bool,
+    /// Whether every configuration lists the node as a founder.
+    pub listed: bool,
+    /// Whether the node restarts with join targets, as it must on an empty disk.
+    pub joins: bool,
 }
 
 enum Notice {
@@ -114,20 +120,11 @@ impl Cluster {
         }
         spawn_on(OUTSIDE, self.clone().supervise());
         for node in 1..=size {
-            let clocks = self.simulation().chance(|dice| {
-                let mut rate = || {
-                    1_000_000 - RATE_ERROR_MAX_PPM
-                        + dice.below(2 * RATE_ERROR_MAX_PPM as usize + 1) as u64
-                };
-                let (boottime_ppm, raw_ppm) = (rate(), rate());
-                let origin_ns = dice.below(1_000_000_000) as u64;
-                Clocks { boottime_ppm, raw_ppm, origin_ns, wall_ahead_ms: dice.below(500) as u64 }
-            });
-            self.simulation().set_clocks(node, clocks);
-            self.places().insert(node, NodeSlot::default());
-            self.start(node, if node == 1 { StartMode::Found } else { StartMode::Join });
-            if node != 1 {
-                spawn_on(1, self.clone().admit(node));
+            if node == 1 {
+                self.provision(node, NodeSlot::default());
+                self.start(node, StartMode::Found);
+            } else {
+                self.add(node);
             }
             self.until("a node serves", |cluster| {
                 let places = cluster.places();
@@ -145,6 +142,37 @@ impl Cluster {
         if self.mutant() == Some(Mutant::SyncsDoNothing) {
             self.ids().iter().for_each(|node| self.disk(*node).set(|faults| faults.no_sync = true));
         }
+    }
+
+    /// Starts `size` listed voters at random times, and leaves the founding to them.
+    pub fn start_founders(&self, size: u64) {
+        spawn_on(OUTSIDE, self.clone().supervise());
+        for node in 1..=size {
+            self.provision(node, NodeSlot { listed: true, joins: true, ..NodeSlot::default() });
+            self.restart_later(node);
+        }
+    }
+
+    /// Starts a new voter, and admits it through node 1.
+    pub fn add(&self, node: u64) {
+        self.provision(node, NodeSlot::default());
+        self.start(node, StartMode::Join);
+        spawn_on(1, self.clone().admit(node));
+    }
+
+    fn provision(&self, node: u64, slot: NodeSlot) {
+        let clocks = self.simulation().chance(|dice| {
+            let mut rate = || {
+                1_000_000 - RATE_ERROR_MAX_PPM
+                    + dice.below(2 * RATE_ERROR_MAX_PPM as usize + 1) as u64
+            };
+            let boottime_ppm = rate();
+            let raw_ppm = rate();
+            let origin_ns = dice.below(1_000_000_000) as u64;
+            Clocks { boottime_ppm, raw_ppm, origin_ns, wall_ahead_ms: dice.below(500) as u64 }
+        });
+        self.simulation().set_clocks(node, clocks);
+        self.places().insert(node, slot);
     }
 
     /// Admits `node` with the role that it requests, as an operator would.
@@ -184,7 +212,14 @@ impl Cluster {
 
     fn config(&self, node: u64) -> Config {
         let unused = || "unused".into();
+        let mut founding = Founding::default();
+        for (&id, _) in self.places().iter().filter(|(_, place)| place.listed) {
+            let address = format!("node-{id}:1");
+            founding.nodes.push(ListedNode { id, address, certificate: unused(), voter: true });
+        }
+
         Config {
+            founding,
             node_id: node,
             cluster_id: Some(CLUSTER),
             snapshot_every_entries: 60,
@@ -344,13 +379,17 @@ impl Cluster {
         let ms = self.simulation().chance(|dice| dice.below(1_500)) as u64;
         spawn_on(OUTSIDE, async move {
             sleep(Duration::from_millis(ms)).await;
+            while cluster.places()[&node].held {
+                sleep(Duration::from_millis(100)).await;
+            }
             cluster.disk(node).set(|faults| faults.full = false);
             {
                 let mut places = cluster.places();
                 let place = places.entry(node).or_default();
                 (place.restarting, place.faulted) = (false, false);
             }
-            cluster.start(node, StartMode::Restart);
+            let joins = cluster.places()[&node].joins;
+            cluster.start(node, if joins { StartMode::Join } else { StartMode::Restart });
         });
     }
 

@@ -67,7 +67,9 @@ pub async fn inject_until(cluster: Cluster, seed: u64, until: Instant) {
         cluster.simulation().chance(|dice| (300 + dice.below(3_000), dice.chance(200)));
     let between = if for_leases { 1_500 } else { between };
     let mut first = (!for_leases).then_some(FAULTS[seed as usize % FAULTS.len()].0);
-    let damage = damage || first == Some(Fault::Damage);
+    // A corrupt disk and a wiped one together could cost the quorum.
+    let wipes_disks = cluster.places().values().any(|place| place.listed);
+    let damage = !wipes_disks && (damage || first == Some(Fault::Damage));
     while Instant::now() < until {
         let (pause, fault, node, other, ms) = cluster.simulation().chance(|dice| {
             let ids = cluster.ids();

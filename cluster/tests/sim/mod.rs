@@ -2,8 +2,10 @@
 //! clocks, which each node receives as its [`environment`].
 //!
 //! Real: the consensus engine, the ordered writer, the log, marks, journal, segments and snapshots
-//! with their checksums, recovery, the lease protocol and its driver, joining, forwarding,
-//! backfill, and both ends of every request. Simulated: tasks and threads ([`executor`],
+//! with their checksums, recovery, the lease protocol and its driver, founding, joining,
+//! replacement, forwarding, backfill, and both ends of every request.
+//!
+//! Simulated: tasks and threads ([`executor`],
 //! [`tasks`]), time and clocks, sled below the rows ([`rows`], which assumes sled's guarantees),
 //! files ([`disk`], [`files`]), and TLS, TCP and HTTP/2 ([`network`]). Omitted: the journal
 //! scrubber.
@@ -27,6 +29,7 @@ mod faults;
 mod files;
 mod history;
 mod latency;
+mod membership;
 mod network;
 mod pruning;
 mod rows;

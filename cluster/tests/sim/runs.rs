@@ -27,7 +27,7 @@ const MUTANT_SEEDS: u64 = 40;
 /// How long faults are injected, and how long the cluster then has to recover.
 const FAULTS_FOR: Duration = Duration::from_secs(10);
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
-const CLIENTS: usize = 6;
+pub const CLIENTS: usize = 6;
 /// In one of every N runs, the nodes are as far apart as the default timing allows.
 const DISTANT_EVERY: u64 = 4;
 /// Events that must occur, along with every kind of fault, for [`SEEDS`] runs to be meaningful.
@@ -222,7 +222,7 @@ fn is_pruned(cluster: &Cluster, node: u64, state: &State) -> bool {
         && retained_ranges.iter().all(|(chain, seqs)| journal.first(chain) == *seqs.start())
 }
 
-fn outcome(cluster: &Cluster, simulation: &Simulation, bytes: Vec<u8>) -> Run {
+pub fn outcome(cluster: &Cluster, simulation: &Simulation, bytes: Vec<u8>) -> Run {
     let trace = simulation.trace.lock().expect("not poisoned");
     let mut history = cluster.history();
     let mut counts = std::mem::take(&mut history.counts);
@@ -250,8 +250,8 @@ fn outcome(cluster: &Cluster, simulation: &Simulation, bytes: Vec<u8>) -> Run {
 }
 
 /// Runs a seed, and reports a panic as a violation.
-fn run_guarded(seed: u64, mutant: Option<Mutant>) -> Run {
-    catch_unwind(AssertUnwindSafe(|| run(seed, mutant))).unwrap_or_else(|panic| Run {
+fn run_guarded(run: impl FnOnce() -> Run) -> Run {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| Run {
         violations: vec![format!("panic: {}", crate::base::error::panic_message(&*panic))],
         ..Run::default()
     })
@@ -263,6 +263,16 @@ fn number(name: &str) -> Option<u64> {
 
 #[test]
 fn no_seed_breaks_a_promise_and_the_same_seed_gives_the_same_bytes() {
+    let required = MUST_HAPPEN.into_iter().chain(faults::names());
+    run_seeds("runs", |seed| run(seed, None), required);
+}
+
+/// Runs the `scenario` in `module` twice per seed. The `required` events must occur in some run.
+pub fn run_seeds(
+    module: &str,
+    scenario: fn(u64) -> Run,
+    required: impl Iterator<Item = &'static str>,
+) {
     let (one, many) = (number("AUTHRAI_SIM_SEED"), number("AUTHRAI_SIM_SEEDS"));
     let first = one.unwrap_or(1);
     let count = many.unwrap_or(if one.is_some() { 1 } else { SEEDS });
@@ -277,7 +287,7 @@ fn no_seed_breaks_a_promise_and_the_same_seed_gives_the_same_bytes() {
                     if seed >= first + count {
                         return;
                     }
-                    let counts = run_twice(seed, alone);
+                    let counts = run_twice(module, scenario, seed, alone);
                     let mut totals = totals.lock().expect("no seed failed");
                     for (what, n) in counts {
                         *totals.entry(what).or_default() += n;
@@ -290,24 +300,28 @@ fn no_seed_breaks_a_promise_and_the_same_seed_gives_the_same_bytes() {
     println!("{count} seeds, each twice, in {:?}", begun.elapsed());
     totals.iter().for_each(|(what, n)| println!("{n:>10} {what}"));
     if count >= SEEDS {
-        let required = MUST_HAPPEN.into_iter().chain(faults::names());
         let missing = required.filter(|what| totals.get(what).is_none_or(|times| *times == 0));
         assert_eq!(missing.collect::<Vec<_>>(), [""; 0], "these events never occurred");
     }
 }
 
 /// Runs `seed` twice, and returns the counts of its events.
-fn run_twice(seed: u64, shown: bool) -> BTreeMap<&'static str, u64> {
-    let done = run_guarded(seed, None);
+fn run_twice(
+    module: &str,
+    scenario: fn(u64) -> Run,
+    seed: u64,
+    shown: bool,
+) -> BTreeMap<&'static str, u64> {
+    let done = run_guarded(|| scenario(seed));
     if !done.violations.is_empty() || shown {
         done.last.iter().for_each(|line| println!("{line}"));
     }
     let replay = format!(
-        "AUTHRAI_SIM_SEED={seed} cargo test -p authrai-cluster --lib sim::runs::no_seed -- --nocapture"
+        "AUTHRAI_SIM_SEED={seed} cargo test -p authrai-cluster --lib sim::{module}::no_seed -- --nocapture"
     );
     let violations = &done.violations;
     assert!(violations.is_empty(), "seed {seed}: {violations:#?}\nreplay it: {replay}");
-    let again = run_guarded(seed, None);
+    let again = run_guarded(|| scenario(seed));
     assert!(
         done.digest == again.digest && done.bytes == again.bytes,
         "seed {seed} produced two different runs, of {} and {} lines\nreplay it: {replay}",
@@ -330,7 +344,7 @@ fn injected_bugs_are_found() {
     ];
     for mutant in mutants {
         let caught = (1..=MUTANT_SEEDS).find_map(|seed| {
-            let violations = run_guarded(seed, Some(mutant)).violations;
+            let violations = run_guarded(|| run(seed, Some(mutant))).violations;
             violations.into_iter().next().map(|violation| (seed, violation))
         });
         let (seed, violation) = caught.unwrap_or_else(|| panic!("{mutant:?} was not found"));

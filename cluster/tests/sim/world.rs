@@ -26,6 +26,11 @@ impl Shared {
         disks.entry(node).or_insert_with(|| Disk::new(node)).clone()
     }
 
+    /// Puts `disk` into `node`, which must be down, and returns its previous disk.
+    pub fn swap_disk(&self, node: u64, disk: Disk) -> Disk {
+        self.disks.lock().expect("not poisoned").insert(node, disk).expect("it had a disk")
+    }
+
     /// Disables `rule` on every node.
     pub fn without(&self, rule: Rule) {
         *self.rules.lock().expect("not poisoned") = Rules::without(rule);

@@ -55,7 +55,7 @@ function AdmitForm({ node }: { node?: Candidate }) {
       )}
       <TextInput label="Certificate fingerprint" {...printed} {...form.getInputProps("fingerprint")} />
       <TextInput label="Data directory ID" {...printed} {...form.getInputProps("directory")} />
-      <Radio.Group label="Role" {...form.getInputProps("role")}>
+      <Radio.Group label="Role" description="Must match the certificate." {...form.getInputProps("role")}>
         <Stack gap="xs">
           <Radio value="voter" label="Voter" description="Counts toward quorum and receives the key file." />
           <Radio value="learner" label="Learner" description="Verifies tokens but does not vote." />

@@ -92,7 +92,7 @@ pub enum Command {
         /// ID of the node's data directory, as printed by the node
         #[arg(long, value_name = "HEX")]
         directory: String,
-        /// Role to give the node
+        /// Role to give the node, which must match its certificate
         #[arg(long, value_parser = ["voter", "learner"])]
         role: String,
         #[command(flatten)]
@@ -175,6 +175,33 @@ pub async fn run(command: Command) -> Result<(), Failure> {
     }
 }
 
+fn audit_gaps(node: &serde_json::Value) -> String {
+    let mut out = String::new();
+    for gap in node["audit_gaps"].as_array().into_iter().flatten() {
+        let [org, environment, first, last] =
+            texts(gap, ["organization_id", "environment", "first_seq", "last_seq"]);
+        out.push_str(&format!("  events {first} to {last} of {org} ({environment})\n"));
+    }
+    if out.is_empty() {
+        return out;
+    }
+
+    let id = text(&node["id"]);
+    format!("\nnode {id} has gaps in its audit log; see docs/runbooks/damaged-store.md:\n{out}")
+}
+
+fn capacity(capacity: &Value) -> Option<String> {
+    let mib = |name: &str| capacity[name].as_u64().map(|bytes| bytes >> 20);
+    let warning = if capacity["disks_full"] == true { "; the disks are almost full" } else { "" };
+    Some(format!(
+        "\ncapacity: records use {} of {} MiB, and today's events {} of {} MiB{warning}\n",
+        mib("memory_used_bytes")?,
+        mib("memory_bytes")?,
+        mib("disk_bytes_today")?,
+        mib("disk_bytes_per_day")?,
+    ))
+}
+
 async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
     let response = connect(&target)?.send(&Request::get("/v1/cluster")).await?;
     if as_json {
@@ -204,6 +231,7 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
             out.push_str(&format!("{:>5}  no lease: {why}\n", ""));
         }
     }
+    out.extend(capacity(&response["capacity"]));
     if let Some(version) = response["version_available"].as_u64() {
         out.push_str(&format!(
             "\nevery member supports version {version}; run `authrai cluster raise-version` to activate \
@@ -213,6 +241,7 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
     if let Some(detail) = response["node"]["not_ready_detail"].as_str() {
         out.push_str(&format!("\nnode {}: {detail}\n", text(&response["node"]["id"])));
     }
+    out.push_str(&audit_gaps(&response["node"]));
     for node in response["node"]["set_back"].as_array().into_iter().flatten() {
         out.push_str(&format!(
             "\nnode {} has lost log entries that it had acknowledged. Unless it reports \

@@ -49,7 +49,7 @@ impl Cluster {
     /// Creates a cluster of `size`, with an organization and its API key.
     pub async fn create(settings: Settings, size: Size, recorder: Recorder) -> io::Result<Self> {
         let (network, old) = (settings.network.clone(), settings.upgrade);
-        settings.certificates(size.voters + size.learners)?;
+        settings.certify(1, true)?;
         let mut first = Process::set_up(&settings, 1, true)?;
         first.is_old = old;
         let operator_key = first.init(&settings)?;
@@ -59,6 +59,7 @@ impl Cluster {
         ready(&api, &network, &mut [&mut first], RECOVERY_MAX).await.map_err(io::Error::other)?;
         let mut processes = vec![first];
         for id in 2..=size.voters + size.learners {
+            settings.certify(id, id <= size.voters)?;
             let mut node = Process::set_up(&settings, id, id <= size.voters)?;
             node.is_old = old;
             network.serve(id).await?;
@@ -194,7 +195,7 @@ impl Cluster {
     pub async fn join(&mut self, via: u64, voter: bool) -> io::Result<Process> {
         let id = self.next_id;
         self.next_id += 1;
-        self.settings.certificates(id)?;
+        self.settings.certify(id, voter)?;
         let mut node = Process::set_up(&self.settings, id, voter)?;
         self.world.network().serve(id).await?;
         let from = self.world.recorder().now();

@@ -64,8 +64,14 @@ impl Settings {
         self.folder.join("gateway.yaml")
     }
 
-    pub fn certificates(&self, nodes: u64) -> io::Result<()> {
-        let arguments = ["cluster", "certs", "--nodes", &nodes.to_string(), "--out"];
+    /// Creates the certificate for node `id`. All lower ids must already have theirs.
+    pub fn certify(&self, id: u64, voter: bool) -> io::Result<()> {
+        let id = id.to_string();
+        let mut arguments = vec!["cluster", "certs", "--nodes", &id];
+        if !voter {
+            arguments.extend(["--learner-ids", &id]);
+        }
+        arguments.push("--out");
         self.run(&arguments, &self.folder.join("certs")).map(drop)
     }
 

@@ -36,8 +36,7 @@ class Site(contextlib.AbstractContextManager):
     def __init__(self, folder, voters=(1, 2, 3), learners=()):
         self.folder, self.voters, self.learners = folder, list(voters), list(learners)
         self.certs = folder / "certs"
-        made = authrai("cluster", "certs", "--out", self.certs, "--nodes", len(IDS))
-        assert made.returncode == 0, made.stderr
+        self.certify()
         self.key = (self.certs / "operator.key").read_text().strip()
         self.urls = {n: f"http://127.0.0.1:{free_port()}" for n in IDS}
         self.peers = {n: f"127.0.0.1:{free_port()}" for n in IDS}
@@ -55,6 +54,14 @@ class Site(contextlib.AbstractContextManager):
             # pytest shows this if the test fails.
             print(f"--- {log}\n{text[-4000:]}")
             assert "panicked" not in text
+
+    def certify(self, *reissued):
+        """Creates the missing certificates and the `reissued` ones, in each node's current role."""
+        for n in reissued:
+            (self.certs / f"node-{n}.pem").unlink()
+        learners = [f"--learner-ids={n}" for n in self.learners]
+        made = authrai("cluster", "certs", "--out", self.certs, "--nodes", len(IDS), *learners)
+        assert made.returncode == 0, made.stderr
 
     def configuration(self, n, voters=None, **files):
         """Returns the settings of node `n`. `files` replaces some of the files in `certs`."""

@@ -200,22 +200,24 @@ def test_replace_rejects_a_running_node(site):
 @nightly
 def test_replace_never_promotes_a_learner(tmp_path):
     with Site(tmp_path, learners=[4]) as site:
-
-        def ask_for_a_vote(replaces):
-            site.start(4)
-            eventually(lambda: (4, replaces) in requests_of(site), lambda: site.status(1))
-            return site.operate(1, "replace", 4, "--yes")
-
         site.found()
         site.kill(4)
         # Only node 4 restarts with this list.
         site.voters, site.learners = [1, 2, 3, 4], []
-        assert "still running" in ask_for_a_vote(replaces=False).stderr
-        site.wipe(4)
-        assert "as a learner" in ask_for_a_vote(replaces=True).stdout
+        site.start(4)
+        site.wait_for_log(4, "a learner's certificate")
+
+        site.kill(4)
+        site.certify(4)
+        site.start(4)
         eventually(lambda: (4, False) in requests_of(site), lambda: site.status(1))
-        assert [it["id"] for it in site.status(1)["members"] if it["voter"]] == [1, 2, 3]
         assert "is a learner that asks for a vote" in site.operate(1, "status").stdout
+        assert "still running" in site.operate(1, "replace", 4, "--yes").stderr
+
+        site.wipe(4)
+        site.start(4)
+        site.wait_for_log(4, "a certificate for the member's role")
+        assert [it["id"] for it in site.status(1)["members"] if it["voter"]] == [1, 2, 3]
 
 
 def requests_of(site):
@@ -281,6 +283,7 @@ def test_founders_that_disagree_say_why_and_found_once_it_is_fixed(site, setting
 def test_a_listed_node_is_admitted_once(site, role):
     site.found()
     getattr(site, role).append(4)
+    site.certify(4)
     for n in (1, 2, 3):
         site.kill(n)
         site.start(n)

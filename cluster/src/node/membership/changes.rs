@@ -70,6 +70,9 @@ impl<M: Machine> Core<M> {
         if join.version < known.version {
             return JoinResponse::Refused(Rejection::TooOld);
         }
+        if !known.allows_role(join.node, join.directory, join.voter) {
+            return JoinResponse::Refused(Rejection::OtherRole);
+        }
         let membership = metrics.membership_config.membership();
         let desired = Member::new(join.address.clone(), join.directory);
         let fits = |admitted: &&Admitted| {
@@ -90,23 +93,24 @@ impl<M: Machine> Core<M> {
             None if let Some(listed) = self.listed.find(join.node, fingerprint)
                 && !known.admitted.contains_key(&join.node) =>
             {
-                let voter = join.voter && listed.voter;
+                let voter = listed.voter;
                 let admitted = Admitted { fingerprint, directory: join.directory, voter };
                 let written = self.write_admission(join.node, Some(admitted), String::new()).await;
                 as_step(written)
             }
-            // An id that is admitted as a learner, as during a replacement, stays one.
             None => {
-                let voter = join.voter && known.admitted.get(&join.node).is_none_or(|it| it.voter);
-                self.waiting.add(WaitingNode { voter, ..waiting() });
+                self.waiting.add(waiting());
                 Ok(JoinResponse::Waiting)
             }
             Some(member) if member.directory != join.directory && admitted.is_some() => {
+                // If the old directory has returned, `returned` is about to withdraw the admission.
+                if is_responsive(&metrics, join.node) {
+                    return JoinResponse::Busy;
+                }
                 as_step(self.evict(&metrics, join.node).await)
             }
             Some(member) if member.directory != join.directory => {
-                let voter = join.voter && known.is_or_will_be_voter(join.node);
-                self.waiting.add(WaitingNode { voter, replaces: true, ..waiting() });
+                self.waiting.add(WaitingNode { replaces: true, ..waiting() });
                 Ok(JoinResponse::WaitingToReplace)
             }
             Some(member) if member.address != join.address => {
@@ -181,8 +185,8 @@ impl<M: Machine> Core<M> {
         let is_admitted =
             |other: &&WaitingNode| (other.fingerprint, other.directory) == (fingerprint, directory);
         match waiting.iter().find(is_admitted) {
-            Some(admitted) if voter && !admitted.voter => {
-                return ChangeResponse::Refused(Rejection::LearnerOnly);
+            Some(admitted) if voter != admitted.voter => {
+                return ChangeResponse::Refused(Rejection::OtherRole);
             }
             None if !waiting.is_empty() => return ChangeResponse::Refused(Rejection::OtherNode),
             Some(_) | None => {}
@@ -195,11 +199,15 @@ impl<M: Machine> Core<M> {
         if full && !known.admitted.contains_key(&node) {
             return ChangeResponse::Refused(Rejection::TooManyAdmitted);
         }
+        let adds_voter = voter && !known.is_or_will_be_voter(node);
+        if adds_voter && self.could_strand_a_voter(&metrics, node).await {
+            return ChangeResponse::Refused(Rejection::VoterAbsent);
+        }
         self.write_admission(node, Some(admitted), admit.by.clone()).await
     }
 
     /// Writes the admission of `node` to the log; `None` withdraws it.
-    async fn write_admission(
+    pub(super) async fn write_admission(
         &self,
         node: u64,
         admitted: Option<Admitted>,
@@ -317,6 +325,11 @@ impl<M: Machine> Core<M> {
         if available * 2 <= left.len() {
             return ChangeResponse::Refused(Rejection::QuorumLost);
         }
+        let known = self.members.state();
+        let drops_voter = known.is_voter(node) && !known.is_being_replaced(node);
+        if drops_voter && self.could_strand_a_voter(metrics, node).await {
+            return ChangeResponse::Refused(Rejection::VoterAbsent);
+        }
         if node == self.identity.node {
             // A leader does not remove itself. The next leader does.
             let next = left.iter().copied().find(|voter| can_lead(metrics, *voter));
@@ -396,7 +409,7 @@ fn is_address(text: &str) -> bool {
 
 /// Returns whether this leader has applied all entries from earlier terms, and so knows every
 /// admission and removal.
-fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
+pub(super) fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
     let applied = metrics.last_applied.as_ref().map(|id| id.committed_leader_id().term);
     applied == Some(metrics.current_term)
 }

@@ -3,18 +3,19 @@
 //! The node retries its request against the current leader until the applied membership matches.
 //! The request has no effect until an operator admits the node. Until its first lease, the node
 //! contacts the operator's join targets and follows whichever is the leader, so join targets must
-//! be voters.
+//! present voters' certificates.
 
 use std::sync::Arc;
 
 use tokio::time::{Instant, sleep, timeout};
 
+use super::founding;
 use crate::base::environment::network::CallError;
-use crate::base::limits::{CHANGE_MAX, JOIN_MAX, JOIN_PAUSE, JOIN_REMINDER, LEADER_QUERY_PAUSE};
+use crate::base::limits::{CHANGE_MAX, JOIN_MAX, JOIN_PAUSE, JOIN_REMINDER};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::node::core::Core;
-use crate::peer::link::Target;
+use crate::peer::link::{NOT_A_VOTER, Target};
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{Join, JoinResponse, Rejection, WaitingNode};
 
@@ -22,8 +23,6 @@ const NO_LEADER: &str =
     "it does not know of a leader. Check that a majority of the voters is running";
 const BUSY: &str =
     "the leader cannot change the membership right now. Check `authrai cluster status`";
-const CLUSTER_EXISTS: &str = ". This node is empty, but its cluster already exists. If most voters \
-                              lost their disks, see docs/runbooks/lost-quorum.md";
 
 /// A cluster member that a new node sends its join request to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +44,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
     let mut on_waiting = Some(on_waiting);
     let mut last_answer = Instant::now();
     let mut last_warning = None::<Instant>;
+    let mut last_advice = None;
     while !core.has_joined() {
         match send_join(core, join_targets).await {
             Ok(JoinResponse::Learner | JoinResponse::Voter) => break,
@@ -72,9 +72,17 @@ pub(crate) async fn wait_until_member<M: Machine>(
                 // A leader is briefly busy with every change, including this node's own.
                 let is_brief = detail == BUSY && last_answer.elapsed() < JOIN_REMINDER;
                 if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
-                    let exists = if core.pledge.get().is_some() { CLUSTER_EXISTS } else { "" };
-                    tracing::warn!("cannot join yet; retrying: {detail}{exists}");
+                    tracing::warn!("cannot join yet; retrying: {detail}");
                     last_warning = Some(Instant::now());
+                    last_advice = None;
+                }
+
+                if core.pledge.get().is_some() && detail != BUSY {
+                    let advice = founding::advise(core).await;
+                    if last_advice.as_ref() != Some(&advice) {
+                        tracing::warn!("{advice}");
+                        last_advice = Some(advice);
+                    }
                 }
             }
         }
@@ -95,7 +103,7 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
         let member = known.member(core.identity.node);
         let fits = core.is_in(&known.membership)
             && member.is_some_and(|member| member.address == core.desired.address)
-            && known.is_voter(core.identity.node) >= core.desired.voter;
+            && known.is_voter(core.identity.node) == core.desired.voter;
         if fits {
             return;
         }
@@ -109,20 +117,6 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
         if matches!(changed, Ok(Err(_))) {
             return;
         }
-    }
-}
-
-/// Looks up the current leader whenever an unknown node claims to lead, since this node's
-/// membership may be stale.
-pub(crate) async fn find_leader<M: Machine>(core: Arc<Core<M>>, join_targets: Vec<JoinTarget>) {
-    loop {
-        core.peer_roles.unknown_leader.notified().await;
-        if core.links.is_some() && !core.is_leader() {
-            // `send_join` records the leader reported in the response, which is all that matters
-            // here.
-            let _ = send_join(&core, &join_targets).await;
-        }
-        sleep(LEADER_QUERY_PAUSE).await;
     }
 }
 
@@ -148,6 +142,7 @@ async fn send_join<M: Machine>(
         return Ok(core.handle_join(&join, fingerprint).await);
     }
     let mut causes = Vec::new();
+    let mut learners = 0;
     for mut target in request_targets(core, join_targets) {
         let mut response = send_to(core, &target, &join).await;
         if let Ok(JoinResponse::NotLeader(Some((leader, address)))) = &response
@@ -162,12 +157,17 @@ async fn send_join<M: Machine>(
             Err(CallError::NotSent(cause) | CallError::NoResponse(cause)) => cause,
             Err(error @ (CallError::TimedOut | CallError::Removed)) => error.to_string(),
         };
+        learners += usize::from(cause == NOT_A_VOTER);
         causes.push(format!("node {} at {}: {cause}", target.node, target.address));
+    }
+
+    if learners > 0 && learners == causes.len() {
+        return Ok(JoinResponse::Refused(Rejection::ThroughLearner));
     }
     Err(causes.join("; "))
 }
 
-fn target_of(node: u64, address: &str) -> Target {
+pub(super) fn target_of(node: u64, address: &str) -> Target {
     Target { node, address: address.to_owned(), directory: None }
 }
 

@@ -1,8 +1,8 @@
 //! This node's applied membership, plus any other leaders that it trusts.
 //!
 //! A node that is joining, or that was offline during a membership change, does not know the
-//! current voters. Until it does, it trusts the operator's join targets, and any leader reported by
-//! a join target or a known voter.
+//! current voters. Until it does, it trusts the operator's join targets, and any leader or voter
+//! reported by a join target or a known voter.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,8 +72,8 @@ impl Members {
         self.named_leaders().clear();
     }
 
-    /// Records that a trusted node reported `node` as the leader. Without a `directory`, the report
-    /// covers any.
+    /// Records that a trusted node reported `node` as the leader or as a voter. Without a
+    /// `directory`, the report covers any.
     pub(crate) fn note_named_leader(&self, node: u64, directory: Option<DirectoryId>) {
         let mut named_leaders = self.named_leaders();
         if named_leaders.len() < NAMED_LEADERS_MAX && !self.was_removed(node) {

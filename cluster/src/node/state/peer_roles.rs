@@ -5,10 +5,9 @@
 //! the applied membership: any node that could be elected under one of them must be accepted.
 //!
 //! A joining node has no membership yet, and a node that was offline may have a stale one that does
-//! not include the current leader. To find the leader, both ask nodes they trust: the operator's
-//! join targets and the known voters. A leader reported this way is accepted until it appears as a
-//! voter, or until this node becomes a member or gets a lease. Operators must therefore use voters
-//! as join targets.
+//! not include the current leader or the best candidate. Both ask nodes they trust: the operator's
+//! join targets and the known voters, which must present voters' certificates. A node reported this
+//! way is accepted until it appears as a voter, or until this node becomes a member or gets a lease.
 //!
 //! Log entries cannot prove their sender's authority, because the sender writes them. If every
 //! known voter was removed while the node was offline, its operator must rerun `join` against a
@@ -106,6 +105,7 @@ impl MemberLookup for PeerRoles {
     }
 }
 
+/// Returns the memberships that may be in effect, newest first.
 fn memberships<'a>(
     known: &'a ClusterState,
     newest: Option<&'a EngineMemberships>,
@@ -127,17 +127,20 @@ fn peer_role(
     node: u64,
     from: DirectoryId,
 ) -> PeerRole {
-    let mut members = memberships(known, newest)
-        .filter_map(|stored| stored.membership().get_node(&node))
-        .peekable();
-    let is_member = members.peek().is_some();
+    let member = memberships(known, newest).find_map(|stored| stored.membership().get_node(&node));
+    let is_member = member.is_some();
     // A reported leader may have replaced the member that this node knows under its id.
-    if !named && members.any(|member| member.directory != from) {
+    if !named && member.is_some_and(|member| member.directory != from) {
         return PeerRole::NonMember;
     }
-    let votes = |voters: &BTreeSet<u64>| voters.contains(&node);
-    if configs(known, newest).any(votes) {
-        let settled = configs(known, newest).all(votes);
+
+    // An older membership may give the vote to the directory that the sender has replaced.
+    let has_vote = memberships(known, newest).map(StoredMembership::membership).any(|membership| {
+        let is_sender = membership.get_node(&node).is_some_and(|member| member.directory == from);
+        (named || is_sender) && membership.voter_ids().any(|voter| voter == node)
+    });
+    if has_vote {
+        let settled = configs(known, newest).all(|voters| voters.contains(&node));
         return if settled { PeerRole::Voter } else { PeerRole::ChangingVoter };
     }
     match (named, is_member) {
@@ -202,6 +205,23 @@ mod tests {
             assert_eq!(got, expected, "node {node} from {from}, named: {named}");
         }
         assert_eq!(peer_role(&known, None, false, 3, 30), PeerRole::Learner);
+    }
+
+    #[test]
+    fn a_replacement_in_the_log_counts_before_it_is_applied() {
+        let applied = membership(&[&[1, 2]], &[1, 2]).as_ref().clone();
+        let known = ClusterState { membership: applied, ..ClusterState::default() };
+        let nodes = BTreeMap::from([(1, Member::default()), (2, Member::new(String::new(), 21))]);
+
+        for (voters, expected) in
+            [([1].into(), PeerRole::Learner), ([1, 2].into(), PeerRole::Voter)]
+        {
+            let newest = Membership::new(vec![voters], nodes.clone()).expect("valid");
+            let newest = Arc::new(StoredMembership::new(None, newest));
+            let engine = [newest.clone(), newest];
+            assert_eq!(peer_role(&known, Some(&engine), false, 2, 21), expected);
+            assert_eq!(peer_role(&known, Some(&engine), false, 2, 20), PeerRole::NonMember);
+        }
     }
 
     /// A node that is being rebuilt replays the log from the start, where the removed node is still

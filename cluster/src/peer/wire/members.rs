@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::codec::{self, messages, stored_record, stored_tags};
 use crate::base::ids::{DirectoryId, Fingerprint};
+use crate::base::types::Member;
 use crate::lease::Reason;
 
 /// Requests membership, promotion or an address change for the sender, which retries until the
@@ -19,7 +20,7 @@ pub(crate) struct Join {
     pub directory: DirectoryId,
     /// The address at which peers reach the sender.
     pub address: String,
-    /// Whether the sender wants to be a voter.
+    /// Whether the sender wants to be a voter, which must match its certificate.
     pub voter: bool,
     /// The newest state machine version that the sender supports.
     pub version: u32,
@@ -116,24 +117,30 @@ stored_tags! {
              with the values that the node printed"
         )]
         12 => OtherNode,
-        /// The node has asked to be a learner.
+        /// Every join target has a learner's certificate.
         #[error(
-            "the node has asked to be a learner; admit it as one, or set peers.voter = true on \
-             the node"
+            "a node cannot join through a learner; pass a voter's id and address to `authrai \
+             cluster join`"
         )]
-        13 => LearnerOnly,
+        13 => ThroughLearner,
         /// The member to replace still responds from its old data directory.
         #[error(
             "the member is still running on its data directory; stop it first, or give the new \
              node an id of its own"
         )]
         14 => StillRunning,
-        /// The replacement would have a different role from the member.
+        /// The role in the node's certificate is not the one in its admission or membership.
         #[error(
-            "a replacement keeps the member's role, voter or learner; set peers.voter on the node \
-             to match, and admit it in that role"
+            "the role, voter or learner, does not match; admit a node in the role that its \
+             certificate names, and give a replacement a certificate for the member's role"
         )]
         15 => OtherRole,
+        /// An absent voter could be needed for a quorum in which it recognizes no candidate.
+        #[error(
+            "another voter is not responding, and might not recognize the cluster after this \
+             change; find it with `authrai cluster status`, and start, replace or remove it first"
+        )]
+        16 => VoterAbsent,
     }
 }
 
@@ -212,10 +219,23 @@ pub struct WaitingNode {
     pub directory: u64,
     /// The SHA-256 hash of the certificate (DER) that the node presented.
     pub fingerprint: Fingerprint,
-    /// Whether the node wants to be a voter. False if it asks for a learner's place.
+    /// Whether the node has a voter's certificate, and so asks for a vote.
     pub voter: bool,
     /// Whether the id belongs to a member with a different data directory.
     pub replaces: bool,
+}
+
+/// Asks a voter which voters it knows. This needs no leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VotersRequest {
+    /// The log index of the sender's committed membership, if it has one.
+    pub after: Option<u64>,
+}
+
+/// The voters in the receiver's memberships that are newer than [`VotersRequest::after`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VotersResponse {
+    pub voters: BTreeMap<u64, Member>,
 }
 
 /// Requests a node's status.
@@ -272,7 +292,7 @@ impl From<ServerState> for Role {
 }
 
 messages!(Join, JoinResponse, Change, ChangeResponse, StatusRequest, StatusResponse);
-messages!(AdmitRequest, ListWaitingRequest, ListWaitingResponse);
+messages!(AdmitRequest, ListWaitingRequest, ListWaitingResponse, VotersRequest, VotersResponse);
 
 #[cfg(test)]
 #[path = "members_tests.rs"]

@@ -14,6 +14,9 @@ fn membership_message_encoding_is_stable() {
     golden(&Change::Transfer(3), &[1, 2, 3]);
     golden(&Change::ActivateVersion, &[1, 3, 0]);
     golden(&StatusRequest {}, &[1]);
+    golden(&VotersRequest { after: Some(7) }, &[1, 1, 7]);
+    let voters = [(3, Member::new("a:1".into(), 5))].into();
+    golden(&VotersResponse { voters }, &[1, 1, 3, 3, b'a', b':', b'1', 5, 0]);
     let leader = Some((2, "b:2".to_owned()));
     for (response, bytes) in [
         (JoinResponse::Learner, [1, 1, 0, 0].as_slice()),
@@ -74,9 +77,10 @@ fn rejection_tags_are_stable() {
         (Rejection::VersionUnknown, 10),
         (Rejection::TooManyAdmitted, 11),
         (Rejection::OtherNode, 12),
-        (Rejection::LearnerOnly, 13),
+        (Rejection::ThroughLearner, 13),
         (Rejection::StillRunning, 14),
         (Rejection::OtherRole, 15),
+        (Rejection::VoterAbsent, 16),
     ] {
         golden(&JoinResponse::Refused(refusal), &[1, 5, 0, tag]);
         golden(&ChangeResponse::Refused(refusal), &[1, 3, tag]);
@@ -86,7 +90,7 @@ fn rejection_tags_are_stable() {
 #[test]
 fn unknown_tags_are_rejected() {
     assert!(JoinResponse::from_wire(&[1, 9, 0, 0]).is_err());
-    assert!(JoinResponse::from_wire(&[1, 5, 0, 16]).is_err());
+    assert!(JoinResponse::from_wire(&[1, 5, 0, 17]).is_err());
     assert!(Change::from_wire(&[1, 4, 0]).is_err());
     assert!(ChangeResponse::from_wire(&[1, 4, 0]).is_err());
     assert!(StatusResponse::from_wire(&[1, 0, 2, 9, 8, 7, 0, 6, 200, 0]).is_err());

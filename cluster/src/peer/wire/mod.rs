@@ -34,6 +34,7 @@ stored_tags! {
         16 => Admit = "admit",
         17 => Waiting = "waiting",
         18 => Founding = "founding",
+        19 => Voters = "voters",
     }
 }
 

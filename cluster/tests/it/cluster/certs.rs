@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use authrai_cluster::{ClusterId, certificate_name};
+use authrai_cluster::{ClusterId, certificate_names};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, KeyUsagePurpose};
 
 /// A CA with its certificate in a file.
@@ -30,9 +30,14 @@ impl Ca {
         Ca { issuer, path }
     }
 
-    /// Issues a certificate for `node` of `cluster`.
+    /// Issues a voter's certificate for `node` of `cluster`.
     pub fn issue(&self, dir: &Path, cluster: &ClusterId, node: u64) -> Files {
-        let params = CertificateParams::new(vec![certificate_name(cluster, node)]);
+        self.issue_as(dir, cluster, node, true)
+    }
+
+    /// Issues a certificate in either role, overwriting the node's previous files in `dir`.
+    pub fn issue_as(&self, dir: &Path, cluster: &ClusterId, node: u64, voter: bool) -> Files {
+        let params = CertificateParams::new(certificate_names(cluster, node, voter));
         let key = KeyPair::generate().expect("a key");
         let signed = params.expect("parameters").signed_by(&key, &self.issuer);
         let name = format!("{}-{node}", cluster[0]);

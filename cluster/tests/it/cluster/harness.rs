@@ -113,6 +113,13 @@ impl Cluster {
         }
     }
 
+    /// Replaces the voter's certificate from [`Cluster::config`] if `config` is for a learner.
+    pub fn certify(&self, config: &Config) {
+        if !config.voter {
+            self.ca.issue_as(self.dir.path(), &CLUSTER, config.node_id, false);
+        }
+    }
+
     async fn place(&mut self, id: u64) -> SocketAddr {
         let (address, listens) = self.links.proxy_for(id).await;
         let place = NodeSlot { address, listens, node: None, machine: Counter::default() };
@@ -146,6 +153,7 @@ impl Cluster {
         let address = self.place(id).await;
         let mut config = self.config(id, address);
         change(&mut config);
+        self.certify(&config);
         let machine = Counter::default();
         let through = self.running().first().map(|id| self.handle(*id));
         let admitting = through.map(|handle| tokio::spawn(admit(handle, id)));
@@ -172,6 +180,7 @@ impl Cluster {
         config: Config,
         machine: Counter,
     ) -> Result<(), StartError> {
+        self.certify(&config);
         let node = Node::start(config, machine.clone(), false).await?;
         self.set_running(id, node, machine);
         Ok(())

@@ -1,20 +1,28 @@
 //! A node that lost its disk returns under its id, but never with its old vote.
 
 use authrai_cluster::{
-    Admission, Handle, JoinTarget, MemberError, MemberRejection, Node, WaitingNode,
+    Admission, Config, Handle, JoinTarget, MemberError, MemberRejection, Node, StartError,
+    WaitingNode,
 };
 
 use crate::cluster::harness::{Cluster, DEADLINE, admission, propose_retrying, until, until_async};
 use crate::toy::Counter;
 
-/// Wipes the stopped node `id`, restarts it asking for a vote, and replaces it through another
-/// node. `voter` is the role that it must get.
+/// Wipes the stopped node `id`, and replaces it through another node. `voter` is the only role in
+/// which it may return.
 async fn replace(cluster: &mut Cluster, id: u64, voter: bool) {
     std::fs::remove_dir_all(cluster.data_dir(id)).expect("removes");
     let handle = cluster.handle(cluster.leader().await);
     let target = |node| JoinTarget { node, address: cluster.places[&node].address.to_string() };
-    let targets = cluster.running().into_iter().map(target).collect();
-    let (config, machine) = (cluster.config(id, cluster.places[&id].address), Counter::default());
+    let targets: Vec<_> = cluster.running().into_iter().map(target).collect();
+    let address = cluster.places[&id].address;
+    let wrong = Config { voter: !voter, ..cluster.config(id, address) };
+    cluster.certify(&wrong);
+    assert_role_is_rejected(wrong, targets.clone()).await;
+
+    let config = Config { voter, ..cluster.config(id, address) };
+    cluster.certify(&config);
+    let machine = Counter::default();
     let joining = tokio::spawn(Node::join(config, machine.clone(), targets, |_| {}));
     let request = request_of(&handle, id, true).await;
     assert_eq!(request.voter, voter, "the role that `cluster replace` confirms");
@@ -28,6 +36,12 @@ async fn replace(cluster: &mut Cluster, id: u64, voter: bool) {
     let own = cluster.handle(id);
     until("its role", || own.is_voter(id) == voter).await;
     cluster.ready(id).await;
+}
+
+async fn assert_role_is_rejected(config: Config, targets: Vec<JoinTarget>) {
+    let joining = Node::join(config, Counter::default(), targets, |_| panic!("it is waiting"));
+    let detail = MemberRejection::OtherRole.to_string();
+    assert_eq!(Box::pin(joining).await.err(), Some(StartError::NotAdmitted { detail }));
 }
 
 /// Waits for node `id` to ask for a member's place, or else for an admission.
@@ -67,6 +81,9 @@ async fn a_replaced_learner_gets_a_vote_only_if_an_operator_has_promoted_it() {
     let mut cluster = Cluster::with_learners(1).await;
     cluster.stop(4).await;
     replace(&mut cluster, 4, false).await;
+    // The node restarts with a voter's certificate.
+    cluster.stop(4).await;
+    cluster.restart(4).await;
     let handle = cluster.handle(1);
     let promotion = request_of(&handle, 4, false).await;
     assert!(promotion.voter && !handle.is_voter(4));
@@ -85,9 +102,7 @@ async fn an_id_that_is_admitted_as_a_learner_cannot_ask_for_a_vote_with_another_
     handle.admit_member(learner, "operator", DEADLINE).await.expect("admits");
     let targets = vec![JoinTarget { node: 1, address: address.to_string() }];
     let config = cluster.config(2, address);
-    let joining = tokio::spawn(Node::join(config, Counter::default(), targets, |_| {}));
-    assert!(!request_of(&handle, 2, false).await.voter);
-    joining.abort();
+    assert_role_is_rejected(config, targets).await;
     cluster.stop_all().await;
 }
 

@@ -103,7 +103,9 @@ settings! {
             ca_file: Option<PathBuf> = "";
 
             /// A PEM file containing this node's certificate, followed by any intermediate
-            /// certificates. The certificate must be issued for `node-ID.CLUSTER.authrai.internal`.
+            /// certificates. The certificate must be issued for `node-ID.CLUSTER.authrai.internal`,
+            /// and for either `voter.CLUSTER.authrai.internal` or
+            /// `learner.CLUSTER.authrai.internal`.
             certificate_file: Option<PathBuf> = "";
 
             /// A PEM file containing the certificate's private key.
@@ -111,7 +113,7 @@ settings! {
 
             /// Whether this node asks to become a voter, which an operator then approves. A
             /// non-voter (a Raft learner) verifies tokens like any other node and forwards writes,
-            /// but writes never wait for it. Turning this off does not demote an existing voter.
+            /// but writes never wait for it. This must match the role in the node's certificate.
             voter: bool = "true";
 
             /// The maximum round-trip time between voters, in milliseconds. Heartbeat, vote and
@@ -355,9 +357,10 @@ settings! {
             verify_per_address: u64, in (0..=1_000_000) = "0";
 
             /// The number of failed authentications per second after which this node's OAuth
-            /// endpoints block an IP address or IPv6 /64 network for one second. 0 means no limit.
-            /// Failures are counted per tenant. A revocation with valid credentials is never
-            /// blocked.
+            /// endpoints respond to further failures from an IP address or IPv6 /64 network with 429.
+            /// That many wrong signatures also stop its signature checks for up to a second. 0 means
+            /// no limit. Failures are counted per tenant. They never block a correct secret, or a
+            /// revocation with valid credentials.
             oauth_per_address: u64, in (0..=1_000_000) = "20";
         }
 

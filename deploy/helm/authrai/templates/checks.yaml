@@ -22,6 +22,14 @@
 {{- if and (or .Values.backup.enabled .Values.restore.file) (not .Values.backup.claim) }}
 {{- $problems = append $problems "Set backup.claim to the PersistentVolumeClaim that holds the backups." }}
 {{- end }}
+{{- if not (and .Values.networkPolicy.enabled .Values.networkPolicy.clients) }}
+{{- range regexFindAll `[[:xdigit:].:]+/\d+` (toJson (.Values.config.server | default dict).trusted_proxies) -1 }}
+{{- if lt (atoi (base .)) (contains ":" . | ternary 122 26) }}
+{{- $cause := printf "config.server.trusted_proxies lets every pod in %s forge client addresses." . }}
+{{- $problems = append $problems (print $cause " Use ranges of up to 64 addresses, or set networkPolicy.clients.") }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- with .Values.gateway }}
 {{- if and .ingress.enabled (not (and .enabled .ingress.host)) }}
 {{- $problems = append $problems "gateway.ingress needs gateway.enabled=true and gateway.ingress.host." }}
@@ -55,7 +63,7 @@
 {{- end }}
 {{- range $files }}{{ $needed = without $needed . }}{{ end }}
 {{- with uniq $needed }}
-{{- $fix := "Create them with `authrai cluster certs`, and add them: see docs/kubernetes.md." }}
+{{- $fix := "Create them with `authrai cluster certs` (for learners, with --learner-ids), and add them: see docs/kubernetes.md." }}
 {{- $problems = append $problems (printf "The Secret %s lacks %s. %s" $secretName (join ", " .) $fix) }}
 {{- end }}
 {{- end }}

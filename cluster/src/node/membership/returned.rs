@@ -1,0 +1,65 @@
+//! Withdraws a replacement's admission when the member returns on its old data directory.
+//!
+//! The operator approved the replacement because that directory was lost. If the admission outlived
+//! its return, the replacement could later evict a healthy member, with nobody watching.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use openraft::{Instant as _, ServerState};
+use tokio::time::{Instant, sleep};
+
+use super::changes::has_applied_earlier_terms;
+use crate::base::limits::HEARTBEAT_INTERVAL;
+use crate::base::machine::Machine;
+use crate::base::types::Metrics;
+use crate::node::core::Core;
+use crate::peer::wire::members::ChangeResponse;
+
+/// Watches the members that are being replaced. Only the leader acts.
+pub(crate) async fn withdraw_replacements<M: Machine>(core: Arc<Core<M>>) {
+    let mut members = core.members.subscribe();
+    let mut approved = BTreeMap::new();
+    loop {
+        let known = members.borrow_and_update().clone();
+        approved.retain(|node, _| known.is_being_replaced(*node));
+        for node in known.admitted.keys().filter(|node| known.is_being_replaced(**node)) {
+            let since = *approved.entry(*node).or_insert_with(Instant::now);
+            if has_responded(&core.metrics(), *node, since) {
+                withdraw(&core, *node).await;
+            }
+        }
+
+        if !approved.is_empty() {
+            sleep(HEARTBEAT_INTERVAL).await;
+        } else if members.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Returns whether the member `node` has acknowledged a message that this leader sent after
+/// `since`. Messages are addressed to a data directory, so a replacement cannot acknowledge them.
+fn has_responded(metrics: &Metrics, node: u64, since: Instant) -> bool {
+    let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&node).copied().flatten());
+    node == metrics.id || heard.is_some_and(|heard| heard.elapsed() < since.elapsed())
+}
+
+async fn withdraw<M: Machine>(core: &Core<M>, node: u64) {
+    let _turn = core.changes.lock().await;
+    let metrics = core.metrics();
+    if metrics.state != ServerState::Leader || !has_applied_earlier_terms(&metrics) {
+        return;
+    }
+
+    // An eviction that has begun will complete, and would retire the id without the admission.
+    let known = core.members.state();
+    let is_settled = known.membership.log_id() == metrics.membership_config.log_id()
+        && known.membership.membership().get_joint_config().len() == 1;
+    if is_settled
+        && known.is_being_replaced(node)
+        && core.write_admission(node, None, String::new()).await == ChangeResponse::Done
+    {
+        tracing::warn!(node, "canceled a replacement, because the member returned with its data");
+    }
+}
