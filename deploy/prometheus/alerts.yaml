@@ -67,6 +67,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot read its snapshot back"
           description: The log grows until a snapshot succeeds. See docs/recovery.md.
+      - alert: AuthraiAuditGap
+        expr: authrai_audit_lost_events > 0 or authrai_audit_repairing > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read some audit events because of disk damage"
+          description: Only reads of those events fail. Check the disk. See docs/runbooks/damaged-store.md.
       - alert: AuthraiDiskAlmostFull
         expr: authrai_disk_free_bytes < 0.1 * authrai_disk_total_bytes
         for: 5m
@@ -81,6 +88,26 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full in {{ $value | printf "%.1f" }} days'
           description: The audit log is outgrowing the disk, despite any configured retention. See "A full disk".
+      - alert: AuthraiCapacityLow
+        expr: authrai_capacity_used_bytes > 0.6 * authrai_capacity_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster has used over 60% of its {{ $labels.kind }} capacity"
+          description: A single organization is cut off at about 70%. See "A full cluster".
+      - alert: AuthraiShareExhausted
+        expr: increase(authrai_capacity_rejections_total{limit!="cluster"}[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes are rejected because one {{ $labels.limit }}'s share is exhausted"
+          description: Either a client is misbehaving, or the cluster is too small. See "A full cluster".
+      - alert: AuthraiClusterFull
+        expr: increase(authrai_capacity_rejections_total{limit="cluster"}[5m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster is full, and rejects new tokens and calls
+          description: Verification and revocation still work. See "A full cluster".
       - alert: AuthraiArchiveFails
         expr: authrai_archive_failing == 1
         for: 2m

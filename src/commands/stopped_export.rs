@@ -1,6 +1,7 @@
 //! `authrai audit export --data-dir`: exports audit logs from a stopped node's data directory.
 
 use std::{
+    fmt::Display,
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
@@ -17,7 +18,7 @@ use authrai_core::{
     audit::ChainState,
     id::{Environment, Tenant},
 };
-use authrai_node::audit::{AuditError, Export};
+use authrai_node::audit::{Export, Gap, Records};
 use clap::{ArgMatches, Command, value_parser};
 use serde_json::json;
 use tempfile::NamedTempFile;
@@ -79,7 +80,7 @@ fn tenant(stopped: &Stopped, (given, environment): (&str, Environment)) -> Resul
     Ok(Tenant { org, environment })
 }
 
-/// Writes `file` atomically.
+/// Writes a log to `file`. A log with gaps gets one numbered file per intact part instead.
 fn export(stopped: &Stopped, tenant: Tenant, format: Format, file: &Path) -> Result<(), Failure> {
     let Tenant { org, environment } = tenant;
     let state = stopped.node.machine().state();
@@ -89,19 +90,41 @@ fn export(stopped: &Stopped, tenant: Tenant, format: Format, file: &Path) -> Res
         );
         Failure::new(Exit::Negative, message)
     })?;
-    let damaged = |error: AuditError| {
-        Failure::new(Exit::Data, format!("{error}. Use another node's data directory"))
-    };
-    let cannot = |error: io::Error| unwritable(file, &error);
+
     let journal = Arc::new(stopped.node.journal());
-    let mut export = Export::whole(journal, state, tenant, format).map_err(damaged)?;
+    let mut gaps = Records::gaps(journal.as_ref(), &tenant.chain_key());
+    gaps.retain(|gap| gap.last > chain.pruned.seq && gap.first <= chain.head.seq);
+    if gaps.is_empty() {
+        write(Export::whole(journal, state, tenant, format).map_err(damaged)?, file)?;
+        return print(&report(file, format, chain));
+    }
+
+    for gap in &gaps {
+        print(&format!("The audit log has a gap: {gap}.\n"))?;
+    }
+    for seqs in Gap::around(&gaps, chain.first_seq()..=chain.head.seq) {
+        let (first, last) = seqs.into_inner();
+        let part = file.with_extension(format!("from-{first}.{}", format.as_str()));
+        let export = Export::until_gap(journal.clone(), state, tenant, first, format);
+        write(export.map_err(damaged)?, &part)?;
+        print(&format!("Events {first} to {last} are in {}.\n", part.display()))?;
+    }
+    Ok(())
+}
+
+fn damaged(error: impl Display) -> Failure {
+    Failure::new(Exit::Data, format!("{error}. Use another node's data directory"))
+}
+
+/// Writes `file` atomically.
+fn write(mut export: Export, file: &Path) -> Result<(), Failure> {
+    let cannot = |error: io::Error| unwritable(file, &error);
     let mut draft = NamedTempFile::new_in(folder_of(file)).map_err(cannot)?;
     while let Some(piece) = export.piece().map_err(damaged)? {
         draft.write_all(&piece).map_err(cannot)?;
     }
     let written: File = draft.persist(file).map_err(|error| cannot(error.error))?;
-    written.sync_all().map_err(cannot)?;
-    print(&report(file, format, chain))
+    written.sync_all().map_err(cannot)
 }
 
 /// Describes what `file` contains and how to verify it.

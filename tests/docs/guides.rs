@@ -184,9 +184,30 @@ authrai token issue $AGENT_ID --scope db.read -q
 
 #[test]
 fn one_survivor_seeds_a_new_cluster_with_every_audit_event() {
-    let failure = "last_words 2; rm -r node-1 node-3; mv node-2 survivor";
+    let failure = "
+        last_words 2; rm -r node-1 node-3
+        # A supervisor restarts the nodes before the operator arrives.
+        for n in 1 2 3; do authrai serve --config node-$n.toml >> served.log 2>&1 & done
+        until grep -q 'on a survivor' served.log; do sleep 0.05; done
+        for n in 1 2 3; do stop $n -KILL; done
+        mv node-2 survivor";
     let (_, recover) = lost_quorum();
     follow_text(&recover, &format!("{KEYS}{VOTERS}{LAST_WORDS}{failure}"), IS_SAVED);
+}
+
+#[test]
+fn nodes_that_were_emptied_one_after_another_say_how_to_start_over() {
+    let failure = "
+        restart_empty() {
+          for n in $*; do stop $n -KILL; rm -r node-$n; done
+          for n in $*; do authrai serve --config node-$n.toml >> served.log 2>&1 & done
+          for n in $*; do until [[ -e node-$n/pledge ]]; do sleep 0.05; done; done
+        }
+        restart_empty 2 3
+        restart_empty 1
+        until grep -q 'empty ALL their data directories' served.log; do sleep 0.05; done
+        for n in 1 2 3; do stop $n -KILL; done";
+    follow_text(&read("docs/runbooks/start-over.md"), failure, "");
 }
 
 /// Both followers move their files aside and wait for a leader, which they cannot elect.

@@ -2,16 +2,16 @@
 //!
 //! The backup's state is restored first, and its journal must then match that state: each chain
 //! must start at the first unpruned record, link each record to its predecessor, and end at the
-//! head recorded in the state.
+//! head recorded in the state. After a gap, only the links and the head can be checked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Cursor, Read};
 use std::ops::RangeInclusive;
 
 use super::file::{Frame, Reader};
-use super::{BackupError, BackupHeader, Contents, Size};
+use super::{BackupError, BackupHeader, Contents};
 use crate::base::machine::{Checker, Machine};
-use crate::store::journal::record::Slice;
+use crate::store::journal::record::{Slice, StoredRecord};
 
 /// Verifies a whole backup, leaving its state in `machine`.
 pub fn check<M: Machine>(from: impl Read, machine: &mut M) -> Result<Contents, BackupError> {
@@ -20,12 +20,25 @@ pub fn check<M: Machine>(from: impl Read, machine: &mut M) -> Result<Contents, B
 
 /// Verifies only a backup's framing, buffering one frame at a time. Success means that the file
 /// arrived intact, not that the state and the journal match.
-pub fn check_frames(from: impl Read) -> Result<(BackupHeader, [u8; 32], Size), BackupError> {
+pub fn check_frames(from: impl Read) -> Result<Contents, BackupError> {
     let mut reader = Reader::new(from)?;
     let origin = header(&mut reader)?;
+
+    let mut chains = BTreeSet::new();
+    let mut records = 0;
+    let mut gaps = Vec::new();
     loop {
-        if let Frame::End(sha256) = reader.next()? {
-            return Ok((origin, sha256, reader.size()));
+        match reader.next()? {
+            Frame::Records(slice) => {
+                records += slice.records.len() as u64;
+                slice.collect_gaps(&mut gaps);
+                chains.insert(slice.chain);
+            }
+            Frame::End(sha256) => {
+                let chains = chains.len() as u64;
+                return Ok(Contents { origin, chains, records, gaps, sha256, size: reader.size() });
+            }
+            Frame::Header(_) | Frame::State(_) => {}
         }
     }
 }
@@ -58,16 +71,18 @@ pub(super) fn read_checked<M: Machine, E: From<BackupError>>(
         machine.retained_ranges().into_iter().filter(|(_, seqs)| !seqs.is_empty()).collect();
     let mut journal = JournalCheck { machine, retained_ranges, current: None };
     let (chains, mut records) = (journal.retained_ranges.len() as u64, 0);
+    let mut gaps = Vec::new();
     loop {
         match frame {
             Frame::Records(of_chain) => {
                 records += of_chain.records.len() as u64;
                 journal.check(&of_chain).map_err(|why| reader.damaged(why))?;
+                of_chain.collect_gaps(&mut gaps);
                 take(of_chain)?;
             }
             Frame::End(sha256) => {
                 journal.finish().map_err(|why| reader.damaged(why))?;
-                return Ok(Contents { origin, chains, records, sha256, size: reader.size() });
+                return Ok(Contents { origin, chains, records, gaps, sha256, size: reader.size() });
             }
             Frame::Header(_) | Frame::State(_) => {
                 return Err(reader.damaged("this frame type is not expected here").into());
@@ -130,8 +145,9 @@ struct ChainCheck {
     /// The position of the last record according to the state.
     head: u64,
     /// The previous record, or `None` at the start of the retained range.
-    previous: Option<Vec<u8>>,
-    checker: Checker,
+    previous: Option<StoredRecord>,
+    /// `None` after a gap.
+    checker: Option<Checker>,
 }
 
 impl<M: Machine> JournalCheck<'_, M> {
@@ -148,7 +164,7 @@ impl<M: Machine> JournalCheck<'_, M> {
         if records.is_empty() {
             return Err(format!("chain {name} has no records"));
         }
-        let checked = records.iter().try_for_each(|it| current.push(self.machine, &it.bytes));
+        let checked = records.iter().try_for_each(|record| current.push(self.machine, record));
         self.current = Some(current);
         checked
     }
@@ -159,7 +175,7 @@ impl<M: Machine> JournalCheck<'_, M> {
             return Err(format!("chain {} does not exist in the state", chain.escape_ascii()));
         };
         let ((next, head), checker) = (seqs.into_inner(), self.machine.checker(chain));
-        Ok(ChainCheck { chain: chain.to_vec(), next, head, previous: None, checker })
+        Ok(ChainCheck { chain: chain.to_vec(), next, head, previous: None, checker: Some(checker) })
     }
 
     /// Checks that the current chain is complete.
@@ -171,7 +187,9 @@ impl<M: Machine> JournalCheck<'_, M> {
         if next <= head {
             return Err(format!("chain {name} already ends at record {}", next - 1));
         }
-        if !previous.is_some_and(|last| self.machine.ends_with(&chain, &last)) {
+        if !previous
+            .is_some_and(|last| last.is_lost() || self.machine.ends_with(&chain, &last.bytes))
+        {
             return Err(format!(
                 "record {head} of chain {name} is not the last one according to the state"
             ));
@@ -190,22 +208,31 @@ impl<M: Machine> JournalCheck<'_, M> {
 
 impl ChainCheck {
     /// Checks the next record.
-    fn push<M: Machine>(&mut self, machine: &M, record: &[u8]) -> Result<(), String> {
+    fn push<M: Machine>(&mut self, machine: &M, record: &StoredRecord) -> Result<(), String> {
         let (seq, name) = (self.next, self.chain.escape_ascii());
         if seq > self.head {
             return Err(format!("chain {name} continues after its last record {}", self.head));
         }
-        let follows = match self.previous.as_deref() {
-            None if seq > 1 => machine.begins_with(&self.chain, record),
-            previous => M::follows(previous, record),
+
+        let follows = match &self.previous {
+            _ if record.is_lost() => true,
+            Some(previous) => {
+                previous.is_lost() || M::follows(Some(&previous.bytes), &record.bytes)
+            }
+            None if seq > 1 => machine.begins_with(&self.chain, &record.bytes),
+            None => M::follows(None, &record.bytes),
         };
         if !follows {
             return Err(format!("record {seq} of chain {name} does not follow the one before it"));
         }
-        if !(self.checker)(record) {
+
+        if record.is_lost() {
+            self.checker = None;
+        }
+        if self.checker.as_mut().is_some_and(|checker| !checker(&record.bytes)) {
             return Err(format!("the records of chain {name} up to {seq} do not match the state"));
         }
-        (self.next, self.previous) = (seq.saturating_add(1), Some(record.to_vec()));
+        (self.next, self.previous) = (seq.saturating_add(1), Some(record.clone()));
         Ok(())
     }
 }

@@ -17,7 +17,10 @@ use tokio::task::spawn_blocking;
 use super::BackupHeader;
 use super::file::Writer;
 use crate::base::error::{Fatal, Unavailable};
-use crate::base::limits::{BACKUP_FRAME_BYTES, BACKUP_FRAMES_PREPARED, BACKUP_STALL_MAX};
+use crate::base::limits::{
+    BACKUP_FRAME_BYTES, BACKUP_FRAMES_PREPARED, BACKUP_REPAIR_WAIT_MAX, BACKUP_STALL_MAX,
+    RETRY_PAUSE_MAX,
+};
 use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::store::apply::StateAtIndex;
@@ -98,6 +101,7 @@ pub(super) fn write<M: Machine>(
     drop(state.frozen);
     let mut retained_ranges = state.retained_ranges;
     retained_ranges.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    let mut waited = Duration::ZERO;
     for (chain, seqs) in retained_ranges {
         let mut range = RecordRange { chain, first: *seqs.start(), last: *seqs.end() };
         while range.len() > 0 {
@@ -106,6 +110,17 @@ pub(super) fn write<M: Machine>(
                 let (name, next) = (range.chain.escape_ascii(), range.first);
                 return Err(io::Error::other(format!("chain {name} ends before record {next}")));
             }
+
+            // A peer may be about to supply the lost records.
+            if slice.has_lost_records()
+                && journal.repairs.is_pending()
+                && waited < BACKUP_REPAIR_WAIT_MAX
+            {
+                std::thread::sleep(RETRY_PAUSE_MAX);
+                waited += RETRY_PAUSE_MAX;
+                continue;
+            }
+
             out.records(&slice)?;
             range.first = slice.end();
         }

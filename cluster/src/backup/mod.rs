@@ -16,6 +16,7 @@ mod tests;
 use serde::{Deserialize, Serialize};
 
 use crate::base::ids::ClusterId;
+use crate::store::journal::record::RecordRange;
 
 pub use check::{check, check_frames};
 pub use create::{Backup, BackupAborted};
@@ -52,8 +53,10 @@ pub struct Contents {
     pub origin: BackupHeader,
     /// The number of chains in the journal.
     pub chains: u64,
-    /// The number of records in all chains.
+    /// The number of records in all chains, including lost ones.
     pub records: u64,
+    /// The records that the node had lost to disk damage.
+    pub gaps: Vec<RecordRange>,
     /// SHA-256 of the file, excluding the last frame, which stores this value.
     pub sha256: [u8; 32],
     /// The size of the file.

@@ -172,6 +172,7 @@ fn create_cluster<M: Machine>(
     let fresh = NewIdentity { node: config.node_id, cluster, joined: false, rebuilding: false };
     let identity = identity::check_or_write(dir, store, fresh, &Tasks::default())?;
     let journal = JournalShared::open(dir, config.journal_tail_bytes).map_err(fatal)?;
+    let journal = journal.with_remnants(M::remnant);
     let contents = read_checked::<M, RestoreError>(from, machine, |slice| {
         journal.import(0, slice).map_err(|e| fatal(e).into())
     })?;

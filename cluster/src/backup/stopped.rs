@@ -38,6 +38,7 @@ use crate::store::identity::Identity;
 use crate::store::journal::JournalShared;
 use crate::store::journal::reader::Journal;
 use crate::store::journal::record::{RecordRange, damaged};
+use crate::store::journal::salvage::salvage_offline;
 use crate::store::log::sync_mark::SyncMark;
 use crate::store::log::tree::LogTree;
 use crate::store::log::writer::WriterHandle;
@@ -165,7 +166,10 @@ impl<M: Machine> StoppedNode<M> {
         machine: M,
     ) -> Result<StoppedNode<M>, StoppedError> {
         let store = ClosedOnDrop(Arc::new(Store::open(dir, config.cache_bytes)?));
-        let journal = Arc::new(JournalShared::open(dir, config.journal_tail_bytes)?);
+        let journal = JournalShared::open(dir, config.journal_tail_bytes)?;
+        let journal = Arc::new(journal.with_remnants(M::remnant));
+        salvage_offline(&journal, M::follows)?;
+
         let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
         let covered = snapshots.last_log_id();
         let skips = Skips::open(dir, &store.0, &config.skip_entries)?;
@@ -311,7 +315,7 @@ fn link_files(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Advances each chain in the state to the journal's head. The journal is ahead after log
 /// corruption, or after a crash between applying an entry and persisting it. Returns the number of
-/// adopted records, and fails if any is corrupt.
+/// adopted records. A chain cannot advance past a gap.
 fn adopt_later_records<M: Machine>(
     apply: &mut Apply<M>,
     journal: &JournalShared,
@@ -324,6 +328,11 @@ fn adopt_later_records<M: Machine>(
     let mut later = 0;
     for (chain, known) in unborn.chain(known).collect::<BTreeMap<_, _>>() {
         let mut range = RecordRange { first: known + 1, last: journal.head(&chain), chain };
+        if let Some(gap) =
+            journal.gaps().iter().find(|gap| gap.chain == range.chain && gap.last > known)
+        {
+            range.last = gap.first - 1;
+        }
         later += range.len();
         while range.len() > 0 {
             let slice = journal.slice(&range, JOURNAL_FETCH_MAX_BYTES);

@@ -81,7 +81,7 @@ fn backup_round_trips() {
     assert_eq!(contents.origin, origin());
     assert_eq!((contents.chains, contents.records), (2, 4));
     assert_eq!(contents.size.bytes, bytes.len() as u64);
-    assert_eq!(check_frames(bytes.as_slice()), Ok((origin(), contents.sha256, contents.size)));
+    assert_eq!(check_frames(bytes.as_slice()), Ok(contents));
 }
 
 #[test]

@@ -22,6 +22,8 @@ pub const RECORD_MAX_BYTES: usize = 8 * MIB;
 pub const REPLY_MAX_BYTES: usize = 12 * MIB;
 /// Maximum size of a query between nodes, and of its response.
 pub const QUERY_MAX_BYTES: usize = 12 * MIB;
+/// Largest forwarded command that the consensus thread decodes itself.
+pub(crate) const DECODED_INLINE_MAX_BYTES: usize = 4 * 1024;
 /// Maximum in-flight proposals per node. Further ones fail with `Overloaded`.
 pub const PROPOSALS_MAX: usize = 16_384;
 /// Maximum bytes of in-flight commands per node. Further proposals fail with `Overloaded`.
@@ -111,6 +113,12 @@ pub(crate) const JOURNAL_ERASE_BYTES_PER_SECOND: u64 = 512 * 1024;
 pub(crate) const JOURNAL_COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// The highest position at which a chain may start, leaving room for all later records.
 pub(crate) const JOURNAL_START_MAX_SEQ: u64 = 1 << 62;
+/// How long a block may fail with I/O errors, which can be transient, before it counts as lost.
+pub(crate) const JOURNAL_UNREADABLE_MAX: Duration = Duration::from_secs(10 * 60);
+/// The interval at which a node asks its peers again for the records in its gaps.
+pub(crate) const JOURNAL_GAP_RECHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// How long a backup waits for a repair in total, before it accepts a gap.
+pub(crate) const BACKUP_REPAIR_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Maximum records per journal read.
 pub const JOURNAL_READ_MAX_RECORDS: usize = 65_536;
 /// Maximum positions per journal query.
@@ -215,8 +223,9 @@ pub(crate) const SNAPSHOT_PAUSE_MAX: Duration = Duration::from_secs(10);
 pub(crate) const SNAPSHOT_TRANSFER_MAX: Duration = Duration::from_secs(60 * 60);
 /// The largest snapshot that a node accepts from a peer.
 pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 64 * 1024 * 1024 * 1024;
-/// Capacity of the lease task's event queue.
-pub(crate) const LEASE_EVENTS_MAX: usize = 4_096;
+/// Capacity of the lease task's event queue. A proposal adds at most one event, so clients cannot
+/// fill it.
+pub(crate) const LEASE_EVENTS_MAX: usize = PROPOSALS_MAX + 4_096;
 /// Maximum lease events per peer, counted from arrival until the response.
 pub(crate) const LEASE_EVENTS_PER_NODE_MAX: usize = 16;
 /// The longest that a member goes without leases as a penalty for delaying revocations.

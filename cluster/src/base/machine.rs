@@ -174,6 +174,13 @@ pub trait Machine: Send + Sync + 'static {
         true
     }
 
+    /// Returns the part of `record` that the journal should store twice, so that other records stay
+    /// verifiable if this one is lost. `is_last` means that the chain's next record is stored in
+    /// another block, and may outlive this one. See [`crate::Journal::remnant`].
+    fn remnant(_record: &[u8], _is_last: bool) -> &[u8] {
+        &[]
+    }
+
     /// Returns whether `record` is a valid start for the retained range of `chain` (see
     /// [`Machine::retained_ranges`]). Its predecessor may have been pruned. Called after restoring
     /// from a peer or a backup.

@@ -201,7 +201,7 @@ impl StoredParts {
         }
         let journal = JournalShared::open(path, config.journal_tail_bytes).map_err(start_error)?;
         if let Some(mark_error) = &metadata.mark_error {
-            journal.damage.report(mark_error, None);
+            journal.damage.report(mark_error);
         }
         let store = store.clone();
         Ok(StoredParts { store, identity, snapshots, log, metadata, journal, skips, fatal })
@@ -216,6 +216,7 @@ fn assemble<M: Machine>(
     machine: M,
 ) -> Result<(Parts<M>, Worker), StartError> {
     let StoredParts { store, identity, snapshots, log, metadata, journal, skips, fatal } = stored;
+    let journal = journal.with_remnants(M::remnant);
     let (snapshots, shared, journal) = (Arc::new(snapshots), Arc::new(log), Arc::new(journal));
     let (clock_file, clock_record) = ClockFile::open(path)
         .map_err(|e| StartError::io(path, &path.join("clock"), "opening", &e))?;

@@ -1,7 +1,7 @@
 //! Corruption found at runtime, and its remedy.
 //!
-//! A node with known corruption serves reads but acknowledges no client writes. The first
-//! corruption found is kept until it is repaired.
+//! A node with known corruption serves reads but acknowledges no client writes. Journal segments
+//! are not tracked here, because the state does not depend on them.
 
 use std::sync::Arc;
 
@@ -25,9 +25,6 @@ pub struct Damage {
 /// How corruption will be repaired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Remedy {
-    /// The node fetches the affected data from the other members while running.
-    #[error("the node is fetching a copy from the other members")]
-    Fetching,
     /// The node stops, and fetches all its data from the other members on its next startup.
     #[error("the node is stopping; start it again to fetch all its data from the other members")]
     Restart,
@@ -43,8 +40,6 @@ pub enum Remedy {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FoundDamage {
     pub fatal: Fatal,
-    /// The id of the affected journal segment, if any.
-    pub segment: Option<u64>,
 }
 
 /// Holds the first corruption found. Clones share it.
@@ -53,7 +48,7 @@ pub(crate) struct DamageCell(Arc<watch::Sender<Option<FoundDamage>>>);
 
 impl DamageCell {
     /// Records `fatal` if it reports corruption and none is recorded yet.
-    pub(crate) fn report(&self, fatal: &Fatal, segment: Option<u64>) {
+    pub(crate) fn report(&self, fatal: &Fatal) {
         if !matches!(fatal, Fatal::Damaged { .. }) {
             return;
         }
@@ -64,16 +59,10 @@ impl DamageCell {
                     damage = %fatal,
                     "this node has found damage in its data and is not acknowledging writes"
                 );
-                *found = Some(FoundDamage { fatal: fatal.clone(), segment });
+                *found = Some(FoundDamage { fatal: fatal.clone() });
             }
             first
         });
-    }
-
-    /// Clears the corruption if it was in the now repaired `segment`.
-    pub(crate) fn repaired(&self, segment: u64) {
-        let is_repaired = |found: &mut FoundDamage| found.segment == Some(segment);
-        self.0.send_if_modified(|found| found.take_if(is_repaired).is_some());
     }
 
     pub(crate) fn get(&self) -> Option<FoundDamage> {
@@ -90,11 +79,7 @@ impl FoundDamage {
     /// this node's data.
     pub(crate) fn damage(&self, others: bool) -> Option<Damage> {
         let Fatal::Damaged { what, place, detail, .. } = self.fatal.clone() else { return None };
-        let remedy = match (self.segment, others) {
-            (_, false) => Remedy::Backup,
-            (Some(_), true) => Remedy::Fetching,
-            (None, true) => Remedy::Restart,
-        };
+        let remedy = if others { Remedy::Restart } else { Remedy::Backup };
         Some(Damage { what, place, detail, remedy })
     }
 }

@@ -6,7 +6,7 @@ use crate::support::{
     DEADLINE, copy_dir, flip, flip_last_byte, nth_key, propose, segments, snapshot_files, start,
     tamper, try_start, until,
 };
-use authrai_cluster::{Config, DamagedPart, Fatal, JournalError, ProposeError, Remedy, StartError};
+use authrai_cluster::{Config, DamagedPart, Fatal, JournalError, Remedy, StartError};
 use futures_util::future::join_all;
 
 use crate::toy::add;
@@ -153,7 +153,10 @@ async fn corrupt_log_is_reported_at_startup() {
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_manifest_or_identity_is_reported_at_startup() {
     type Change = fn(&Path);
-    let manifest: Change = |dir| drop(flip_middle_byte(&dir.join("journal/manifest")));
+    let manifest: Change = |dir| {
+        flip_middle_byte(&dir.join("journal/manifest"));
+        flip_middle_byte(&dir.join("journal/manifest.spare"));
+    };
     let identity: Change = |dir| tamper(dir, "meta", |tree| flip_last_byte(tree, b"identity"));
     for (change, expected, file) in [
         (manifest, DamagedPart::Journal, "journal/manifest"),
@@ -186,34 +189,29 @@ async fn stopped_with(config: &Config, total: u64) {
     node.shutdown().await.expect("stops");
 }
 
-/// Starts a node whose first block is corrupt and has no other copy. The node must report the
-/// corruption with a remedy, serve reads, and reject writes.
-async fn assert_damage_is_found(config: Config, head: u64) {
-    let node = try_start(config, 0).await.expect("starts");
-    let handle = node.handle();
-    let read = handle.journal().read(b"\x01", 1, 4096, 1 << 20);
-    assert_eq!(read, Err(JournalError::Damaged { chain: vec![1], seq: 1 }));
-    until("the check ends", || handle.status().scrub.passes > 0).await;
-    let damage = handle.status().scrub.damage.expect("found");
-    assert!(damage.contains(".seg, byte 0:"), "{damage}");
-    let known = handle.status().damage.expect("the damage is reported");
-    assert_eq!((known.what, known.remedy), (DamagedPart::Journal, Remedy::Backup));
-    assert!(known.to_string().contains("restore a backup"), "{known}");
-    let rejected = handle.propose(add(1, 10_000), DEADLINE).await;
-    let damaged = |e: &ProposeError| matches!(e, ProposeError::Fatal(Fatal::Damaged { .. }));
-    assert!(rejected.as_ref().is_err_and(damaged), "{rejected:?}");
-    assert_eq!(handle.journal().head(b"\x01"), head);
-    until("the node serves reads", || handle.may_serve()).await;
-    node.shutdown().await.expect("stops");
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn corrupt_segment_is_found_by_readers_and_the_scrubber() {
+async fn a_corrupt_block_without_a_copy_becomes_a_gap_and_writes_continue() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = Config { log_keep_entries: 0, ..Config::new(dir.path()) };
     stopped_with(&config, 1_000).await;
     flip(&segments(dir.path())[0], 20);
-    assert_damage_is_found(config, 1_000).await;
+
+    for id in 1_000..1_002 {
+        let node = try_start(config.clone(), 0).await.expect("starts");
+        let handle = node.handle();
+        let journal = handle.journal();
+        until("the scrubber finds the gap", || !journal.gaps().is_empty()).await;
+
+        let last = journal.gaps()[0].last;
+        let read = |seq| journal.read(b"\x01", seq, 1, 0);
+        assert_eq!(read(1), Err(JournalError::Damaged { chain: vec![1], seq: 1 }));
+        assert!(last < 1_000 && read(last).is_err() && read(last + 1).is_ok());
+
+        assert_eq!(propose(&handle, 1, id).await, id + 1);
+        handle.snapshot_now().await.expect("a snapshot");
+        until("the log is purged", || handle.status().purged_index > Some(id)).await;
+        node.shutdown().await.expect("stops");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,7 +224,7 @@ async fn a_node_without_peers_rebuilds_a_damaged_index() {
     flip(&damaged, std::fs::read(&damaged).expect("reads").len() - 300);
     let node = try_start(config, 0).await.expect("starts");
     let handle = node.handle();
-    until("the segment is replaced", || !damaged.exists() && handle.status().damage.is_none())
+    until("the segment is replaced", || !damaged.exists() && !handle.journal().is_repairing())
         .await;
     assert_eq!(handle.journal().count(b"\x01", b"even", 1..u64::MAX), Ok(500));
     assert_eq!(propose(&handle, 1, 1_000).await, 1_001);

@@ -366,6 +366,13 @@ impl Disk {
             state.before_damage = Some((path.clone(), inode.data.clone()));
             flip(&mut inode.data, dice);
             inode.durable.clone_from(&inode.data);
+
+            // The spare would repair the manifest, possibly to an earlier but equally valid version.
+            let spare = state.names.get(&path.with_extension("spare"));
+            if let Some(spare) = spare.and_then(|inode| state.inodes.get_mut(inode)) {
+                spare.data.clear();
+                spare.durable.clear();
+            }
             return Some(path.display().to_string());
         }
         let log = state.trees.get_mut("log")?;

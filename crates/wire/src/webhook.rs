@@ -268,7 +268,7 @@ pub struct Delivery {
     pub id: schema::DeliveryId,
     /// The event's ID, which is sent in the `webhook-id` header.
     pub event_id: schema::EventId,
-    /// The event's name.
+    /// The event's name, or `event.lost` if disk damage destroyed it before the first attempt.
     pub event: schema::EventName,
     /// `pending` if another attempt will follow, or `failed` after the last attempt.
     pub status: schema::DeliveryStatus,

@@ -29,7 +29,7 @@ const button = (label: string, onClick: () => void) => (
 );
 
 function ofNode({
-  node: { id, not_ready, not_ready_detail, snapshot_refused, renewing, certificates, disk_forecast },
+  node: { id, not_ready, not_ready_detail, snapshot_refused, renewing, audit_gaps, certificates, disk_forecast },
 }: Cluster) {
   const fullIn = disk_forecast?.full_in_seconds ?? Number.POSITIVE_INFINITY;
   const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < serverNow() + NOTICE_S * 1_000);
@@ -45,6 +45,12 @@ function ofNode({
     snapshot_refused && (
       <Item key="snapshot">
         <b>Node {id} cannot read back its snapshot</b>, so its log keeps growing: {snapshot_refused}
+      </Item>
+    ),
+    audit_gaps.length > 0 && (
+      <Item key="gaps">
+        <b>Node {id} lost audit events to disk damage.</b> Check its disk. <code>authrai cluster status</code> lists the
+        gaps.
       </Item>
     ),
     renewing && (

@@ -63,7 +63,8 @@ struct Readiness {
     /// `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
     /// snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
     /// time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
-    /// expire as soon as they are issued.
+    /// expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk
+    /// damage.
     warnings: Vec<Check>,
 }
 
@@ -104,7 +105,12 @@ async fn readyz(State(app): State<App>) -> ApiResult<Json<Readiness>> {
     let no_key = lacks_key.map(|detail| Check { code: NO_SIGNING_KEY, detail: detail.into() });
     let failed: Vec<_> = failures.into_iter().map(check).chain(no_key).collect();
     let Some(first) = failed.first() else {
-        let warnings = warnings.into_iter().map(check).chain(snapshot_refused(&app)).collect();
+        let warnings = warnings
+            .into_iter()
+            .map(check)
+            .chain(snapshot_refused(&app))
+            .chain(audit_gap(&app))
+            .collect();
         return Ok(Json(Readiness { status: "ready", warnings }));
     };
     Err(Code::NOT_READY.problem(first.detail.clone()).with(Extension::FailedChecks(failed)))
@@ -131,6 +137,14 @@ async fn can_verify(State(app): State<App>) -> ApiResult<Json<Health>> {
 
 fn check(reason: &NotReady) -> Check {
     Check { code: reason.name(), detail: advice(reason) }
+}
+
+fn audit_gap(app: &App) -> Option<Check> {
+    let detail = "Some audit events are unreadable because of disk damage. Only reads of those \
+                  events fail. See `authrai cluster status` and docs/runbooks/damaged-store.md.";
+    let journal = app.handle.journal();
+    let has_gap = journal.is_repairing() || !journal.gaps().is_empty();
+    has_gap.then(|| Check { code: "audit_gap", detail: detail.into() })
 }
 
 fn snapshot_refused(app: &App) -> Option<Check> {

@@ -8,7 +8,7 @@ use authrai_core::{
 };
 use authrai_http::{limits::PAGE_MAX, problem::ApiResult};
 use authrai_node::{
-    audit::{AuditLog, Filter, Order},
+    audit::{AuditError, AuditLog, Filter, Order, QueryError},
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS},
 };
 use authrai_wire::search::{SearchKind, SearchResult, SearchResults};
@@ -172,7 +172,14 @@ impl<'a> History<'a> {
     ) -> ApiResult<(Vec<Value>, Option<u64>)> {
         self.budget = self.budget.saturating_sub(AUDIT_CHUNK_MAX_RECORDS as u64);
         let tenant = self.sight.reader.tenant;
-        let page = self.log.page(tenant, filter, order, span).await?;
+        let page = match self.log.page(tenant, filter, order, span).await {
+            Err(QueryError::Audit(AuditError::Lost(gap))) => {
+                // Report a truncated result, so that the rest of the search still works.
+                self.budget = 0;
+                return Ok((Vec::new(), Some(gap.last)));
+            }
+            page => page?,
+        };
         let bytes: usize = page.events.iter().map(|event| event.text.len()).sum();
         self.budget = self.budget.saturating_sub(bytes as u64 / AUDIT_EVENT_USUAL_BYTES);
         if page.events.is_empty() {

@@ -10,13 +10,13 @@ use authrai_cli::{
     progress,
     remote::{Client, Request},
 };
-use authrai_cluster::backup::{BackupHeader, Size, check_frames};
+use authrai_cluster::backup::{Contents, check_frames};
 use authrai_core::rfc3339;
 use authrai_net::outbound::fault;
 use clap::Args;
 use tempfile::NamedTempFile;
 
-use super::offline::shown_size;
+use super::offline::{shown_gaps, shown_size};
 use crate::commands::{
     cluster::operator::{Target, connect},
     run::serve::SkipEntries,
@@ -67,14 +67,14 @@ pub async fn run(create: Create) -> Result<(), Failure> {
         receive(&connect(&target)?, draft.as_file_mut(), &file).await?;
     }
     draft.as_file().sync_all().map_err(cannot)?;
-    let (origin, sha256, size) = checked(draft.as_file_mut(), &file)?;
+    let contents = checked(draft.as_file_mut(), &file)?;
     let named = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
     named.map_err(|error| match error.error.kind() {
         io::ErrorKind::AlreadyExists => exists_already(&file),
         _ => cannot(error.error),
     })?;
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(cannot)?;
-    print(&report(&file, &origin, size, &sha256, &reach))
+    print(&report(&file, &contents, &reach))
 }
 
 /// Backs up a stopped node. Corrupt data requires `--allow-damage`, because another node may have
@@ -123,7 +123,7 @@ async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failu
 }
 
 /// Reads the file back, because a connection can close early without an error.
-fn checked(draft: &mut File, file: &Path) -> Result<(BackupHeader, [u8; 32], Size), Failure> {
+fn checked(draft: &mut File, file: &Path) -> Result<Contents, Failure> {
     draft.rewind().map_err(|error| cannot_write(file, &error))?;
     check_frames(buffered(draft)).map_err(|error| {
         Failure::new(
@@ -133,13 +133,8 @@ fn checked(draft: &mut File, file: &Path) -> Result<(BackupHeader, [u8; 32], Siz
     })
 }
 
-fn report(
-    file: &Path,
-    origin: &BackupHeader,
-    size: Size,
-    sha256: &[u8; 32],
-    reach: &str,
-) -> String {
+fn report(file: &Path, contents: &Contents, reach: &str) -> String {
+    let Contents { origin, size, sha256, .. } = contents;
     format!(
         "\
 {file}: a backup of cluster {cluster}
@@ -149,7 +144,7 @@ fn report(
   bytes      {bytes}
   sha256     {sha256}
 
-{reach}Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
+{reach}{gaps}Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
 keep a separate copy of the key file. To verify the backup and list its contents:
 
   authrai backup verify {file}
@@ -158,7 +153,8 @@ keep a separate copy of the key file. To verify the backup and list its contents
         cluster = origin.cluster_hex(),
         index = origin.index,
         at = rfc3339::seconds(origin.at_ms / 1000),
-        bytes = shown_size(size),
+        bytes = shown_size(*size),
+        gaps = shown_gaps(contents),
         sha256 = hex::encode(sha256),
     )
 }

@@ -12,7 +12,7 @@ use authrai_cluster::{
     backup::{self, BackupError, Contents, Size},
 };
 use authrai_core::{State, rfc3339};
-use authrai_node::{config::Config, machine::AuthMachine};
+use authrai_node::{audit::Gap, config::Config, machine::AuthMachine};
 use authrai_sys::secrets::Secret;
 
 use super::lift::effects;
@@ -30,7 +30,10 @@ pub fn verify(file: &Path) -> Result<(), Failure> {
     let mut machine = AuthMachine::default();
     let checked = backup::check(open(file)?, &mut machine);
     let contents = checked.map_err(|error| bad(file, &error, Exit::Negative))?;
-    print(&format!("{}: intact\n\n{}", file.display(), contents_table(&contents, machine.state())))
+
+    let verdict = if contents.gaps.is_empty() { "intact" } else { "restorable, with gaps" };
+    let table = contents_table(&contents, machine.state());
+    print(&format!("{}: {verdict}\n\n{}{table}", file.display(), shown_gaps(&contents)))
 }
 
 /// Creates a cluster from a backup.
@@ -92,6 +95,20 @@ fn contents_table(contents: &Contents, state: &State) -> String {
     rows.map(|(name, value)| format!("  {name:<14} {value}\n")).concat()
 }
 
+/// Lists a backup's gaps as a paragraph, or returns an empty string.
+pub fn shown_gaps(contents: &Contents) -> String {
+    let lines: Vec<_> = Gap::all(&contents.gaps).map(|gap| format!("  {gap}\n")).collect();
+    if lines.is_empty() {
+        return String::new();
+    }
+
+    format!(
+        "The state is complete, but the audit log has gaps. Keep earlier backups, which may have \
+         these events:\n\n{}\n",
+        lines.concat()
+    )
+}
+
 /// Formats a backup's size and compression ratio.
 pub fn shown_size(Size { bytes, expanded_bytes }: Size) -> String {
     let ratio = expanded_bytes as f64 / bytes as f64;
@@ -111,7 +128,7 @@ A new cluster was created in {data_dir} from the backup of {made}.
 
   Cluster       {cluster}
 
-Everything that happened after the backup is lost, including revocations. To be safe, nothing that granted \
+{gaps}Everything that happened after the backup is lost, including revocations. To be safe, nothing that granted \
 access works as before:
 
 {effects}
@@ -131,6 +148,7 @@ AUTHRAI_OPERATOR_KEY. Earlier operator keys do not work.
         made = rfc3339::seconds(of.origin.at_ms / 1000),
         cluster = hex::encode(cluster),
         key = joined(&shown_once("operator key", key.expose())),
+        gaps = shown_gaps(of),
         effects = effects(),
         serve = invocation::with_command_without(2, "serve", file),
     )

@@ -42,6 +42,9 @@ const NOT_EMPTY: &str = "belongs to an existing cluster. Start its other voters.
                          lost their disks, see docs/runbooks/restore.md, or empty that node's \
                          data directory if the cluster never served a request";
 
+const START_OVER: &str = "stop ALL nodes, then empty ALL their data directories, even those that \
+                          were just emptied, and only then start them";
+
 /// A listed node's report, or the reason why there is none.
 #[derive(Debug, Clone)]
 struct Polled {
@@ -160,6 +163,41 @@ fn obstacle(mine: &FoundingReport, other: &Polled) -> Option<String> {
         Ok(_) => OTHER_ROSTER,
     };
     Some(format!("node {} {why}", other.node))
+}
+
+/// Tells the operator what to do about this empty node, whose cluster exists but has no leader.
+pub(super) async fn advise<M: Machine>(core: &Core<M>) -> String {
+    let voters = core.listed.all().filter(|node| node.voter);
+    advice(&join_all(voters.map(|node| poll(core, node))).await)
+}
+
+fn advice(voters: &[Polled]) -> String {
+    let is_empty = |voter: &&Polled| {
+        voter.report.as_ref().is_ok_and(|report| {
+            let roster = report.pledge.as_ref();
+            !report.has_joined
+                && !roster.is_some_and(|roster| roster.contains(voter.node, report.directory))
+        })
+    };
+    let empty: Vec<u64> = voters.iter().filter(is_empty).map(|voter| voter.node).collect();
+
+    if empty.len() * 2 < voters.len() {
+        "This node is empty, but its cluster already exists. Start the other voters. If most of \
+         them lost their disks, see docs/runbooks/lost-quorum.md"
+            .to_owned()
+    } else if empty.len() < voters.len() {
+        format!(
+            "Voters {empty:?} are empty, but their cluster already exists. If they lost their \
+             disks, the quorum will not return. To keep the data, stop all nodes, run `authrai \
+             backup create FILE --data-dir DIR` on a survivor, and restore it: see \
+             docs/runbooks/lost-quorum.md. To discard the data, {START_OVER}"
+        )
+    } else {
+        format!(
+            "Every voter is empty, but they remember an earlier cluster and will not found \
+             another. Restore a backup (docs/runbooks/restore.md), or start over: {START_OVER}"
+        )
+    }
 }
 
 async fn write_pledge<M: Machine>(core: &Core<M>, roster: Roster) -> Result<(), Fatal> {

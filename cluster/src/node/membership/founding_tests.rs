@@ -56,6 +56,24 @@ fn founding_needs_every_node_to_be_empty_and_every_voter_to_be_pledged() {
     }
 }
 
+#[test]
+fn an_empty_node_says_whether_to_wait_recover_or_start_over() {
+    for (reports, expected) in [
+        ([Some(pledged(10)), None, Some(pledged(31))], "Start the other voters"),
+        ([Some(pledged(10)), Some(empty(21)), Some(pledged(31))], "Voters [2, 3] are empty"),
+        ([None, Some(pledged(21)), Some(pledged(31))], "on a survivor"),
+        ([Some(pledged(11)), Some(pledged(21)), Some(pledged(31))], "Every voter is empty"),
+    ] {
+        let polled = (1..).zip(reports).map(|(node, report)| Polled {
+            node,
+            voter: true,
+            report: report.ok_or_else(String::new),
+        });
+        let advice = advice(&polled.collect::<Vec<_>>());
+        assert!(advice.contains(expected), "{advice}");
+    }
+}
+
 #[derive(Debug, Clone, Copy)]
 enum Event {
     /// The first node receives the second's report, and may act on it much later.

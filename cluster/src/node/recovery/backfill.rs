@@ -79,11 +79,14 @@ fn import<M: Machine>(journal: &JournalShared, index: u64, slice: Slice) -> Resu
     };
     let mut previous = stored.as_deref();
     for (seq, record) in (slice.from..slice.end()).zip(&slice.records) {
-        if (seq == 1 || previous.is_some()) && !M::follows(previous, &record.bytes) {
+        if (seq == 1 || previous.is_some())
+            && !record.is_lost()
+            && !M::follows(previous, &record.bytes)
+        {
             let cause = "the record does not follow the one before it";
             return Err(FetchError::at(&slice.chain, seq, cause));
         }
-        previous = Some(&record.bytes);
+        previous = record.contents();
     }
     journal.import(index, slice).map_err(FetchError::new)
 }

@@ -216,7 +216,8 @@ impl fmt::Display for NotReady {
             ),
             NotReady::NoLeader => f.write_str(
                 "This node cannot reach a leader: a majority of the voters is down or \
-                 unreachable. Check the other nodes and the network between them.",
+                 unreachable. Check the other nodes and the network between them. If most voters \
+                 lost their disks, keep this node's data, and see docs/runbooks/lost-quorum.md.",
             ),
             NotReady::Stuck { applied_index, seconds } => write!(
                 f,

@@ -47,6 +47,28 @@ impl Run {
         self.first + u64::from(ordinal - self.ordinals.start)
     }
 
+    /// Returns the positions of this run's placeholders.
+    pub(super) fn gaps(&self) -> impl Iterator<Item = Range<u64>> {
+        self.segment.footer.lost.iter().filter_map(|lost| {
+            let start = lost.start.max(self.ordinals.start);
+            let end = lost.end.min(self.ordinals.end);
+            (start < end).then(|| self.seq(start)..self.seq(end))
+        })
+    }
+
+    /// Returns whether the last record is a placeholder, whose fingerprint is meaningless.
+    pub(super) fn ends_in_gap(&self) -> bool {
+        self.gaps().any(|gap| gap.end == self.end())
+    }
+
+    /// Removes and returns the records before position `seq`.
+    pub(super) fn split_before(&mut self, seq: u64) -> Run {
+        let mut part = self.clone();
+        self.advance_to(seq);
+        part.ordinals.end = self.ordinals.start;
+        part
+    }
+
     /// Drops the records before position `seq` and returns how many there were.
     pub(super) fn advance_to(&mut self, seq: u64) -> u64 {
         let dropped = seq.saturating_sub(self.first).min(self.len());
@@ -133,8 +155,11 @@ impl Chain {
     /// records, that check covers all earlier ones too.
     pub(super) fn contradicts(&self, seq: u64, record: &StoredRecord) -> bool {
         match (self.tail_from(seq), self.run_from(seq)) {
-            ((first, [stored, ..]), _) if first == seq => **stored != *record,
-            (_, Some(run)) if run.len() == 1 => run.fingerprint != record.fingerprint(),
+            _ if record.is_lost() => false,
+            ((first, [stored, ..]), _) if first == seq => !stored.is_lost() && **stored != *record,
+            (_, Some(run)) if run.len() == 1 && !run.ends_in_gap() => {
+                run.fingerprint != record.fingerprint()
+            }
             _ => false,
         }
     }

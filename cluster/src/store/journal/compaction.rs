@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use super::cache::BlockCache;
 use super::chain::Run;
+use super::record::RecordRange;
 use super::segment::Segment;
 use super::segment::writer::Written;
 use super::{JournalShared, lock};
@@ -32,10 +33,18 @@ pub(crate) enum Compacted {
 }
 
 /// A chain's records to copy.
+#[derive(Clone)]
 pub(super) struct Source {
     pub chain: Vec<u8>,
     pub created_by: u64,
     pub run: Run,
+}
+
+impl Source {
+    /// Returns the non-empty range `seqs` of this chain.
+    pub(super) fn range(&self, seqs: Range<u64>) -> RecordRange {
+        RecordRange { chain: self.chain.clone(), first: seqs.start, last: seqs.end - 1 }
+    }
 }
 
 /// What the planner knows about a segment.
@@ -94,11 +103,21 @@ impl JournalShared {
         let (segments, usage): (Vec<_>, Vec<_>) =
             lock(&self.segments).iter().map(|it| (it.clone(), Usage::of(it))).unzip();
         let max_weight = (self.tail_max_bytes as u64).saturating_mul(JOURNAL_SEGMENT_MAX_TAILS);
-        if let Some(window) = plan(&usage, max_weight) {
-            return self.rewrite(&segments[window]).map(|()| Compacted::Segments);
+
+        // Damaged segments wait for their repair.
+        let mut start = 0;
+        for intact in segments.split(|segment| segment.is_damaged()) {
+            if let Some(window) = plan(&usage[start..][..intact.len()], max_weight) {
+                return self.rewrite(&intact[window]).map(|()| Compacted::Segments);
+            }
+            start += intact.len() + 1;
         }
+
         // The segment with the lowest id has waited longest.
-        let dirty = segments.iter().zip(usage).filter(|(_, usage)| usage.live < usage.records);
+        let dirty = segments
+            .iter()
+            .zip(usage)
+            .filter(|(segment, usage)| !segment.is_damaged() && usage.live < usage.records);
         match dirty.map(|(segment, _)| segment).min_by_key(|segment| segment.file.id) {
             Some(segment) if may_erase => {
                 self.rewrite(std::slice::from_ref(segment))?;
@@ -117,6 +136,7 @@ impl JournalShared {
             chain.first = chain.first.max(first.unwrap_or(0));
             first.is_some()
         });
+        self.update_gaps(&lock(&self.segments));
     }
 
     fn rewrite(&self, inputs: &[Arc<Segment>]) -> Result<(), Fatal> {
@@ -176,6 +196,7 @@ impl JournalShared {
                 }
             }
         }
+        self.update_gaps(&segments);
         inputs.iter().for_each(|segment| segment.file.set_listed(false));
         Ok(())
     }

@@ -8,8 +8,8 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use crate::base::limits::DIGESTS_KEPT;
 use crate::base::machine::Record;
@@ -29,7 +29,7 @@ impl Digest {
             // Replicas diverge by accident, so a checksum suffices for the bulk of the data.
             hash.update(crc32fast::hash(&record.bytes).to_le_bytes());
             hash.update(&record.chain);
-            let hash: [u8; 32] = hash.finalize().into();
+            let hash: [u8; 32] = hash.finalize();
             let [a, b, c, d, e, f, g, h, ..] = hash;
             Digest(u64::from_le_bytes([a, b, c, d, e, f, g, h]))
         })

@@ -2,6 +2,9 @@
 //!
 //! Replacing this file is the commit point of every seal and compaction. After a crash, unlisted
 //! files are garbage, and a missing listed file is corruption.
+//!
+//! A spare copy is written second. After a crash it may be one commit behind, which is safe because
+//! nothing relies on a commit until both copies are written.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,8 +19,9 @@ use crate::store::checked;
 use crate::store::data_dir::DataDir;
 
 const FILE: &str = "manifest";
+const SPARE: &str = "manifest.spare";
 
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Manifest {
     /// Greater than the id of every segment that was ever listed.
     pub next_id: u64,
@@ -29,37 +33,67 @@ fn disk_error(doing: &str, dir: &DataDir, error: &io::Error) -> Fatal {
 }
 
 impl Manifest {
-    /// Reads the manifest in `dir`. Creates one if the directory has no segments.
+    /// Reads the manifest in `dir`, repairs a damaged copy, and deletes unlisted files. Creates a
+    /// manifest if the directory has no segments.
     pub(super) fn open(dir: &DataDir) -> Result<Manifest, Fatal> {
-        let path = dir.join(FILE);
-        let (what, place) = (DamagedPart::Journal, path.display().to_string());
-        match if_exists(dir.files.read(&path)).map_err(|e| Fatal::reading(what, &place, &e))? {
-            Some(bytes) => checked::decode(b"", &bytes).map_err(|e| Fatal::codec(what, place, e)),
-            None if list(dir)?.iter().any(|path| SegmentFile::is_segment(path)) => {
-                Err(Fatal::damaged(what, place, "the file is missing"))
+        let copies = [FILE, SPARE].map(|name| Manifest::read(dir, name));
+        let manifest = match &copies {
+            [Ok(Some(manifest)), _] => manifest.clone(),
+            [Ok(None) | Err(Fatal::Damaged { .. }), Ok(Some(spare))] => {
+                tracing::error!("the journal's manifest is damaged; restoring it from its spare");
+                spare.clone()
             }
-            None => Manifest::default().write(dir).map(|()| Manifest::default()),
+            [Err(error), _] | [_, Err(error)] => return Err(error.clone()),
+            [Ok(None), Ok(None)] if list(dir)?.iter().any(|path| SegmentFile::is_segment(path)) => {
+                let place = dir.join(FILE).display().to_string();
+                return Err(Fatal::damaged(DamagedPart::Journal, place, "the file is missing"));
+            }
+            [Ok(None), Ok(None)] => Manifest::default(),
+        };
+
+        manifest.delete_unlisted(dir)?;
+        if !copies.iter().all(|copy| matches!(copy, Ok(Some(copy)) if *copy == manifest)) {
+            manifest.write(dir)?;
         }
+        Ok(manifest)
+    }
+
+    fn read(dir: &DataDir, name: &str) -> Result<Option<Manifest>, Fatal> {
+        let path = dir.join(name);
+        let place = path.display().to_string();
+        let bytes = if_exists(dir.files.read(&path));
+        let bytes = bytes.map_err(|e| Fatal::reading(DamagedPart::Journal, &place, &e))?;
+
+        let decoded = bytes.map(|bytes| checked::decode(b"", &bytes)).transpose();
+        decoded.map_err(|e| Fatal::codec(DamagedPart::Journal, place, e))
+    }
+
+    /// Returns whether a restart might find this manifest, after writing it has failed.
+    pub(super) fn may_be_stored(&self, dir: &DataDir) -> bool {
+        !matches!(Manifest::read(dir, FILE), Ok(Some(found)) if found != *self)
     }
 
     /// Replaces the manifest. After an error, either version may be on disk.
     pub(super) fn write(&self, dir: &DataDir) -> Result<(), Fatal> {
         let bytes = checked::encode(b"", self);
         let bytes = bytes.map_err(|e| Fatal::codec(DamagedPart::Journal, FILE, e))?;
+
         // A new segment's directory entry must be durable before the manifest refers to it.
-        let written = dir.files.sync_dir(dir).and_then(|()| dir.replace(FILE, &bytes));
-        written.map_err(|e| disk_error("writing the manifest in", dir, &e))
+        dir.files
+            .sync_dir(dir)
+            .and_then(|()| dir.replace(FILE, &bytes))
+            .and_then(|()| dir.replace(SPARE, &bytes))
+            .map_err(|e| disk_error("writing the manifest in", dir, &e))
     }
 
     /// Deletes files left behind by an interrupted seal or compaction.
-    pub(super) fn delete_unlisted(&self, dir: &DataDir) -> Result<(), Fatal> {
+    fn delete_unlisted(&self, dir: &DataDir) -> Result<(), Fatal> {
         let listed = self.segments.iter().map(|id| SegmentFile::path(dir, *id));
-        let listed: BTreeSet<_> = listed.chain([dir.join(FILE)]).collect();
+        let listed: BTreeSet<_> = listed.chain([dir.join(FILE), dir.join(SPARE)]).collect();
         let mut unlisted = list(dir)?;
-        unlisted.retain(|path| {
-            let is_ours =
-                SegmentFile::is_segment(path) || path.with_extension("") == dir.join(FILE);
-            is_ours && !listed.contains(path)
+        unlisted.retain(|path| match SegmentFile::owner_of(path) {
+            Some(segment) => !listed.contains(&segment),
+            None => path.with_extension("") == dir.join(FILE) && !listed.contains(path),
         });
         if unlisted.is_empty() {
             return Ok(());

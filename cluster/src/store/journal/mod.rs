@@ -14,10 +14,12 @@ mod cache;
 mod chain;
 pub(crate) mod compaction;
 pub(crate) mod digest;
+mod gaps;
 pub(crate) mod manifest;
 pub(crate) mod needs;
 pub(crate) mod reader;
 pub(crate) mod record;
+mod repairs;
 pub(crate) mod salvage;
 pub(crate) mod scrub;
 mod sealing;
@@ -38,7 +40,8 @@ use cache::BlockCache;
 use chain::{Chain, Run};
 use manifest::Manifest;
 use needs::{Needs, Retained};
-use record::{Slice, StoredRecord, check_limits, damaged};
+use record::{RecordRange, Remnant, Slice, StoredRecord, check_limits, damaged};
+use repairs::Repairs;
 use segment::Segment;
 use segment::chunk::SegmentFile;
 
@@ -65,7 +68,11 @@ pub(crate) struct JournalShared {
     /// Signals that the segments or retention needs have changed.
     pub compaction_due: Arc<Notify>,
     pub needs: Needs,
-    /// Corruption found by reads or the scrubber.
+    /// The positions of all sealed placeholders, sorted by chain and position.
+    gaps: Mutex<Arc<[RecordRange]>>,
+    pub repairs: Repairs,
+    remnant: Remnant,
+    /// Corruption in the node's other files.
     pub damage: DamageCell,
 }
 
@@ -91,9 +98,8 @@ impl JournalShared {
             }
             segments.push(segment);
         }
-        manifest.delete_unlisted(&dir)?;
         let compaction_due = Arc::new(Notify::new());
-        Ok(JournalShared {
+        let journal = JournalShared {
             dir,
             chains: RwLock::new(chains),
             cache: BlockCache::new(segments.len()),
@@ -107,8 +113,22 @@ impl JournalShared {
             seal_due: Notify::new(),
             needs: Needs::new(compaction_due.clone()),
             compaction_due,
+            gaps: Mutex::default(),
+            repairs: Repairs::default(),
+            remnant: |_, _| &[],
             damage: DamageCell::default(),
-        })
+        };
+
+        journal.update_gaps(&lock(&journal.segments));
+        if !journal.incomplete_segments().is_empty() {
+            journal.repairs.request();
+        }
+        Ok(journal)
+    }
+
+    /// Sets which parts of a record new segments store twice.
+    pub(crate) fn with_remnants(self, remnant: Remnant) -> JournalShared {
+        JournalShared { remnant, ..self }
     }
 
     /// Seals the tail, fails all later operations, and waits for in-flight writes.

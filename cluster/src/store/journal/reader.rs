@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::JournalShared;
 use super::cache::BlockCache;
 use super::chain::{Chain, Run};
-use super::record::{RecordRange, SharedRecord, Slice, StoredRecord};
+use super::record::{RecordRange, SharedRecord, Slice};
 use super::segment::{Block, Matches, index};
 use crate::base::error::{Fatal, JournalError};
 use crate::base::limits::{JOURNAL_READ_MAX_RECORDS, JOURNAL_SEQS_MAX};
@@ -41,6 +41,15 @@ impl Direction {
             Direction::Backward => count - far..count - near,
         }
     }
+}
+
+/// What a read is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// Returns only intact records, and counts their bytes.
+    Contents,
+    /// Returns placeholders for unreadable records, and counts weights.
+    Copy,
 }
 
 /// A run of consecutive records, or the matches found in the tail.
@@ -76,7 +85,8 @@ impl Journal {
     }
 
     /// Returns records of `chain` starting at `from_seq`, up to `max_records` and `max_bytes`, but
-    /// at least one if any exists. A corrupt record is an error and is never skipped.
+    /// at least one if any exists. The result ends before a corrupt or lost record, and reading
+    /// from one is an error.
     pub fn read(
         &self,
         chain: &[u8],
@@ -84,9 +94,28 @@ impl Journal {
         max_records: usize,
         max_bytes: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, JournalError> {
-        let (from, size) = (from_seq.max(1), |record: &StoredRecord| record.bytes.len());
-        let records = self.shared.read(chain, from, max_records, max_bytes, size)?;
+        let from = from_seq.max(1);
+        let records = self.shared.read(chain, from, max_records, max_bytes, Purpose::Contents)?;
         Ok((from..).zip(records.iter().map(|record| record.bytes.clone())).collect())
+    }
+
+    /// Returns the records that were lost to disk damage, sorted by chain and position. Searches do
+    /// not find them, so check this list before treating a result as complete.
+    pub fn gaps(&self) -> Arc<[RecordRange]> {
+        self.shared.gaps()
+    }
+
+    /// Returns whether a repair is unfinished. Until every other voter has responded, gaps may
+    /// still appear or be filled.
+    pub fn is_repairing(&self) -> bool {
+        self.shared.repairs.is_pending()
+    }
+
+    /// Returns what is left of a record: all of it, or its [`crate::Machine::remnant`] if it is
+    /// lost. The result may be empty.
+    pub fn remnant(&self, chain: &[u8], seq: u64) -> Result<Vec<u8>, JournalError> {
+        let records = self.shared.read(chain, seq, 1, 0, Purpose::Copy)?;
+        Ok(records.first().map(|record| record.bytes.clone()).unwrap_or_default())
     }
 
     /// Counts the records of `chain` in `seqs` that have `tag`. Reads up to two index pages per
@@ -205,7 +234,7 @@ impl JournalShared {
     ) -> Result<T, JournalError> {
         let found = run.segment.search(index::key(chain, tag), run.ordinals.clone()).and_then(then);
         found.map_err(|fatal| {
-            self.damage.report(&fatal, Some(run.segment.file.id));
+            self.report(&run.segment, &fatal);
             JournalError::at(chain, 0, fatal)
         })
     }
@@ -213,20 +242,37 @@ impl JournalShared {
     /// Reads the block containing the first record of `run`, and reports any corruption.
     pub(super) fn read_block(&self, cache: &BlockCache, run: &Run) -> Result<Block, Fatal> {
         let block = cache.get(&run.segment, run.ordinals.start);
-        block.inspect_err(|fatal| self.damage.report(fatal, Some(run.segment.file.id)))
+        block.inspect_err(|fatal| self.report(&run.segment, fatal))
     }
 
-    /// Like [`Journal::read`], but measures `max_bytes` with `size`.
+    /// See [`Journal::read`].
     fn read(
         &self,
         chain: &[u8],
         from: u64,
         max_records: usize,
         max_bytes: usize,
-        size: fn(&StoredRecord) -> usize,
+        purpose: Purpose,
     ) -> Result<Vec<SharedRecord>, JournalError> {
         let max_records = max_records.min(JOURNAL_READ_MAX_RECORDS);
-        let mut page = Page { records: Vec::new(), bytes: 0, max_records, max_bytes, size };
+        let mut page = Page { records: Vec::new(), bytes: 0, max_records, max_bytes, purpose };
+        let mut result = self.fill(&mut page, chain, from);
+
+        if purpose == Purpose::Contents
+            && let Some(intact) = page.records.iter().position(|record| record.is_lost())
+        {
+            page.records.truncate(intact);
+            result = Err(JournalError::Damaged { chain: chain.to_vec(), seq: from });
+        }
+
+        match result {
+            // The caller may only have been reading ahead.
+            Err(JournalError::Damaged { .. }) if !page.records.is_empty() => Ok(page.records),
+            result => result.map(|()| page.records),
+        }
+    }
+
+    fn fill(&self, page: &mut Page, chain: &[u8], from: u64) -> Result<(), JournalError> {
         loop {
             let next = from + page.records.len() as u64;
             let run = self.with_chain(chain, next, |chain| {
@@ -236,12 +282,17 @@ impl JournalShared {
                 }
                 run
             })?;
-            let Some(mut run) = run else { return Ok(page.records) };
+            let Some(mut run) = run else { return Ok(()) };
             while let Some(part) = run.split_block() {
-                let block = self.read_block(&self.cache, &part);
+                let block = match self.read_block(&self.cache, &part) {
+                    Err(Fatal::Damaged { .. }) if page.purpose == Purpose::Copy => {
+                        part.segment.placeholders(part.ordinals.start)
+                    }
+                    block => block,
+                };
                 let block = block.map_err(|fatal| JournalError::at(chain, part.first, fatal))?;
                 if !page.fill(part.slice(&block)) {
-                    return Ok(page.records);
+                    return Ok(());
                 }
             }
         }
@@ -250,21 +301,21 @@ impl JournalShared {
     /// Returns the contents of the record at `seq`, or `None` if it was removed or has not been
     /// written yet.
     pub(crate) fn record(&self, chain: &[u8], seq: u64) -> Result<Option<Vec<u8>>, JournalError> {
-        match self.read(chain, seq, 1, 0, StoredRecord::weight) {
+        match self.read(chain, seq, 1, 0, Purpose::Contents) {
             Err(JournalError::Removed { .. }) => Ok(None),
             read => Ok(read?.first().map(|record| record.bytes.clone())),
         }
     }
 
     /// Returns the first records in `range` with their tags, up to a weight of `max_bytes`, but at
-    /// least one if any exists.
+    /// least one if any exists. Unreadable records become placeholders.
     pub(crate) fn slice(
         &self,
         range: &RecordRange,
         max_bytes: usize,
     ) -> Result<Slice, JournalError> {
         let (from, count) = (range.first.max(1), range.len().try_into().unwrap_or(usize::MAX));
-        let records = self.read(&range.chain, from, count, max_bytes, StoredRecord::weight)?;
+        let records = self.read(&range.chain, from, count, max_bytes, Purpose::Copy)?;
         let records = records.into_iter().map(Arc::unwrap_or_clone).collect();
         Ok(Slice { chain: range.chain.clone(), from, records })
     }
@@ -276,14 +327,17 @@ struct Page {
     bytes: usize,
     max_records: usize,
     max_bytes: usize,
-    size: fn(&StoredRecord) -> usize,
+    purpose: Purpose,
 }
 
 impl Page {
     /// Adds as many of `records` as fit. Returns whether there is room for more.
     fn fill(&mut self, records: &[SharedRecord]) -> bool {
         for record in records.iter().take(self.max_records - self.records.len()) {
-            self.bytes += (self.size)(record);
+            self.bytes += match self.purpose {
+                Purpose::Contents => record.bytes.len(),
+                Purpose::Copy => record.weight(),
+            };
             if self.bytes > self.max_bytes && !self.records.is_empty() {
                 return false;
             }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::base::codec;
 use crate::base::error::{DamagedPart, Fatal};
@@ -13,6 +13,12 @@ use crate::base::machine::Record;
 /// Memory overhead per record and per tag.
 const RECORD_OVERHEAD_BYTES: usize = 128;
 const TAG_OVERHEAD_BYTES: usize = 48;
+
+/// The only tag of a lost record's placeholder.
+const LOST_TAG: &[u8] = b"\xfflost";
+
+/// See [`Machine::remnant`](crate::Machine::remnant).
+pub(crate) type Remnant = fn(&[u8], bool) -> &[u8];
 
 /// A record without its chain and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +31,20 @@ pub(crate) struct StoredRecord {
 pub(crate) type SharedRecord = Arc<StoredRecord>;
 
 impl StoredRecord {
+    /// Builds the placeholder for a lost record.
+    pub(crate) fn lost(remnant: Vec<u8>) -> StoredRecord {
+        StoredRecord { tags: vec![LOST_TAG.to_vec()], bytes: remnant }
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.tags == [LOST_TAG]
+    }
+
+    /// Returns the contents, or `None` for a placeholder.
+    pub(crate) fn contents(&self) -> Option<&[u8]> {
+        (!self.is_lost()).then_some(&self.bytes)
+    }
+
     /// Returns the approximate size in memory, which exceeds the encoded size. All journal size
     /// limits use this measure, so empty records and tags are not free.
     pub(crate) fn weight(&self) -> usize {
@@ -40,13 +60,14 @@ impl StoredRecord {
 /// Returns the first 64 bits of the SHA-256 of the concatenated `parts`.
 pub(super) fn hash(parts: &[&[u8]]) -> u64 {
     let digest = parts.iter().fold(Sha256::new(), Sha256::chain_update).finalize();
-    let [a, b, c, d, e, f, g, h, ..]: [u8; 32] = digest.into();
+    let [a, b, c, d, e, f, g, h, ..] = digest;
     u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }
 
 /// The positions `first..=last` of a chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RecordRange {
+pub struct RecordRange {
+    /// The chain's key.
     #[serde(with = "codec::bytes")]
     pub chain: Vec<u8>,
     pub first: u64,
@@ -54,6 +75,19 @@ pub(crate) struct RecordRange {
 }
 
 impl RecordRange {
+    /// Appends this range to sorted `ranges`, merging it with the last one if they are adjacent.
+    pub(crate) fn append_to(self, ranges: &mut Vec<RecordRange>) {
+        match ranges.last_mut() {
+            Some(previous)
+                if previous.chain == self.chain
+                    && previous.last.checked_add(1) == Some(self.first) =>
+            {
+                previous.last = self.last;
+            }
+            _ => ranges.push(self),
+        }
+    }
+
     pub(crate) fn len(&self) -> u64 {
         self.last.saturating_add(1).saturating_sub(self.first)
     }
@@ -70,6 +104,19 @@ pub(crate) struct Slice {
 }
 
 impl Slice {
+    pub(crate) fn has_lost_records(&self) -> bool {
+        self.records.iter().any(StoredRecord::is_lost)
+    }
+
+    /// Appends the positions of this slice's placeholders to `gaps`.
+    pub(crate) fn collect_gaps(&self, gaps: &mut Vec<RecordRange>) {
+        for (seq, record) in (self.from..self.end()).zip(&self.records) {
+            if record.is_lost() {
+                RecordRange { chain: self.chain.clone(), first: seq, last: seq }.append_to(gaps);
+            }
+        }
+    }
+
     /// Returns the position after the last record.
     pub(crate) fn end(&self) -> u64 {
         self.from.saturating_add(self.records.len() as u64)

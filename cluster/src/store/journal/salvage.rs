@@ -2,9 +2,10 @@
 //!
 //! Nodes seal and compact independently, so no peer has the same file. The lost records are
 //! collected in a temporary segment, and then both are copied as in a compaction, which also
-//! rebuilds the index.
+//! rebuilds the index. Records that the peer lacks too become placeholders, which a later repair
+//! from another peer may fill.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::chain::Run;
@@ -14,6 +15,7 @@ use super::segment::Segment;
 use super::segment::writer::{SegmentWriter, Written};
 use super::{JournalShared, lock};
 use crate::base::error::Fatal;
+use crate::base::limits::JOURNAL_FETCH_MAX_BYTES;
 
 /// See [`Machine::follows`](crate::Machine::follows).
 type Follows = fn(Option<&[u8]>, &[u8]) -> bool;
@@ -28,6 +30,8 @@ pub(crate) struct Salvage {
     /// The original run of each chain with lost records.
     affected: BTreeMap<Vec<u8>, Source>,
     patch: Option<SegmentWriter>,
+    /// Whether a block failed with an I/O error, so that it may be readable later.
+    pub has_read_errors: bool,
 }
 
 impl Salvage {
@@ -36,36 +40,68 @@ impl Salvage {
     pub(crate) fn begin(journal: Arc<JournalShared>, id: u64) -> Result<Option<Salvage>, Fatal> {
         let compacting = lock(&journal.compacting);
         let segment = journal.segments().into_iter().find(|segment| segment.file.id == id);
-        let Some(segment) = segment else { return Ok(None) };
+        let Some(segment) = segment else {
+            journal.repairs.request();
+            return Ok(None);
+        };
         let sources = journal.live_runs(std::slice::from_ref(&segment));
         drop(compacting);
-        let (intact, lost, affected) = Default::default();
-        let mut salvage = Salvage { journal, segment, intact, lost, affected, patch: None };
-        let (mut checked, mut unreadable) = (BTreeSet::new(), BTreeSet::new());
+
+        let mut salvage = Salvage {
+            journal,
+            segment,
+            intact: Vec::new(),
+            lost: Vec::new(),
+            affected: BTreeMap::new(),
+            patch: None,
+            has_read_errors: false,
+        };
+        let mut readable = BTreeMap::new();
         for source in sources {
             let mut run = source.run.clone();
-            while let Some(part) = run.split_block() {
+            while let Some(mut part) = run.split_block() {
                 let (block, _) = part.segment.block_of(part.ordinals.start);
-                if checked.insert(block) && !is_readable(&part)? {
-                    unreadable.insert(block);
+                let known = readable.get(&block).copied();
+                let is_readable = known.map_or_else(|| salvage.is_readable(&part), Ok)?;
+                readable.insert(block, is_readable);
+
+                for gap in part.clone().gaps() {
+                    salvage.add(&source, part.split_before(gap.start), is_readable);
+                    salvage.add(&source, part.split_before(gap.end), false);
                 }
-                salvage.add(&source, part, !unreadable.contains(&block));
+                salvage.add(&source, part, is_readable);
             }
         }
         Ok(Some(salvage))
     }
 
+    /// Returns `Ok(false)` for corruption, and an error for any other failure.
+    fn is_readable(&mut self, part: &Run) -> Result<bool, Fatal> {
+        if !self.segment.is_damaged() {
+            return Ok(true);
+        }
+
+        match part.segment.read_block(part.ordinals.start) {
+            Ok(_) => Ok(true),
+            Err(Fatal::Damaged { lasting, .. }) => {
+                self.has_read_errors |= !lasting;
+                Ok(false)
+            }
+            Err(other) => Err(other),
+        }
+    }
+
     fn add(&mut self, source: &Source, part: Run, is_intact: bool) {
-        let (chain, created_by) = (source.chain.clone(), source.created_by);
+        if part.ordinals.is_empty() {
+            return;
+        }
+
         if is_intact {
-            return self.intact.push(Source { chain, created_by, run: part });
+            self.intact.push(Source { run: part, ..source.clone() });
+        } else {
+            source.range(part.first..part.end()).append_to(&mut self.lost);
+            self.affected.insert(source.chain.clone(), source.clone());
         }
-        let last = part.end() - 1;
-        match self.lost.last_mut() {
-            Some(lost) if lost.chain == chain && lost.last + 1 == part.first => lost.last = last,
-            _ => self.lost.push(RecordRange { chain: chain.clone(), first: part.first, last }),
-        }
-        self.affected.insert(chain.clone(), Source { chain, created_by, run: source.run.clone() });
     }
 
     /// Adds the next batch of lost records.
@@ -73,14 +109,50 @@ impl Salvage {
         let compacting = lock(&self.journal.compacting);
         self.journal.check_open()?;
         let mut patch = self.patch.take().map_or_else(|| self.journal.create_segment(), Ok)?;
-        for record in slices.into_iter().flat_map(Slice::into_records) {
-            check_limits(&record)?;
-            let created_by = self.affected.get(&record.chain).map_or(0, |it| it.created_by);
-            let stored = Arc::new(StoredRecord { tags: record.tags, bytes: record.bytes });
-            patch.extend(&record.chain, created_by, record.seq, &[stored])?;
+        for mut slice in slices {
+            self.keep_own_remnant(&mut slice);
+            for record in slice.into_records() {
+                check_limits(&record)?;
+                let source = self.affected.get(&record.chain);
+                let created_by = source.map_or(0, |source| source.created_by);
+                let stored = Arc::new(StoredRecord { tags: record.tags, bytes: record.bytes });
+                patch.extend(&record.chain, created_by, record.seq, &[stored])?;
+            }
         }
         drop(compacting);
         Ok(Salvage { patch: Some(patch), ..self })
+    }
+
+    /// A peer's blocks end elsewhere, so it may lack the remnant that this node's next block needs.
+    fn keep_own_remnant(&self, slice: &mut Slice) {
+        let seq = slice.end().saturating_sub(1);
+        let range = RecordRange { chain: slice.chain.clone(), first: seq, last: seq };
+        if let Some(last) = slice.records.last_mut()
+            && last.is_lost()
+            && last.bytes.is_empty()
+            && let Some(own) =
+                self.journal.slice(&range, 0).ok().and_then(|mut own| own.records.pop())
+        {
+            *last = own;
+        }
+    }
+
+    /// Supplies placeholders for all lost records.
+    pub(crate) fn give_up(mut self) -> Result<Salvage, Fatal> {
+        for mut range in self.lost.clone() {
+            while range.len() > 0 {
+                let slice = self.journal.slice(&range, JOURNAL_FETCH_MAX_BYTES);
+                let slice =
+                    slice.map_err(|e| damaged(&range.chain, range.first, &e.to_string()))?;
+                if slice.records.is_empty() {
+                    return Err(damaged(&range.chain, range.first, "the chain was deleted"));
+                }
+
+                range.first = slice.end();
+                self = self.supply(vec![slice])?;
+            }
+        }
+        Ok(self)
     }
 
     /// Replaces the corrupt segment, if the supplied records restore every chain exactly.
@@ -89,29 +161,52 @@ impl Salvage {
         let _compacting = lock(&journal.compacting);
         journal.check_open()?;
         if !journal.segments().iter().any(|listed| Arc::ptr_eq(listed, &segment)) {
+            journal.repairs.request();
             return Ok(());
         }
+
+        let mut recovered = 0;
         if let Some((patch, entries)) = patch.map(|it| it.finish(segment.order)).transpose()? {
+            let still_lost: u32 = patch.footer.lost.iter().map(|lost| lost.end - lost.start).sum();
+            recovered = patch.footer.records - still_lost;
             sources.extend(Run::all(&patch, entries).map(|(entry, run)| Source {
                 chain: entry.chain,
                 created_by: entry.created_by,
                 run,
             }));
         }
+        if recovered == 0 && !segment.is_damaged() {
+            return Ok(());
+        }
+
         sources.sort_by(|a, b| (&a.chain, a.run.first).cmp(&(&b.chain, b.run.first)));
         let copy = journal.copy(sources, segment.order)?;
         verify(&journal, copy.as_ref(), affected, follows)?;
-        journal.replace(&[segment], copy)
+        let id = segment.file.id;
+        journal.replace(&[segment], copy)?;
+
+        tracing::warn!(segment = id, recovered, "rewrote a damaged segment of the journal");
+        Ok(())
     }
 }
 
-/// Returns `Ok(false)` for corruption, and an error for any other failure.
-fn is_readable(part: &Run) -> Result<bool, Fatal> {
-    match part.segment.read_block(part.ordinals.start) {
-        Ok(_) => Ok(true),
-        Err(Fatal::Damaged { .. }) => Ok(false),
-        Err(other) => Err(other),
+/// Verifies every segment, and turns whatever is unreadable into gaps. This function blocks.
+pub(crate) fn salvage_offline(journal: &Arc<JournalShared>, follows: Follows) -> Result<(), Fatal> {
+    for segment in journal.segments() {
+        let mut chunks = (0..usize::MAX).map_while(|nth| segment.verify(nth).transpose());
+        if let Some(error) = chunks.find_map(Result::err) {
+            journal.report(&segment, &error);
+        }
+
+        if segment.is_damaged()
+            && let Some(salvage) = Salvage::begin(journal.clone(), segment.file.id)?
+        {
+            salvage.give_up()?.finish(follows)?;
+        }
     }
+
+    journal.repairs.finish(journal.repairs.begin());
+    Ok(())
 }
 
 /// Checks that `copy` matches the `affected` runs: same positions, valid links, and the same last
@@ -129,7 +224,8 @@ fn verify(
         let Some(Source { chain, run: original, .. }) = affected.remove(&entry.chain) else {
             continue;
         };
-        let identity = |run: &Run| (run.first, run.end(), run.fingerprint);
+        let has_last = !run.ends_in_gap() && !original.ends_in_gap();
+        let identity = |run: &Run| (run.first, run.end(), has_last.then_some(run.fingerprint));
         if identity(&run) != identity(&original) {
             return Err(differs(&chain, run.first));
         }
@@ -138,11 +234,13 @@ fn verify(
         while let Some(part) = run.split_block() {
             let block = part.segment.read_block(part.ordinals.start)?;
             for (seq, record) in (part.first..).zip(part.slice(&block)) {
-                if (seq == 1 || previous.is_some()) && !follows(previous.as_deref(), &record.bytes)
+                if (seq == 1 || previous.is_some())
+                    && !record.is_lost()
+                    && !follows(previous.as_deref(), &record.bytes)
                 {
                     return Err(differs(&chain, seq));
                 }
-                previous = Some(record.bytes.clone());
+                previous = record.contents().map(<[u8]>::to_vec);
             }
         }
     }

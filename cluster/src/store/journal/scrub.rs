@@ -17,8 +17,6 @@ pub struct ScrubReport {
     pub passes: u64,
     /// The number of bytes verified since startup.
     pub bytes: u64,
-    /// A description of the first corruption found.
-    pub damage: Option<String>,
 }
 
 /// A running scrubber.
@@ -50,11 +48,6 @@ impl Scrub {
 
     pub(crate) fn report(&self) -> ScrubReport {
         self.state().0.clone()
-    }
-
-    /// Clears the reported corruption after a repair.
-    pub(crate) fn repaired(&self) {
-        self.state().0.damage = None;
     }
 
     pub(crate) fn stop(&self) {
@@ -102,11 +95,7 @@ impl Scrub {
                 Ok(Some(len)) => (next, bytes) = (next + 1, bytes + u64::from(len)),
                 Ok(None) => return (None, bytes),
                 Err(fatal) => {
-                    self.state().0.damage.get_or_insert_with(|| {
-                        tracing::error!(damage = %fatal, "the journal is damaged");
-                        fatal.to_string()
-                    });
-                    journal.damage.report(&fatal, Some(id));
+                    journal.report(&segment, &fatal);
                     return (None, bytes);
                 }
             }

@@ -42,12 +42,19 @@ impl JournalShared {
                 chain.add_run(run);
             }
         }
+        drop(chains);
+
+        // The peer that sent placeholders may not be the only one to ask.
+        if segment.is_incomplete() {
+            self.repairs.request();
+            self.update_gaps(&segments);
+        }
         Ok(())
     }
 
     pub(super) fn create_segment(&self) -> Result<SegmentWriter, Fatal> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        SegmentWriter::create(SegmentFile::new(&self.dir, id, false))
+        SegmentWriter::create(SegmentFile::new(&self.dir, id, false), self.remnant)
     }
 
     /// Durably replaces the `segments` list with `next`.
@@ -61,8 +68,7 @@ impl JournalShared {
         let written = manifest.write(&self.dir);
         // If the write fails after the rename, a restart may find either list, so keep the files of
         // both.
-        let is_unchanged = || Manifest::open(&self.dir).is_ok_and(|found| found != manifest);
-        if written.is_ok() || !is_unchanged() {
+        if written.is_ok() || manifest.may_be_stored(&self.dir) {
             next.iter().for_each(|segment| segment.file.set_listed(true));
         }
         written?;

@@ -138,7 +138,8 @@ fn ten_thousand_chains_share_one_file_and_a_bounded_tail() {
         );
     }
     let file = std::fs::metadata(&open.segment_files()[0]).expect("exists");
-    assert_eq!(open.journal.disk_usage(), (30_000, file.len()));
+    let toc = std::fs::metadata(open.segment_files()[0].with_extension("toc")).expect("exists");
+    assert_eq!(open.journal.disk_usage(), (30_000, file.len() + toc.len()));
 }
 
 #[test]
@@ -257,6 +258,7 @@ fn a_stored_segment_stays_readable() {
     open.append_sealed(CHAIN, 1..=3);
     let golden = hex::decode(include_str!("tests/segment.hex").trim()).expect("hex");
     std::fs::write(&open.segment_files()[0], golden).expect("writes");
+    std::fs::remove_file(open.segment_files()[0].with_extension("toc")).expect("removes");
     open.restart().expect("opens");
     assert_eq!((open.read(b"a", 1), open.read(CHAIN, 1)), (all(1..=1), all(1..=3)));
     assert_eq!(

@@ -51,14 +51,13 @@ fn overwrite(path: &Path) {
     std::fs::write(path, vec![0x55; bytes]).expect("writes");
 }
 
-/// Returns the file in `dir` whose name starts with `begins`.
+/// Returns the first file in `dir` whose name starts with `begins`.
 fn file_in(dir: &Path, begins: &str) -> PathBuf {
-    let mut found =
-        std::fs::read_dir(dir).expect("reads").map(|found| found.expect("reads").path());
+    let found = std::fs::read_dir(dir).expect("reads").map(|found| found.expect("reads").path());
     let file_in = |path: &PathBuf| {
         path.file_name().and_then(|name| name.to_str()).is_some_and(|name| name.starts_with(begins))
     };
-    found.find(file_in).unwrap_or_else(|| panic!("no {begins} in {}", dir.display()))
+    found.filter(file_in).min().unwrap_or_else(|| panic!("no {begins} in {}", dir.display()))
 }
 
 /// Starts `id` and, like a supervisor, restarts it when it stops for a rebuild.
@@ -85,7 +84,7 @@ async fn until_repaired(cluster: &mut Cluster, id: u64, records: u64, what: &str
             status.damage.is_none()
                 && !status.rebuilding
                 && status.scrub.passes > 0
-                && status.scrub.damage.is_none()
+                && !handle.journal().is_repairing()
                 && handle.may_serve()
                 && handle.journal().head(&[1]) >= records
         });
@@ -171,6 +170,36 @@ async fn a_learner_with_a_damaged_store_is_rebuilt() {
     until_repaired(&mut cluster, 2, 20, "the store of a learner").await;
     until("the leader reports no old copy", || cluster.handle(1).status().rolled_back.is_empty())
         .await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_voter_joins_across_a_gap() {
+    let mut cluster = Cluster::start_with(1, Some(10)).await;
+    let one = cluster.handle(1);
+    for id in 0..40 {
+        propose(&one, id).await;
+    }
+    one.snapshot_now().await.expect("a snapshot");
+    until("the log is purged", || one.status().purged_index >= Some(20)).await;
+    cluster.stop(1).await;
+    for path in segments(&cluster.data_dir(1)) {
+        flip(&path, 20);
+    }
+
+    supervise(&mut cluster, 1).await;
+    cluster.join(2, |_| {}).await.expect("joins");
+    cluster.voters(2).await;
+    crate::cluster::harness::propose_retrying(&cluster.handle(2), 40).await;
+
+    for id in 1..=2 {
+        let journal = cluster.handle(id).journal();
+        until("the gap is settled", || {
+            !journal.gaps().is_empty() && !journal.is_repairing() && journal.head(&[1]) == 41
+        })
+        .await;
+        assert!(journal.read(&[1], 1, 1, 0).is_err() && journal.read(&[1], 41, 1, 0).is_ok());
+    }
     cluster.stop_all().await;
 }
 

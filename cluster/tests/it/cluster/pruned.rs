@@ -149,7 +149,7 @@ async fn a_node_catches_up_although_its_last_block_is_damaged_and_partly_pruned(
     until_like_the_first(&cluster, 1, first).await;
     cluster.restart(2).await;
     let two = cluster.handle(2);
-    until("node 2 is repaired", || two.applied_index() >= away && two.status().damage.is_none())
+    until("node 2 is repaired", || two.applied_index() >= away && !two.journal().is_repairing())
         .await;
     until_like_the_first(&cluster, 2, first).await;
     cluster.stop_all().await;
@@ -177,7 +177,7 @@ async fn corruption_clears_in_the_first_block_and_in_one_that_peers_have_removed
         };
         cluster.restart_with(2, config).await;
         let two = cluster.handle(2);
-        until("the damage has ended", || !file.exists() && two.status().damage.is_none()).await;
+        until("the damage has ended", || !file.exists() && !two.journal().is_repairing()).await;
     }
     until_like_the_first(&cluster, 2, first).await;
     cluster.stop_all().await;

@@ -12,9 +12,9 @@
 
 use core::net::IpAddr;
 
+use authrai_codec::Sha256;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use sha2::{Digest, Sha256};
 
 use super::tags;
 use crate::{
@@ -127,7 +127,7 @@ fn event_id(chain: Tenant, prev: &Hash, seq: u64, at: Millis) -> EventId {
 
 /// Returns the hash of the event with the text `jcs`. `prev` is the hash of the previous event.
 pub fn event_hash(prev: &Hash, jcs: &[u8]) -> Hash {
-    Sha256::new().chain_update(prev).chain_update(jcs).finalize().into()
+    Sha256::new().chain_update(prev).chain_update(jcs).finalize()
 }
 
 /// Splits a journal record into the hash and the text of the event.
@@ -149,6 +149,22 @@ pub fn split(record: &[u8]) -> Result<(Hash, &str), ChainError> {
 pub fn stored_root(record: &[u8], level: u32) -> Option<Hash> {
     let (_, roots, _) = parts(record)?;
     roots.get(level.checked_sub(STORED_LEVEL)? as usize).copied()
+}
+
+/// Returns the event hash from a record or its [`remnant`].
+pub fn stored_hash(record: &[u8]) -> Option<Hash> {
+    parts(record).map(|(hash, ..)| *hash)
+}
+
+/// Returns a record's hashes if other events depend on them: proofs need its subtree roots, and the
+/// event after a gap needs the last hash in it. Otherwise the result is empty.
+pub fn remnant(record: &[u8], is_last: bool) -> &[u8] {
+    match parts(record) {
+        Some((_, roots, text)) if is_last || !roots.is_empty() => {
+            &record[..record.len() - text.len()]
+        }
+        Some(_) | None => &[],
+    }
 }
 
 fn parts(record: &[u8]) -> Option<(&Hash, &[Hash], &[u8])> {
@@ -229,6 +245,7 @@ mod tests {
 
     fn revoked(n: u128) -> Event {
         Event {
+            is_from_apply: false,
             chain: Tenant::live(OrgId::from_ulid(1)),
             fact: TokenEvent::Revoked(
                 TokenId::from_ulid(n),
@@ -267,7 +284,7 @@ mod tests {
         let [actor, history] = ["c", "i"].map(|kind| format!("{kind}:{key}").into_bytes());
         let request = "q:req \"1\" é".as_bytes().to_vec();
         assert_eq!(first.tags, [b"e:token.revoked".to_vec(), agent, actor, request, history]);
-        assert_eq!((head.seq, head.hash), (1, hash.into()));
+        assert_eq!((head.seq, head.hash), (1, hash));
         assert_eq!(id.minted_at_ms(), 1_782_914_400_123);
 
         let (_, second) = linked(head.clone(), &revoked(7));
@@ -289,9 +306,10 @@ mod tests {
             status: Default::default(),
             created_at: 0,
             updated_at: 0,
+            quarantines: Default::default(),
         };
-        let fact = OrganizationEvent::Created(Arc::new(org)).into();
-        let (_, only) = linked(Head::START, &Event { chain: Tenant::SYSTEM, fact });
+        let fact = OrganizationEvent::Created(Arc::new(org));
+        let (_, only) = linked(Head::START, &Event::new(Tenant::SYSTEM, fact));
         let (_, text) = split(&only.bytes).expect("a record");
         let event: Map<String, Value> = serde_json::from_str(text).expect("JSON");
         let members: Vec<&String> = event.keys().collect();
@@ -300,8 +318,8 @@ mod tests {
 
     #[test]
     fn bookkeeping_events_are_not_chained() {
-        let fact = ApiKeyEvent::RetiredSecretForgotten([1; 32]).into();
-        let event = Event { chain: Tenant::SYSTEM, fact };
+        let fact = ApiKeyEvent::RetiredSecretForgotten([1; 32]);
+        let event = Event::new(Tenant::SYSTEM, fact);
         assert_eq!(link(&mut Head::default(), 1, (&Actor::Node(1), None), "", &event), None);
     }
 

@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::{
     CHECKPOINT_NAME, CHECKPOINT_SEQ, Delivery, DeliveryError, DeliveryStatus, DisabledReason,
@@ -154,9 +154,14 @@ impl DeliveryAttempt {
         if let Some(due_at) = retry_at {
             outbox.open.insert(self.seq, OpenRetry { attempts: self.number, due_at });
         }
-        let progress = &mut outbox.progress;
-        progress.failing_since = failed.then(|| progress.failing_since.unwrap_or(at));
-        outbox.log_delivery(self.delivery(webhook, retry_at));
+
+        let delivery = self.delivery(webhook, retry_at);
+        // A lost event says nothing about the endpoint's health.
+        if delivery.fault != Some(DeliveryError::EventLost) {
+            let progress = &mut outbox.progress;
+            progress.failing_since = failed.then(|| progress.failing_since.unwrap_or(at));
+        }
+        outbox.log_delivery(delivery);
     }
 
     fn delivery(&self, webhook: WebhookId, retry_at: Option<Millis>) -> Delivery {

@@ -76,6 +76,8 @@ stored_tags! {
         22 => ProxyRefused = "proxy_refused",
         /// The URL cannot be used in an HTTP request.
         23 => InvalidUrl = "invalid_url",
+        /// The event was lost to disk damage, so nothing was sent.
+        24 => EventLost = "event_lost",
     }
 }
 

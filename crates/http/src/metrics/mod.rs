@@ -4,6 +4,7 @@
 //! cannot create series. Gauges are sampled at scrape time.
 
 mod archive;
+mod capacity;
 mod per_thread;
 mod requests;
 
@@ -16,6 +17,7 @@ use authrai_cluster::{
 use authrai_net::server::shed::{CONNECTIONS_SHED, ShedReason};
 use authrai_node::{
     actors::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC},
+    audit::Gap,
     host::HostStatus,
     machine::AuthMachine,
 };
@@ -45,6 +47,8 @@ pub use requests::{request, verdict};
 const UNAVAILABLE: &str = "authrai_verification_unavailable_total";
 const MAY_SERVE: &str = "authrai_may_serve";
 const LEASE_LEFT: &str = "authrai_lease_left_seconds";
+const AUDIT_LOST: &str = "authrai_audit_lost_events";
+const AUDIT_REPAIRING: &str = "authrai_audit_repairing";
 const READY: &str = "authrai_ready";
 const NOT_READY: &str = "authrai_not_ready";
 const LEADS: &str = "authrai_leads";
@@ -93,6 +97,7 @@ fn install_recorder() -> Option<PrometheusHandle> {
     describe_gauge!(OPEN_RETRIES_METRIC, "Webhook deliveries waiting for a retry.");
     describe_cluster();
     archive::describe();
+    capacity::describe();
     start_upkeep(handle.clone());
     Some(handle)
 }
@@ -128,6 +133,8 @@ fn describe_cluster() {
     describe_counter!(UNAVAILABLE, "Responses with 503 verification_unavailable.");
     describe_gauge!(MAY_SERVE, "1 while this node holds a lease and can verify.");
     describe_gauge!(LEASE_LEFT, "Time remaining on this node's lease, in seconds.");
+    describe_gauge!(AUDIT_LOST, "Audit events that this node lost to disk damage.");
+    describe_gauge!(AUDIT_REPAIRING, "1 while this node is repairing damaged audit events.");
     describe_gauge!(READY, "1 while this node verifies and accepts writes.");
     describe_gauge!(NOT_READY, "1 for the reason why this node is not ready.");
     describe_gauge!(LEADS, "1 while this node is the leader.");
@@ -177,6 +184,9 @@ fn measure(handle: &Handle<AuthMachine>) {
     let show = |name, value: f64| gauge!(name, "node" => node.clone()).set(value);
     show(MAY_SERVE, f64::from(u8::from(handle.may_serve())));
     show(LEASE_LEFT, Duration::from_millis(status.lease_left_ms).as_secs_f64());
+    let journal = handle.journal();
+    show(AUDIT_LOST, Gap::all(&journal.gaps()).map(|gap| gap.events()).sum::<u64>() as f64);
+    show(AUDIT_REPAIRING, f64::from(u8::from(journal.is_repairing())));
     show(LEADS, f64::from(u8::from(status.role == Role::Leader)));
     show(APPLIED, status.applied_index as f64);
     show(LOG_END, status.last_log_index as f64);
@@ -206,6 +216,7 @@ fn measure_host(host: &HostStatus) {
 async fn render(State(app): State<App>) -> impl IntoResponse {
     measure(&app.handle);
     archive::measure(&app);
+    capacity::measure(&app.views.without_lease().state);
     measure_host(&app.host.status());
     let mut text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
     // Writing to a string cannot fail.
@@ -255,6 +266,8 @@ mod tests {
             SNAPSHOTS_REFUSED_METRIC,
             MAY_SERVE,
             LEASE_LEFT,
+            AUDIT_LOST,
+            AUDIT_REPAIRING,
             READY,
             NOT_READY,
             LEADS,
@@ -269,7 +282,7 @@ mod tests {
             ATTEMPT_SECONDS_METRIC,
             OPEN_RETRIES_METRIC,
         ];
-        assert_eq!(named, counted.into_iter().chain(archive::ALL).collect());
+        assert_eq!(named, counted.into_iter().chain(archive::ALL).chain(capacity::ALL).collect());
     }
 
     #[tokio::test]

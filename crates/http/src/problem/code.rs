@@ -203,7 +203,7 @@ codes! {
     500 INTERNAL_ERROR = "internal_error", "Internal error",
         "Report this error with its `request_id`. Read the resource before you retry a write.";
     500 AUDIT_DAMAGED = "audit_damaged", "The audit log is corrupted",
-        "Verify an export from another node, and replace this node; see \
+        "Read around the damaged events, or use another node; see \
          docs/runbooks/damaged-store.md.";
     502 WEBHOOK_TEST_FAILED = "webhook_test_failed", "The webhook receiver rejected the test",
         "`target` contains the receiver's response. Fix the receiver and test again.";
@@ -218,6 +218,9 @@ codes! {
         "Retry, or send the request to the node that handled the write.";
     503 OVERLOADED = "overloaded", "This node is overloaded",
         "Retry after the delay in `Retry-After`, or use another node.";
+    503 CLUSTER_FULL = "cluster_full", "The cluster has reached its capacity",
+        "Verification and revocation still work. An operator must add capacity; see \
+         docs/runbooks/full-cluster.md.";
     503 SEND_ALONE = "send_alone", "The call cannot be decided in a batch",
         "Send this call to `POST /v1/calls` right away. It was not charged to any budget.";
     503 NO_QUORUM = "no_quorum", "The cluster cannot accept writes right now",

@@ -23,10 +23,15 @@ impl From<AuditError> for Problem {
                 log_limited!(error, &error, "the audit log is damaged", %error);
                 Code::AUDIT_DAMAGED.problem(format!(
                     "The audit log is damaged: {error}. This node will not return an incomplete \
-                     log. Use another node. An operator must check this node's disk and restore \
-                     its data."
+                     log. Retry once the node has repaired what it can, or use another node. An \
+                     operator must check this node's disk."
                 ))
             }
+            AuditError::Lost(gap) => Code::AUDIT_DAMAGED.problem(format!(
+                "The audit log has a gap: {gap}. Read later events with `after_seq={}` or `from`, \
+                 and earlier ones with `to`. The archive or an earlier backup may have the rest.",
+                gap.last
+            )),
             AuditError::Pruned { first_seq, archive } => {
                 let remedy = match archive {
                     Some(ArchivePlace { url, origin }) => format!(

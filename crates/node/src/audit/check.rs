@@ -46,6 +46,7 @@ impl ChainCheck {
                 Ok(()) if self.reached.seq < length => return Ok(None),
                 Ok(()) => (self.reached != self.chain.state.head).then_some(length.max(1)),
                 Err(AuditError::Damaged { seq, .. }) => Some(seq),
+                Err(AuditError::Lost(_)) => Some(self.reached.seq + 1),
                 Err(error) => return Err(error),
             };
         let (first_seq, head_hash) = (self.chain.state.first_seq(), self.chain.state.head.hash);

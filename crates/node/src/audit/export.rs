@@ -32,9 +32,13 @@ enum Progress {
 }
 
 impl Export {
-    /// Starts an export of the events that match `filter`.
+    /// Starts an export of the events that match `filter`. Fails if it would span a gap.
     pub fn new(chain: Chain, filter: &Filter, format: Format) -> Result<Self, AuditError> {
         let search = Search::new(chain, filter)?;
+        if let Some(gap) = search.gap {
+            return Err(AuditError::Lost(gap));
+        }
+
         let reads_max = match filter.is_costly() {
             true => AUDIT_SCAN_MAX_RECORDS,
             false => AUDIT_CHUNK_MAX_RECORDS as u64,
@@ -50,6 +54,22 @@ impl Export {
         format: Format,
     ) -> Result<Self, AuditError> {
         Self::new(Chain::new(records, state, tenant), &Filter::default(), format)
+    }
+
+    /// Starts an export of `tenant`'s events from `first` to the next gap, or to the head.
+    pub fn until_gap(
+        records: Arc<dyn Records>,
+        state: &State,
+        tenant: Tenant,
+        first: u64,
+        format: Format,
+    ) -> Result<Self, AuditError> {
+        let filter = Filter { after_seq: Some(first - 1), ..Filter::default() };
+        let mut search = Search::new(Chain::new(records, state, tenant), &filter)?;
+        search.gap = None;
+
+        let reads_max = AUDIT_CHUNK_MAX_RECORDS as u64;
+        Ok(Self { search, format, reads_max, progress: Progress::Start })
     }
 
     /// Returns the chain's bounds from when the export started.

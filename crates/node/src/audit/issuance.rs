@@ -62,6 +62,11 @@ fn mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, Aud
     let end = window.end.min(chain.state.head.seq + 1);
     let (mut next, mut found) = (window.start.max(chain.state.first_seq()), Vec::new());
     while next < end {
+        if let Some(gap) = chain.gap_at(next) {
+            next = gap.last + 1;
+            continue;
+        }
+
         for (seq, record) in chain.read(next, (end - next) as usize)? {
             found.extend(split(&record).is_ok_and(|(_, text)| text.contains(id)).then_some(seq));
             next = seq + 1;

@@ -20,6 +20,7 @@ use authrai_sys::fair::{FairQueue, Full, Limiter, Permit};
 use super::{
     check::{ChainCheck, Verdict},
     export::Export,
+    gap::Gap,
     query::{self, Filter, Page, QueryError, Search},
     selection::Order,
     source::{ArchivePlace, AuditError, Chain, EventReader, Records},
@@ -41,6 +42,8 @@ pub struct AuditLog {
     cluster: ClusterId,
     readers: FairQueue<OrgId>,
     waiting: Limiter<OrgId>,
+    urgent_readers: FairQueue<OrgId>,
+    urgent_waiting: Limiter<OrgId>,
     exports: Limiter<OrgId>,
     streams: Limiter<OrgId>,
     /// Limits concurrent statistics queries, which hold groups in memory.
@@ -67,10 +70,22 @@ impl AuditLog {
             cluster,
             readers: FairQueue::new(AUDIT_READERS),
             waiting: Limiter::new(AUDIT_QUERIES),
+            urgent_readers: FairQueue::new(AUDIT_READERS),
+            urgent_waiting: Limiter::new(AUDIT_QUERIES),
             exports: Limiter::new(AUDIT_EXPORTS),
             streams: Limiter::new(AUDIT_STREAMS),
             counting: FairQueue::new(STATS_QUERIES),
             summaries: Summaries(data_dir.join(SUMMARIES).into()),
+        }
+    }
+
+    /// Returns a handle with separate queues, for the short reads that a revocation depends on.
+    #[must_use]
+    pub fn urgent(&self) -> Self {
+        Self {
+            readers: self.urgent_readers.clone(),
+            waiting: self.urgent_waiting.clone(),
+            ..self.clone()
         }
     }
 
@@ -163,6 +178,11 @@ impl AuditLog {
     /// Returns the sequence number of `tenant`'s last event, or 0 if there is none.
     pub fn head(&self, tenant: Tenant) -> u64 {
         self.views.load().state.chain_end(tenant)
+    }
+
+    /// Returns the events of `tenant` that are lost, or too close to a gap to have a proof.
+    pub(crate) fn unprovable(&self, tenant: Tenant) -> Vec<Gap> {
+        self.chain(tenant).gaps.into_iter().map(Gap::unprovable).collect()
     }
 
     /// Checks that no event of `tenant` after sequence number `after` was pruned.

@@ -6,6 +6,7 @@
 mod check;
 mod expiry;
 mod export;
+mod gap;
 mod growth;
 mod issuance;
 mod log;
@@ -27,6 +28,7 @@ pub use crate::audit::reverse_scan::{RetainedFrom, ReverseScan};
 pub use check::Verdict;
 pub use expiry::Expired;
 pub use export::Export;
+pub use gap::Gap;
 pub use growth::growths;
 pub use log::AuditLog;
 pub use query::{Filter, Page, QueryError};

@@ -150,8 +150,12 @@ impl Prover {
             Some([left, right]) if subtree.level < STORED_LEVEL => {
                 tree::node(&self.subtree(left)?, &self.subtree(right)?)
             }
-            Some(_) => chain::stored_root(&self.chain.record(end)?, subtree.level)
-                .ok_or_else(|| self.chain.damaged(end, "it is missing a tree hash"))?,
+            Some(_) => match self.chain.gap_at(end) {
+                Some(gap) => chain::stored_root(&self.chain.remnant(end)?, subtree.level)
+                    .ok_or(AuditError::Lost(gap))?,
+                None => chain::stored_root(&self.chain.record(end)?, subtree.level)
+                    .ok_or_else(|| self.chain.damaged(end, "it is missing a tree hash"))?,
+            },
         };
         self.roots.insert(subtree, root);
         Ok(root)
@@ -160,6 +164,10 @@ impl Prover {
     /// Returns the hash of event `seq`. Also caches the later hashes in the smallest stored subtree
     /// that contains it.
     fn event_hash(&mut self, seq: u64) -> Result<Hash, AuditError> {
+        if let Some(gap) = self.chain.gap_at(seq) {
+            return chain::stored_hash(&self.chain.remnant(seq)?).ok_or(AuditError::Lost(gap));
+        }
+
         if !self.event_hashes.contains_key(&seq) {
             let count = seq.next_multiple_of(1 << STORED_LEVEL) - seq + 1;
             for (seq, record) in self.chain.read(seq, count as usize)? {

@@ -7,6 +7,8 @@
 //! [`Page::next_seq`], and a client that continues from there sees every match exactly once. An
 //! offset beyond the budget is rejected. Queries cover retained events only, and fail if they refer
 //! to a pruned position.
+//!
+//! A lost event might match any filter. So a page ends before a gap, and the next page fails.
 
 use authrai_audit::record::Entry;
 use authrai_core::{
@@ -18,6 +20,7 @@ use authrai_core::{
 };
 
 use super::{
+    gap::Gap,
     issuance, resource,
     selection::{Key, Order, Selection, Step},
     source::{AuditError, Chain, EventReader},
@@ -142,8 +145,12 @@ pub fn page(
             filter.after_seq = filter.after_seq.map(|after| after.max(first_seq - 1));
         }
     }
-    let mut search = Search::new(chain, &filter)?;
-    let total = if filter.token.is_some() { None } else { search.selection.total()? };
+    let mut search = Search::for_page(chain, &filter, order, &span)?;
+    let total = match search.total {
+        Total::Selected => search.selection.total()?,
+        Total::Known(total) => Some(total),
+        Total::Unknown => None,
+    };
     search.selection.start(order, span.after);
     if order == Order::Descending && filter.token.is_some() {
         search.read_together = READ_TOGETHER_RECORDS;
@@ -155,6 +162,7 @@ pub fn page(
     let (events, stopped) = search.take(span.limit, PAGE_MAX_BYTES, &mut budget)?;
     let last = search.last_examined;
     let has_more = match stopped {
+        _ if search.gap.is_some() => true,
         Some(SearchStep::End) => false,
         Some(_) => true,
         None => search.has_more(&mut budget)?,
@@ -162,10 +170,21 @@ pub fn page(
     Ok(Page { events, total, next_seq: has_more.then_some(last), first_seq })
 }
 
+/// How to count a search's matches.
+#[derive(Clone, Copy)]
+enum Total {
+    Selected,
+    Known(u64),
+    Unknown,
+}
+
 /// Iterates over the events that match a filter, up to the head of its [`Chain`].
 pub struct Search {
     pub reader: EventReader,
     selection: Selection,
+    total: Total,
+    /// The gap that cuts the search short.
+    pub(super) gap: Option<Gap>,
     /// How many selected events to read per batch.
     read_together: usize,
     /// Events read but not yet examined. The next one is last.
@@ -188,20 +207,59 @@ pub enum SearchStep {
 impl Search {
     /// Starts before the first match.
     pub fn new(chain: Chain, filter: &Filter) -> Result<Self, AuditError> {
+        Self::for_page(chain, filter, Order::Ascending, &Span::new(0, 0))
+    }
+
+    /// Selects the matches up to the first gap that a page starting at `span` would reach.
+    fn for_page(
+        chain: Chain,
+        filter: &Filter,
+        order: Order,
+        span: &Span<u64>,
+    ) -> Result<Self, AuditError> {
         let (from, to) = filter.times();
         let mut after = filter.after_seq.unwrap_or(chain.state.pruned.seq);
         chain.check_kept_after(after)?;
         if let Some(from) = from {
             after = after.max(first_seq_at(&chain, from)? - 1);
         }
-        let last = match to {
-            Some(to) => first_seq_at(&chain, to)? - 1,
+        let mut last = match to {
+            Some(to) => last_seq_before(&chain, to)?,
             None => chain.state.head.seq,
         };
         let conditions = filter.conditions(&chain)?;
+
+        let is_unfiltered = conditions.is_empty() && filter.token.is_none();
+        let total = if is_unfiltered {
+            Total::Known(last.saturating_sub(after))
+        } else if filter.token.is_some() || chain.check_intact(after, last).is_err() {
+            Total::Unknown
+        } else {
+            Total::Selected
+        };
+
+        // Only without a filter can an offset count lost events, and so skip a gap.
+        let skipped = if is_unfiltered { span.offset as u64 } else { 0 };
+        let gap = match order {
+            Order::Ascending => {
+                let start = after.max(span.after.unwrap_or(0)).saturating_add(skipped);
+                let gap = chain.gaps_in(start, last).next();
+                last = gap.map_or(last, |gap| after.max(gap.first - 1));
+                gap
+            }
+            Order::Descending => {
+                let start = span.after.map_or(last, |cursor| last.min(cursor.saturating_sub(1)));
+                let gap = chain.gaps_in(after, start.saturating_sub(skipped)).next_back();
+                after = gap.map_or(after, |gap| last.min(gap.last));
+                gap
+            }
+        };
+
         Ok(Self {
             reader: EventReader::new(chain.clone()),
             selection: Selection::new(chain, conditions, after, last)?,
+            total,
+            gap,
             read_together: 1,
             unexamined: Vec::new(),
             token: filter.token.map(|id| id.to_string()),
@@ -250,7 +308,7 @@ impl Search {
     }
 
     /// Returns up to `records_max` matches, stopping once `bytes_max` is reached. If the search
-    /// stopped earlier, also returns the step that stopped it.
+    /// stopped earlier, also returns the step that stopped it. Fails if a gap comes next.
     pub fn take(
         &mut self,
         records_max: usize,
@@ -263,6 +321,10 @@ impl Search {
                 SearchStep::Match(entry) => {
                     bytes += entry.text.len();
                     entries.push(entry);
+                }
+                SearchStep::End if entries.is_empty() => {
+                    let end = Ok((entries, Some(SearchStep::End)));
+                    return self.gap.map_or(end, |gap| Err(AuditError::Lost(gap)));
                 }
                 stopped => return Ok((entries, Some(stopped))),
             }
@@ -299,7 +361,7 @@ impl Search {
 }
 
 /// Returns the chain's first event at or after `at_ms`, or the position after the head if there is
-/// none.
+/// none. If that might be a lost event, returns the start of its gap.
 pub(super) fn first_seq_at(chain: &Chain, at_ms: u64) -> Result<u64, AuditError> {
     let mut reader = EventReader::new(chain.clone());
     let (mut low, mut high) = (chain.state.first_seq(), chain.state.head.seq + 1);
@@ -314,9 +376,26 @@ pub(super) fn first_seq_at(chain: &Chain, at_ms: u64) -> Result<u64, AuditError>
     Ok(low)
 }
 
-/// Returns the timestamp of event `seq`, in milliseconds since the Unix epoch.
-pub(super) fn time_of(reader: &mut EventReader, seq: u64) -> Result<u64, AuditError> {
-    let at = reader.entry(seq)?.fields().and_then(|fields| {
+/// Returns the last event that is, or if lost might be, older than `at_ms`.
+pub(super) fn last_seq_before(chain: &Chain, at_ms: u64) -> Result<u64, AuditError> {
+    let next = first_seq_at(chain, at_ms)?;
+    Ok(chain.gap_at(next).map_or(next - 1, |gap| gap.last.min(chain.state.head.seq)))
+}
+
+/// Returns the timestamp of event `seq`, in milliseconds since the Unix epoch. For a lost event,
+/// returns an upper bound.
+pub(super) fn time_of(reader: &mut EventReader, mut seq: u64) -> Result<u64, AuditError> {
+    let entry = loop {
+        match reader.entry(seq) {
+            Err(AuditError::Lost(gap)) if gap.last < reader.chain.state.head.seq => {
+                seq = gap.last + 1;
+            }
+            Err(AuditError::Lost(_)) => return Ok(reader.chain.clock),
+            entry => break entry?,
+        }
+    };
+
+    let at = entry.fields().and_then(|fields| {
         rfc3339::parse_ms(&fields.at).ok_or_else(|| format!("its time is {:?}", fields.at))
     });
     at.map_err(|what| reader.chain.damaged(seq, what))

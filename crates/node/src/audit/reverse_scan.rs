@@ -5,11 +5,11 @@
 
 use authrai_audit::record::Entry;
 use authrai_cluster::Direction;
-use authrai_core::{Millis, audit::tags::name_tag, id::Tenant, rfc3339};
+use authrai_core::{Millis, audit::tags::name_tag, id::Tenant};
 
 use super::{
     log::AuditLog,
-    query::first_seq_at,
+    query::{first_seq_at, last_seq_before, time_of},
     source::{AuditError, Chain, EventReader},
 };
 use crate::limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_WINDOW_RECORDS};
@@ -47,10 +47,11 @@ impl AuditLog {
         (from, to): (Millis, Millis),
     ) -> Result<(ReverseScan, Vec<Entry>), AuditError> {
         let start = move |chain: Chain| {
-            let (first, end) = (first_seq_at(&chain, from)?, first_seq_at(&chain, to)?);
+            let first = first_seq_at(&chain, from)?;
+            let last = last_seq_before(&chain, to)?;
             let pruned = if first == chain.state.first_seq() { kept_from(&chain)? } else { None };
             let unwritten = chain.unwritten(from..to).rev().collect();
-            Ok((ReverseScan { tenant, names, after: first - 1, last: end - 1, pruned }, unwritten))
+            Ok((ReverseScan { tenant, names, after: first - 1, last, pruned }, unwritten))
         };
         self.read(tenant, STEP_COST, start).await
     }
@@ -75,6 +76,8 @@ impl ReverseScan {
             (self.after, self.pruned) = (chain.state.pruned.seq, kept_from(&chain)?);
         }
         let after = self.last.saturating_sub(AUDIT_WINDOW_RECORDS as u64).max(self.after);
+        chain.check_intact(after, self.last)?;
+
         let mut seqs = Vec::new();
         for name in self.names {
             let (tag, window) = (name_tag(name), after + 1..self.last + 1);
@@ -96,7 +99,6 @@ fn kept_from(chain: &Chain) -> Result<Option<RetainedFrom>, AuditError> {
         return Ok(None);
     }
     let seq = chain.state.first_seq();
-    let fields = EventReader::new(chain.clone()).entry(seq)?.fields();
-    let at = fields.ok().and_then(|fields| rfc3339::parse_ms(&fields.at));
-    Ok(Some(RetainedFrom { seq, at: at.ok_or_else(|| chain.damaged(seq, "it has no timestamp"))? }))
+    let at = time_of(&mut EventReader::new(chain.clone()), seq)?;
+    Ok(Some(RetainedFrom { seq, at }))
 }

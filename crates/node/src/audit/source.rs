@@ -20,6 +20,7 @@ use authrai_core::{
 };
 use authrai_sys::fair::Full;
 
+use super::gap::Gap;
 use crate::limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_RECORD_BYTES};
 
 /// Records with their positions.
@@ -47,9 +48,30 @@ pub trait Records: Send + Sync {
         skip: u64,
         limit: usize,
     ) -> Positions;
+
+    /// Returns the chain's gaps, in order.
+    fn gaps(&self, _chain: &[u8]) -> Vec<Gap> {
+        Vec::new()
+    }
+
+    /// See [`Journal::remnant`].
+    fn remnant(&self, _chain: &[u8], _seq: u64) -> Result<Vec<u8>, JournalError> {
+        Ok(Vec::new())
+    }
 }
 
 impl Records for Journal {
+    fn gaps(&self, chain: &[u8]) -> Vec<Gap> {
+        let all = Journal::gaps(self);
+        let start = all.partition_point(|gap| gap.chain.as_slice() < chain);
+        let end = all.partition_point(|gap| gap.chain.as_slice() <= chain);
+        Gap::all(&all[start..end]).collect()
+    }
+
+    fn remnant(&self, chain: &[u8], seq: u64) -> Result<Vec<u8>, JournalError> {
+        Journal::remnant(self, chain, seq)
+    }
+
     fn first(&self, chain: &[u8]) -> u64 {
         Journal::first(self, chain)
     }
@@ -88,6 +110,9 @@ pub enum AuditError {
         /// A description of the damage.
         what: String,
     },
+    /// The read needs events that were lost to disk damage.
+    #[error("{0}")]
+    Lost(Gap),
     /// The read needs events that have been pruned from the nodes.
     #[error("the events before {first_seq} were pruned")]
     Pruned {
@@ -125,6 +150,10 @@ pub struct Chain {
     pub tenant: Tenant,
     /// The archive location to report in errors about pruned events.
     pub archive: Option<ArchivePlace>,
+    /// The gaps among the retained events, in order.
+    pub(super) gaps: Vec<Gap>,
+    /// The time of the newest command, which no event is later than.
+    pub(super) clock: u64,
     /// Denials that have been counted but not yet appended to the chain.
     pub(super) denials: Denials,
     /// Resolves resource ids in filters.
@@ -136,14 +165,21 @@ pub struct Chain {
 impl Chain {
     /// Opens `tenant`'s chain with the bounds in `state`.
     pub fn new(records: Arc<dyn Records>, state: &State, tenant: Tenant) -> Self {
+        let bounds = state.chain(tenant);
+        let key = tenant.chain_key();
+        let mut gaps = records.gaps(&key);
+        gaps.retain(|gap| gap.overlaps(bounds.pruned.seq, bounds.head.seq));
+
         Self {
-            state: state.chain(tenant),
+            state: bounds,
+            gaps,
             tenant,
             archive: None,
+            clock: state.clock,
             denials: state.denials.clone(),
             resources: state.resources.clone(),
             records,
-            key: tenant.chain_key(),
+            key,
         }
     }
 
@@ -153,6 +189,25 @@ impl Chain {
             true => Err(self.pruned(self.state.first_seq())),
             false => Ok(()),
         }
+    }
+
+    pub(super) fn gap_at(&self, seq: u64) -> Option<Gap> {
+        self.gaps.iter().copied().find(|gap| gap.contains(seq))
+    }
+
+    /// Returns the gaps that overlap `after + 1..=last`.
+    pub(super) fn gaps_in(&self, after: u64, last: u64) -> impl DoubleEndedIterator<Item = Gap> {
+        self.gaps.iter().copied().filter(move |gap| gap.overlaps(after, last))
+    }
+
+    /// Checks that no event in `after + 1..=last` was lost.
+    pub(super) fn check_intact(&self, after: u64, last: u64) -> Result<(), AuditError> {
+        self.gaps_in(after, last).next().map_or(Ok(()), |gap| Err(AuditError::Lost(gap)))
+    }
+
+    /// Returns the hashes that remain of the lost event `seq`, if any.
+    pub(super) fn remnant(&self, seq: u64) -> Result<Vec<u8>, AuditError> {
+        self.records.remnant(&self.key, seq).map_err(|error| self.error(error))
     }
 
     /// Returns the raw, unverified record for event `seq`.
@@ -168,6 +223,8 @@ impl Chain {
         records_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, AuditError> {
         self.check_kept_after(from.saturating_sub(1))?;
+        self.check_intact(from.saturating_sub(1), from)?;
+
         let read = self.records.read(&self.key, from, records_max, AUDIT_CHUNK_MAX_BYTES);
         let read = read.map_err(|error| self.error(error))?;
         match read.first() {
@@ -178,7 +235,7 @@ impl Chain {
 
     /// See [`Records::count`].
     pub fn count(&self, tag: &[u8], seqs: Range<u64>) -> Result<u64, AuditError> {
-        self.complete(seqs.start, self.records.count(&self.key, tag, seqs))
+        self.complete(seqs.clone(), self.records.count(&self.key, tag, seqs))
     }
 
     /// See [`Records::seqs`].
@@ -190,14 +247,25 @@ impl Chain {
         skip: u64,
         limit: usize,
     ) -> Result<Vec<u64>, AuditError> {
-        self.complete(seqs.start, self.records.seqs(&self.key, tag, seqs, direction, skip, limit))
+        self.complete(seqs.clone(), self.records.seqs(&self.key, tag, seqs, direction, skip, limit))
     }
 
-    /// Returns the result of a posting list `read` from position `start`, or an error if the
-    /// journal removed part of that range concurrently.
-    fn complete<T>(&self, start: u64, read: Result<T, JournalError>) -> Result<T, AuditError> {
+    /// Returns the result of a posting list `read` of `seqs`, or an error if the journal removed or
+    /// lost part of that range concurrently.
+    fn complete<T>(
+        &self,
+        seqs: Range<u64>,
+        read: Result<T, JournalError>,
+    ) -> Result<T, AuditError> {
+        for gap in self.records.gaps(&self.key) {
+            let is_known = self.gap_at(gap.first).is_some_and(|known| known.last >= gap.last);
+            if !is_known && gap.overlaps(seqs.start.saturating_sub(1), seqs.end.saturating_sub(1)) {
+                return Err(AuditError::Lost(gap));
+            }
+        }
+
         match self.records.first(&self.key) {
-            first if first > start => Err(self.pruned(first)),
+            first if first > seqs.start => Err(self.pruned(first)),
             _ => read.map_err(|error| self.error(error)),
         }
     }
@@ -259,8 +327,11 @@ impl EventReader {
     /// as damaged.
     pub fn entry(&mut self, seq: u64) -> Result<Entry, AuditError> {
         self.chain.check_kept_after(seq.saturating_sub(1))?;
-        if seq < self.next || seq - self.next > READ_THROUGH_MAX_RECORDS {
-            self.seek(seq);
+        self.chain.check_intact(seq.saturating_sub(1), seq)?;
+
+        let crosses_gap = self.chain.check_intact(self.next - 1, seq).is_err();
+        if seq < self.next || seq - self.next > READ_THROUGH_MAX_RECORDS || crosses_gap {
+            self.seek(seq)?;
         }
         loop {
             let Some((found, record)) = self.ahead.pop_front() else {
@@ -282,12 +353,19 @@ impl EventReader {
     }
 
     /// Seeks to the event before `seq`, whose hash `seq` must link to. For the first event, that
-    /// hash comes from the state.
-    fn seek(&mut self, seq: u64) {
+    /// hash comes from the state, and after a gap from a remnant.
+    fn seek(&mut self, seq: u64) -> Result<(), AuditError> {
         self.ahead.clear();
         self.next = seq.saturating_sub(1).max(self.chain.state.first_seq());
         self.previous = self.chain.state.pruned.hash;
         self.batch = Self::BATCH_MIN;
+
+        if let Some(gap) = self.chain.gap_at(self.next) {
+            let hash = chain::stored_hash(&self.chain.remnant(self.next)?);
+            self.previous = hash.ok_or(AuditError::Lost(Gap { last: seq, ..gap }))?;
+            self.next = seq;
+        }
+        Ok(())
     }
 
     fn read_ahead(&mut self) -> Result<(), AuditError> {

@@ -11,9 +11,12 @@ macro_rules! convert {
             match fault { $(TransportError::$variant => DeliveryError::$variant),* }
         }
 
-        /// Returns the HTTP client's form of a stored `fault`.
-        fn reported(fault: DeliveryError) -> TransportError {
-            match fault { $(DeliveryError::$variant => TransportError::$variant),* }
+        /// Returns the HTTP client's form of a stored `fault`, or `None` for a lost event.
+        fn reported(fault: DeliveryError) -> Option<TransportError> {
+            match fault {
+                $(DeliveryError::$variant => Some(TransportError::$variant),)*
+                DeliveryError::EventLost => None,
+            }
         }
     };
 }
@@ -26,10 +29,12 @@ convert! {
 
 /// Describes a stored `fault` in a few words.
 pub fn cause(fault: DeliveryError) -> &'static str {
-    fault::cause(reported(fault))
+    reported(fault).map_or("the event was lost to disk damage", fault::cause)
 }
 
 /// Describes a stored `fault` and how to fix it.
 pub fn explain(fault: DeliveryError) -> String {
-    fault::explain(reported(fault))
+    let lost = "This event, and possibly later ones, were lost to disk damage and cannot be sent. \
+                `GET /v1/audit` reports the range when it reaches them.";
+    reported(fault).map_or_else(|| lost.to_owned(), fault::explain)
 }

@@ -72,7 +72,7 @@ impl AuthMachine {
         event: ClusterEvent,
     ) -> Vec<Record> {
         let at = self.advance(position);
-        let event = Event { chain: Tenant::SYSTEM, fact: event.into() };
+        let event = Event::new(Tenant::SYSTEM, event);
         self.state.apply(&event);
         self.link(at, (actor, None), "", &event).into_iter().collect()
     }
@@ -94,7 +94,8 @@ impl AuthMachine {
         let head = &mut self.state.chain_mut(event.chain).head;
         let mut linked = chain::link(head, at, actor, request_id, event)?;
         linked.tags.extend(tags::of_grant(&self.state, &event.fact));
-        self.state.count_event_bytes(event.chain, at, linked.bytes.len() as u64);
+        let (author, _) = actor;
+        self.state.count_event(*author, event, linked.bytes.len() as u64);
         Some(Record {
             chain: event.chain.chain_key(),
             seq: linked.seq,
@@ -268,6 +269,10 @@ impl Machine for AuthMachine {
             Ok(previous) => chain::check(&previous, record).is_ok(),
             Err(_) => false,
         }
+    }
+
+    fn remnant(record: &[u8], is_last: bool) -> &[u8] {
+        chain::remnant(record, is_last)
     }
 
     fn begins_with(&self, key: &[u8], record: &[u8]) -> bool {

@@ -1,6 +1,8 @@
 //! DTOs for the cluster, its signing keys and its operator keys.
 
 pub mod archive;
+pub mod capacity;
+pub mod disk;
 pub mod key_file;
 pub mod settings;
 pub mod suspension;
@@ -11,6 +13,7 @@ use authrai_http::{
     limits,
 };
 use authrai_node::{
+    audit::Gap,
     host::{self, HostStatus, forecast::Forecast},
     machine::AuthMachine,
     requests::WithSecret,
@@ -23,6 +26,8 @@ use super::{name, schema, time, time_s};
 use crate::keys::public_key;
 
 use archive::ClusterAudit;
+use capacity::ClusterCapacity;
+use disk::{AuditGap, DiskForecast};
 use suspension::Restored;
 
 /// The cluster's status, as seen by one node.
@@ -60,6 +65,8 @@ pub struct Cluster {
     pub restored: Option<Restored>,
     /// The status of audit log archiving and retention.
     pub audit: ClusterAudit,
+    /// What the cluster can hold, and how much of that is in use.
+    pub capacity: ClusterCapacity,
 }
 
 /// A cluster member. Fields are null if the member did not report within a second.
@@ -285,6 +292,8 @@ pub struct ClusterNode {
     pub snapshot_refused: Option<String>,
     /// The size of the log and the audit journal on disk, in bytes.
     pub store_bytes: u64,
+    /// The audit events that this node lost to disk damage, and that no other voter has supplied.
+    pub audit_gaps: Vec<AuditGap>,
     /// The free space on the data directory's disk, in bytes.
     pub disk_free_bytes: u64,
     /// The size of that disk, in bytes.
@@ -310,17 +319,6 @@ pub struct ClusterNode {
     /// Restart it with an empty directory, and run `authrai cluster replace`.
     #[schema(examples(json!([])))]
     pub set_back: Vec<u64>,
-}
-
-/// Projected disk usage if events keep arriving at the rate of the last 24 hours.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct DiskForecast {
-    /// The disk space used by one day of events, in bytes.
-    pub bytes_per_day: u64,
-    /// The number of seconds until the disk is full, or null if the audit log stops growing before
-    /// then.
-    #[schema(required)]
-    pub full_in_seconds: Option<u64>,
 }
 
 /// The purpose and expiry of one of a node's TLS certificates.
@@ -363,6 +361,7 @@ impl Cluster {
                 snapshot_bytes: status.snapshot_bytes,
                 snapshot_refused: status.snapshot_refused,
                 store_bytes: status.store_bytes,
+                audit_gaps: Gap::all(&handle.journal().gaps()).map(AuditGap::from).collect(),
                 disk_free_bytes: host.disk_free_bytes,
                 disk_total_bytes: host.disk_total_bytes,
                 disk_forecast: host.disk_forecast.map(|Forecast { bytes_per_day, full_in_s }| {
@@ -380,6 +379,7 @@ impl Cluster {
             waiting: waiting.into_iter().map(|node| ClusterWaiting::new(handle, node)).collect(),
             admitted: handle.admitted().into_iter().map(Into::into).collect(),
             restored: Restored::of(state),
+            capacity: ClusterCapacity::from(state),
             audit,
         }
     }

@@ -21,10 +21,12 @@ use authrai_http::{
     app::{App, views::LatestView},
     auth::{Caller, Operator, caller::recheck_permitted, credential::presented, perm},
     extract::{Page, PathId, Query},
+    freshness::catch_up::catch_up,
     objects::Reader,
     problem::{ApiResult, Code, Problem, ProblemBody, error},
+    request::client::Client,
 };
-use authrai_node::audit::{AuditError, Export, Filter, Order};
+use authrai_node::audit::{AuditError, AuditLog, Export, Filter, Order, QueryError};
 use authrai_sys::{
     fair::{Full, Permit},
     log_limit::log_limited,
@@ -56,7 +58,8 @@ pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(query)).routes(routes!(export)).routes(routes!(verify))
 }
 
-/// A caller who can read an audit chain.
+/// A caller who can read an audit chain. Extraction catches up with the leader, because a lease covers
+/// only revocations, and evidence must include every acknowledged write.
 pub(super) struct Auditor {
     pub(super) app: App,
     pub(super) tenant: Tenant,
@@ -77,6 +80,8 @@ impl FromRequestParts<App> for Auditor {
             }
             Err(problem) => return Err(problem),
         };
+        catch_up(app, Client::Organization(reader.tenant.org)).await?;
+
         let presented = presented(&parts.headers);
         Ok(Self { app: app.clone(), tenant: reader.tenant, reader, presented })
     }
@@ -173,18 +178,24 @@ async fn name_of_deleted_actor(
             && app.requests.views().load().state.api_keys.get(id).is_none()
     });
     let Some(id) = id else { return Ok(None) };
-    Ok(name_of_deleted_key(app, *tenant, id).await?.map(|name| (id.to_string(), name)))
+    Ok(name_of_deleted_key(&app.audit, *tenant, id).await?.map(|name| (id.to_string(), name)))
 }
 
 /// Finds the name of an API key in the event that deleted it.
 pub(super) async fn name_of_deleted_key(
-    app: &App,
+    log: &AuditLog,
     chain: Tenant,
     id: ApiKeyId,
 ) -> ApiResult<Option<String>> {
     let (events, about) = (vec!["api_key.deleted"], Some(id.to_string()));
     let filter = Filter { events, about, ..Filter::default() };
-    let last = app.audit.page(chain, filter, Order::Descending, Span::new(0, 1)).await?;
+    let last = match log.page(chain, filter, Order::Descending, Span::new(0, 1)).await {
+        // Damaged history must not block a containment.
+        Err(QueryError::Audit(AuditError::Lost(_) | AuditError::Damaged { .. })) => {
+            return Ok(None);
+        }
+        page => page?,
+    };
     let event = last.events.first().and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
     let event = event.filter(|it| it["data"]["api_key_id"] == id.to_string());
     Ok(event.and_then(|it| it["data"]["name"].as_str().map(str::to_owned)))

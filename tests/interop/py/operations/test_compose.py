@@ -7,14 +7,17 @@ Mounts become paths, and addresses become loopback ports. `scripts/test nightly 
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
 import requests
 import tomllib
 import yaml
 
 from conftest import ROOT, TIMEOUT_S, free_port, wait_until_ready
+from founders import authrai, eventually
 
 COMPOSE = yaml.safe_load((ROOT / "scripts/compose.yaml").read_text())
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
@@ -120,6 +123,30 @@ def test_the_compose_file_starts_and_restarts_a_three_node_cluster(tmp_path):
                 members = response.json()["members"]
                 assert [member["voter"] for member in members] == [True, True, True]
     assert len(keys) == 1
+
+
+@pytest.mark.nightly
+def test_after_two_lost_volumes_the_survivor_is_saved_and_the_cluster_starts_over(tmp_path):
+    containers = Containers(tmp_path)
+    with containers.up():
+        pass
+    for name in NODES[1:]:
+        shutil.rmtree(tmp_path / name)
+
+    nodes = [containers.start(name) for name in NODES]
+    try:
+        eventually(lambda: any("on a survivor" in log.read_text() for _, log in nodes), lambda: "no advice")
+    finally:
+        for process, _ in nodes:
+            process.kill()
+            process.wait()
+    saved = authrai("backup", "create", tmp_path / "saved.backup", "--data-dir", tmp_path / "node-1")
+    assert saved.returncode == 0, saved.stderr
+
+    for volume in COMPOSE["volumes"]:
+        shutil.rmtree(tmp_path / volume)
+    with containers.up():
+        pass
 
 
 def test_a_node_mounts_no_private_key_but_its_own_and_the_shared_key_file():

@@ -183,6 +183,18 @@ def test_a_node_that_lost_its_disk_returns_only_after_one_command(reader):
     assert reader.verifies(token, VOTERS) and new.exits == []
 
 
+def lose_two_disks(reader):
+    reader.run("kubectl delete persistentvolumeclaim/data-authrai-{2,3} pod/authrai-{2,3}")
+    until(lambda: "on a survivor" in reader.attempt("kubectl logs authrai-3").stdout, "the node's advice")
+
+
+def test_a_cluster_that_lost_two_disks_starts_over(reader):
+    reader.install()
+    lose_two_disks(reader)
+    reader.follow("Start over")
+    reader.wait_for_members([1, 2, 3])
+
+
 def test_the_cluster_outlives_its_release_and_its_volumes_grow(reader):
     reader.install()
     token = reader.token()
@@ -243,6 +255,7 @@ def test_a_new_cluster_is_restored_from(reader, source):
 
     restore, start, suspended = steps("Restore")
     if source == "survivor":
+        lose_two_disks(reader)
         values = re.search(r"`(restore.file=\S+)`", (DOCS / "kubernetes.md").read_text())[1]
         restore = restore.replace("restore.file=monday.backup", values)
     reader.node.operator_key = re.search(r"rai_op_[\w-]+", reader.run(restore))[0]

@@ -27,9 +27,13 @@ FIRING = {
     "AuthraiRevokesWait": ('authrai_revoke_wait_seconds_bucket{le="+Inf"}', "0+9x60"),
     "AuthraiServerErrors": ('authrai_http_requests_total{status="500"}', "0+9x60"),
     "AuthraiNodeBehind": ('authrai_applied_index{instance="behind"}', "1x60"),
+    "AuthraiAuditGap": ("authrai_audit_lost_events", "40x60"),
     "AuthraiSnapshotRefused": ("authrai_snapshots_refused_total", "0+1x60"),
     "AuthraiDiskAlmostFull": ("authrai_disk_free_bytes", "1x60"),
     "AuthraiDiskFillsUp": ("authrai_disk_full_in_seconds", "864000x60"),
+    "AuthraiCapacityLow": ('authrai_capacity_used_bytes{kind="memory"}', "61x60"),
+    "AuthraiShareExhausted": ('authrai_capacity_rejections_total{limit="agent"}', "0+1x60"),
+    "AuthraiClusterFull": ('authrai_capacity_rejections_total{limit="cluster"}', "0+1x60"),
     "AuthraiArchiveFails": ("authrai_archive_failing", "1x60"),
     "AuthraiRetentionHeld": ("authrai_retention_held_age_seconds", "86400x60"),
     "AuthraiCertificateEnds": ('authrai_certificate_expiry_timestamp_seconds{of="api"}', "86400x60"),
@@ -38,6 +42,7 @@ FIRING = {
 }
 # Additional series that some of these alerts need.
 CONTEXT = {
+    "AuthraiCapacityLow": [('authrai_capacity_bytes{kind="memory"}', "100x60")],
     "AuthraiRevokesWait": [
         ('authrai_revoke_wait_seconds_bucket{le="0.5"}', "0x60"),
         ('authrai_revoke_wait_seconds_bucket{le="5"}', "0+9x60"),

@@ -22,6 +22,7 @@ use crate::store::checked::checksum;
 use crate::store::data_dir::DataDir;
 
 const EXTENSION: &str = "seg";
+const TOC_EXTENSION: &str = "toc";
 
 /// The location of a chunk in its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,11 +42,15 @@ pub(crate) struct SegmentFile {
 
 impl Drop for SegmentFile {
     fn drop(&mut self) {
-        if !*self.is_listed.get_mut()
-            && let Err(error) = if_exists(self.files.remove_file(&self.path))
-        {
-            let path = self.path.display();
-            tracing::warn!(%path, %error, "cannot delete an unused segment; the next startup will delete it");
+        if *self.is_listed.get_mut() {
+            return;
+        }
+
+        for path in [&self.path.with_extension(TOC_EXTENSION), &self.path] {
+            if let Err(error) = if_exists(self.files.remove_file(path)) {
+                let path = path.display();
+                tracing::warn!(%path, %error, "cannot delete an unused segment; the next startup will delete it");
+            }
         }
     }
 }
@@ -54,6 +59,19 @@ impl SegmentFile {
     pub(crate) fn new(dir: &DataDir, id: u64, is_listed: bool) -> SegmentFile {
         let path = SegmentFile::path(dir, id);
         SegmentFile { id, path, files: dir.files.clone(), is_listed: is_listed.into() }
+    }
+
+    /// Returns the file for this segment's table of contents.
+    pub(super) fn toc(&self) -> SegmentFile {
+        let path = self.path.with_extension(TOC_EXTENSION);
+        // Only the segment's own file deletes the pair.
+        SegmentFile { id: self.id, path, files: self.files.clone(), is_listed: true.into() }
+    }
+
+    /// Returns the path of the segment that owns the file at `path`, if any.
+    pub(crate) fn owner_of(path: &Path) -> Option<PathBuf> {
+        let is_toc = path.extension().is_some_and(|extension| extension == TOC_EXTENSION);
+        (is_toc || SegmentFile::is_segment(path)).then(|| path.with_extension(EXTENSION))
     }
 
     pub(crate) fn path(dir: &Path, id: u64) -> PathBuf {
@@ -86,6 +104,31 @@ impl SegmentFile {
     pub(super) fn decode<T: DeserializeOwned>(&self, file: &File, span: Span) -> Result<T, Fatal> {
         let frame = self.verify(file, span)?;
         compression::decode(&frame).map_err(|e| self.codec_error(span.offset, e))
+    }
+
+    /// Decodes a list that is split across several chunks.
+    pub(super) fn decode_list<T: DeserializeOwned>(
+        &self,
+        file: &File,
+        spans: &[Span],
+    ) -> Result<Vec<T>, Fatal> {
+        let mut items = Vec::new();
+        for span in spans {
+            items.extend(self.decode::<Vec<T>>(file, *span)?);
+        }
+        Ok(items)
+    }
+
+    /// Decodes the last chunk, which is followed by its length. Also returns the file's size.
+    pub(super) fn decode_last<T: DeserializeOwned>(&self, file: &File) -> Result<(T, u64), Fatal> {
+        let size = file.size().map_err(|e| self.read_error(0, &e))?;
+        let mut len = [0; 4];
+        let end = size.saturating_sub(len.len() as u64);
+        self.read_at(file, &mut len, end)?;
+
+        let len = u32::from_le_bytes(len);
+        let value = self.decode(file, Span { offset: end.saturating_sub(len.into()), len })?;
+        Ok((value, size))
     }
 
     /// Reads a chunk and verifies its checksum. Returns its zstd frame.

@@ -7,53 +7,29 @@
 //! Everything but the length is a [`chunk`]. Records are sorted by chain and position, and a
 //! record's *ordinal* is its number in that order. Blocks span chains, so small chains compress as
 //! well as large ones. The directory has one [`Entry`] per chain, and the footer locates all
-//! chunks.
+//! chunks. A [`toc`] file repeats both.
 
 pub(crate) mod chunk;
 pub(crate) mod index;
+mod layout;
+mod toc;
 pub(crate) mod writer;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use serde::{Deserialize, Serialize};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use super::record::{SharedRecord, StoredRecord};
-use crate::base::codec;
 use crate::base::environment::files::File;
 use crate::base::error::Fatal;
-use chunk::{SegmentFile, Span};
+use chunk::SegmentFile;
 use index::{PAGE_POSTINGS, Page, Posting};
+pub(crate) use layout::{Entry, Footer};
+use toc::Toc;
 
 /// The decoded records of one block.
 pub(crate) type Block = Arc<[SharedRecord]>;
-
-/// Describes one chain's consecutive records in a segment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    #[serde(with = "codec::bytes")]
-    pub chain: Vec<u8>,
-    /// A log index at or after the chain's creation.
-    pub created_by: u64,
-    /// The first record's position in its chain.
-    pub first: u64,
-    pub count: u32,
-    /// The fingerprint of the last record.
-    pub fingerprint: u64,
-}
-
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Footer {
-    pub records: u32,
-    /// The total weight of the records.
-    pub weight: u64,
-    /// The first ordinal of each block.
-    blocks: Vec<(u32, Span)>,
-    /// The first posting of each index page.
-    pages: Vec<(Posting, Span)>,
-    directory: Vec<Span>,
-}
 
 /// An open segment. It holds no file descriptor between reads.
 pub(crate) struct Segment {
@@ -61,22 +37,81 @@ pub(crate) struct Segment {
     /// Sorts the segments by age. A compacted segment inherits the value of its oldest input.
     pub order: u64,
     pub footer: Footer,
-    /// The size of the file.
+    /// The size of the file and its table of contents.
     pub bytes: u64,
     /// The number of records still referenced by a chain.
     pub live: AtomicU64,
+    is_damaged: AtomicBool,
+    /// Loaded only once a block is unreadable.
+    remnants: OnceLock<BTreeMap<u32, Vec<u8>>>,
 }
 
 impl Segment {
-    /// Reads the footer and the directory.
-    pub(crate) fn open(file: SegmentFile, order: u64) -> Result<(Segment, Vec<Entry>), Fatal> {
-        let open = file.open()?;
-        let (footer, bytes) = read_footer(&file, &open)?;
-        let mut entries = Vec::new();
-        for span in &footer.directory {
-            entries.extend(file.decode::<Vec<Entry>>(&open, *span)?);
+    fn new(file: SegmentFile, order: u64, footer: Footer, bytes: u64) -> Segment {
+        Segment {
+            file,
+            order,
+            footer,
+            bytes,
+            live: AtomicU64::new(0),
+            is_damaged: AtomicBool::new(false),
+            remnants: OnceLock::new(),
         }
-        Ok((Segment { file, order, footer, bytes, live: AtomicU64::new(0) }, entries))
+    }
+
+    /// Reads the footer and the directory, from the table of contents if the segment is damaged.
+    pub(crate) fn open(file: SegmentFile, order: u64) -> Result<(Segment, Vec<Entry>), Fatal> {
+        let toc_bytes = file.toc().open().ok().and_then(|toc| toc.size().ok()).unwrap_or(0);
+
+        match read_directory(&file) {
+            Ok((footer, entries, bytes)) => {
+                Ok((Segment::new(file, order, footer, bytes + toc_bytes), entries))
+            }
+            Err(damage @ Fatal::Damaged { .. }) => {
+                let toc = Toc::read(&file).map_err(|_| damage.clone())?;
+                let segment = Segment::new(file, order, toc.footer, toc_bytes);
+                segment.mark_damaged(&damage);
+                Ok((segment, toc.entries))
+            }
+            Err(other) => Err(other),
+        }
+    }
+
+    /// Marks the segment for repair. Returns false if it was already marked.
+    pub(crate) fn mark_damaged(&self, damage: &Fatal) -> bool {
+        let is_new = !self.is_damaged.swap(true, Ordering::SeqCst);
+        if is_new {
+            tracing::error!(%damage, "a journal segment is damaged; check this node's disk");
+        }
+        is_new
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::SeqCst)
+    }
+
+    /// Returns whether the segment is damaged or has placeholders.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.is_damaged() || !self.footer.lost.is_empty()
+    }
+
+    /// Builds placeholders for the unreadable block that contains `ordinal`.
+    pub(crate) fn placeholders(&self, ordinal: u32) -> Result<Block, Fatal> {
+        let remnants = match self.remnants.get() {
+            Some(remnants) => remnants,
+            None => {
+                let remnants = match Toc::read(&self.file) {
+                    Ok(toc) => toc.remnants,
+                    Err(Fatal::Damaged { .. }) => Vec::new(),
+                    Err(other) => return Err(other),
+                };
+                self.remnants.get_or_init(|| remnants.into_iter().collect())
+            }
+        };
+
+        let (_, ordinals) = self.block_of(ordinal);
+        let remnants = ordinals.map(|ordinal| remnants.get(&ordinal).cloned().unwrap_or_default());
+        Ok(remnants.map(StoredRecord::lost).map(Arc::new).collect())
     }
 
     pub(crate) fn live_records(&self) -> u64 {
@@ -115,27 +150,27 @@ impl Segment {
     }
 
     /// Verifies the checksum of chunk `nth`, and returns its size. After the last chunk, verifies
-    /// the footer and returns `None`.
+    /// the footer and the table of contents, and returns `None`.
     pub(crate) fn verify(&self, nth: usize) -> Result<Option<u32>, Fatal> {
         let Footer { blocks, pages, directory, .. } = &self.footer;
         let spans = blocks.iter().map(|(_, span)| span).chain(pages.iter().map(|(_, span)| span));
         let file = self.file.open()?;
         match spans.chain(directory).nth(nth) {
             Some(span) => self.file.verify(&file, *span).map(|_| Some(span.len)),
-            None => read_footer(&self.file, &file).map(|_| None),
+            None => {
+                self.file.decode_last::<Footer>(&file)?;
+                Toc::read(&self.file).map(|_| None)
+            }
         }
     }
 }
 
-/// Returns the footer and the size of the file.
-fn read_footer(file: &SegmentFile, open: &File) -> Result<(Footer, u64), Fatal> {
-    let size = open.size().map_err(|e| file.read_error(0, &e))?;
-    let mut len = [0; 4];
-    let end = size.saturating_sub(len.len() as u64);
-    file.read_at(open, &mut len, end)?;
-    let len = u32::from_le_bytes(len);
-    let footer = file.decode(open, Span { offset: end.saturating_sub(len.into()), len })?;
-    Ok((footer, size))
+/// Returns the footer, the directory and the file's size.
+fn read_directory(file: &SegmentFile) -> Result<(Footer, Vec<Entry>, u64), Fatal> {
+    let open = file.open()?;
+    let (footer, bytes) = file.decode_last::<Footer>(&open)?;
+    let entries = file.decode_list(&open, &footer.directory)?;
+    Ok((footer, entries, bytes))
 }
 
 /// The result of [`Segment::search`].

@@ -3,16 +3,16 @@
 use std::collections::HashMap;
 use std::io::{BufWriter, Write};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use serde::Serialize;
 
 use super::chunk::{SegmentFile, Span};
 use super::index::{self, PAGE_POSTINGS, Page, Posting};
+use super::toc::Toc;
 use super::{Entry, Footer, Segment};
 use crate::base::error::Fatal;
 use crate::base::limits::{JOURNAL_BLOCK_BYTES, JOURNAL_DIRECTORY_CHUNK_ENTRIES};
-use crate::store::journal::record::{SharedRecord, StoredRecord};
+use crate::store::journal::record::{Remnant, SharedRecord, StoredRecord};
 use crate::store::synced::SyncedInSteps;
 
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -30,10 +30,12 @@ pub(crate) struct SegmentWriter {
     postings: Vec<Posting>,
     block: Vec<SharedRecord>,
     block_weight: usize,
+    remnant: Remnant,
+    remnants: Vec<(u32, Vec<u8>)>,
 }
 
 impl SegmentWriter {
-    pub(crate) fn create(file: SegmentFile) -> Result<SegmentWriter, Fatal> {
+    pub(crate) fn create(file: SegmentFile, remnant: Remnant) -> Result<SegmentWriter, Fatal> {
         let out = BufWriter::with_capacity(BUFFER_BYTES, SyncedInSteps::new(file.create()?));
         let (footer, entries, postings, block) = Default::default();
         Ok(SegmentWriter {
@@ -45,6 +47,8 @@ impl SegmentWriter {
             postings,
             block,
             block_weight: 0,
+            remnant,
+            remnants: Vec::new(),
         })
     }
 
@@ -66,6 +70,7 @@ impl SegmentWriter {
                 (entry.count, entry.fingerprint) = (entry.count + count, fingerprint);
             }
             _ => {
+                self.keep_remnant(true);
                 let chain = chain.to_vec();
                 self.entries.push(Entry { chain, created_by, first, count, fingerprint });
             }
@@ -90,12 +95,37 @@ impl SegmentWriter {
         }
         self.block.push(record.clone());
         self.block_weight += weight;
+        if record.is_lost() {
+            let ordinal = self.footer.records;
+            match self.footer.lost.last_mut() {
+                Some(lost) if lost.end == ordinal => lost.end += 1,
+                _ => self.footer.lost.push(ordinal..ordinal + 1),
+            }
+        }
+
         self.footer.records += 1;
         self.footer.weight += weight as u64;
+        self.keep_remnant(false);
         Ok(())
     }
 
+    /// Saves the newest record's remnant for the table of contents.
+    fn keep_remnant(&mut self, is_last: bool) {
+        let Some(record) = self.block.last() else { return };
+        let remnant = match record.contents() {
+            Some(contents) => (self.remnant)(contents, is_last),
+            None => &record.bytes,
+        };
+
+        if !remnant.is_empty() {
+            let ordinal = self.footer.records - 1;
+            self.remnants.pop_if(|(previous, _)| *previous == ordinal);
+            self.remnants.push((ordinal, remnant.to_vec()));
+        }
+    }
+
     fn write_block(&mut self) -> Result<(), Fatal> {
+        self.keep_remnant(true);
         let block = std::mem::take(&mut self.block);
         if block.is_empty() {
             return Ok(());
@@ -143,9 +173,12 @@ impl SegmentWriter {
         let footer = std::mem::take(&mut self.footer);
         let span = self.write(&footer)?;
         self.write_bytes(&span.len.to_le_bytes())?;
-        let SegmentWriter { out, file, offset: bytes, .. } = self;
+        let SegmentWriter { out, file, offset, remnants, .. } = self;
         let out = out.into_inner().map_err(std::io::IntoInnerError::into_error);
         out.and_then(SyncedInSteps::finish).map_err(|e| file.write_error(&e))?;
-        Ok((Arc::new(Segment { file, order, footer, bytes, live: AtomicU64::new(0) }), entries))
+
+        let toc = Toc { footer, entries, remnants };
+        let bytes = offset + toc.write(&file)?;
+        Ok((Arc::new(Segment::new(file, order, toc.footer, bytes)), toc.entries))
     }
 }

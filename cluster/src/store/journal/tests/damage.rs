@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::super::salvage::Salvage;
+use super::super::salvage::{Salvage, salvage_offline};
 use super::*;
 
 const OTHER: &[u8] = b"other";
@@ -29,12 +29,17 @@ fn follows(previous: Option<&[u8]>, next: &[u8]) -> bool {
 
 /// Repairs the only segment with the records that `peer` returns for each lost range.
 fn repair(open: &Fixture, peer: impl Fn(Slice) -> Slice) -> Result<u64, Fatal> {
-    let id = open.shared.segments()[0].file.id;
+    let segment = open.shared.segments().remove(0);
+    if !passes_scrub(open) {
+        segment.mark_damaged(&segment.file.damaged(0, "the scrub failed"));
+    }
+
+    let id = segment.file.id;
     let salvage = Salvage::begin(open.shared.clone(), id)?.expect("the segment is listed");
     let lost = salvage.lost.clone();
     let slices = lost.iter().map(|range| peer(slice(&range.chain, range.first..=range.last)));
     salvage.supply(slices.collect())?.finish(follows)?;
-    Ok(lost.iter().map(super::super::record::RecordRange::len).sum())
+    Ok(lost.iter().map(RecordRange::len).sum())
 }
 
 #[test]
@@ -42,42 +47,104 @@ fn a_flipped_bit_in_any_byte_is_detected_and_never_changes_a_result() {
     let mut open = Fixture::new();
     open.append(OTHER, 1..=2);
     open.append_sealed(CHAIN, 1..=9);
-    for path in [open.segment_files().remove(0), open.dir.path().join("journal/manifest")] {
+    let segment = open.segment_files().remove(0);
+
+    for path in [segment.with_extension("toc"), segment] {
         for at in 0..std::fs::read(&path).expect("reads").len() {
             flip(&path, at);
-            if open.restart().is_ok() {
-                let (read, count) =
-                    (open.read(CHAIN, 1), open.journal.count(CHAIN, b"third", 1..u64::MAX));
-                assert!(read.is_err() || count.is_err(), "byte {at}");
-                assert!(read.is_err() || read == all(1..=9), "byte {at}");
-                assert!(count.is_err() || count == Ok(3), "byte {at}");
-                assert!(!passes_scrub(&open) && open.shared.damage.get().is_some(), "byte {at}");
-            }
+            open.restart().expect("opens");
+
+            let read = open.read(CHAIN, 1);
+            let count = open.journal.count(CHAIN, b"third", 1..u64::MAX);
+            assert!(read.is_ok() || count.is_ok(), "byte {at}");
+            assert!(read.is_ok() && count.is_ok() || open.journal.is_repairing(), "byte {at}");
+            assert!(read.is_err() || read == all(1..=9), "byte {at}");
+            assert!(count.is_err() || count == Ok(3), "byte {at}");
+            assert!(!passes_scrub(&open), "byte {at}");
             flip(&path, at);
         }
     }
-    open.restart().expect("no failed start has deleted anything");
+
+    open.restart().expect("no start has deleted anything");
     assert!(passes_scrub(&open));
 }
 
+fn gaps(open: &Fixture) -> Vec<(u64, u64)> {
+    open.journal.gaps().iter().map(|gap| (gap.first, gap.last)).collect()
+}
+
 #[test]
-fn missing_truncated_or_misplaced_file_prevents_startup() {
+fn damage_to_any_one_file_loses_at_most_its_own_records() {
     type Change = fn(&[PathBuf]) -> std::io::Result<()>;
-    let changes: [Change; 4] = [
-        |files| std::fs::remove_file(&files[0]),
-        |files| std::fs::remove_file(files[0].with_file_name("manifest")),
-        |files| std::fs::write(&files[0], b""),
-        |files| std::fs::copy(&files[1], &files[0]).map(drop),
+    let changes: [(Change, bool); 8] = [
+        (|files| std::fs::remove_file(&files[1]), true),
+        (|files| std::fs::write(&files[1], b""), true),
+        (|files| std::fs::copy(&files[0], &files[1]).map(drop), true),
+        (|files| std::fs::write(&files[1], &std::fs::read(&files[1])?[..200]), false),
+        (|files| std::fs::remove_file(files[1].with_extension("toc")), false),
+        (|files| std::fs::remove_file(files[1].with_file_name("manifest")), false),
+        (|files| std::fs::write(files[1].with_file_name("manifest"), b"damaged"), false),
+        (|files| std::fs::write(files[1].with_file_name("manifest.spare"), b"damaged"), false),
     ];
-    for change in changes {
+    for (nth, (change, is_lost)) in changes.into_iter().enumerate() {
         let mut open = Fixture::new();
         open.append_sealed(CHAIN, 1..=9);
         open.append_sealed(CHAIN, 10..=19);
-        let files = open.segment_files();
-        change(&files).expect("changes");
-        assert!(matches!(open.restart(), Err(Fatal::Damaged { .. })));
-        assert!(files[1].exists());
+        change(&open.segment_files()).expect("changes");
+        open.restart().expect("opens");
+        salvage_offline(&open.shared, follows).expect("salvages");
+
+        // A replay and a merge both cross the gap.
+        for last in [29, 39, 49] {
+            open.append_sealed(CHAIN, 1..=last);
+        }
+        open.compact();
+        open.restart().expect("opens");
+        assert!(passes_scrub(&open) && open.segment_files().len() == 1, "change {nth}");
+        assert_eq!(gaps(&open), is_lost.then_some((10, 19)).as_slice(), "change {nth}");
+        assert_eq!(open.read(CHAIN, 1), all(1..=if is_lost { 9 } else { 49 }));
+        assert_eq!(open.read(CHAIN, 19).is_err(), is_lost);
+        assert_eq!(open.read(CHAIN, 20), all(20..=49));
+
+        open.retain(2, &[(CHAIN, 20)]);
+        open.compact();
+        assert_eq!(gaps(&open), []);
     }
+}
+
+#[test]
+fn losing_a_file_and_its_copy_prevents_startup() {
+    for names in [["manifest", "manifest.spare"], ["0000000000000000.seg", "0000000000000000.toc"]]
+    {
+        let mut open = Fixture::new();
+        open.append_sealed(CHAIN, 1..=9);
+        open.append_sealed(CHAIN, 10..=19);
+        let intact = open.segment_files().remove(1);
+        for name in names {
+            std::fs::remove_file(intact.with_file_name(name)).expect("removes");
+        }
+
+        assert!(matches!(open.restart(), Err(Fatal::Damaged { .. })));
+        assert!(intact.exists());
+    }
+}
+
+#[test]
+fn each_peer_fills_the_part_of_a_gap_that_it_has() {
+    let open = Fixture::new();
+    open.append_sealed(CHAIN, 1..=9);
+    flip(&open.segment_files()[0], 20);
+    let partial = |mut slice: Slice| {
+        slice.records[3..6].fill(StoredRecord::lost(Vec::new()));
+        slice
+    };
+
+    assert_eq!(repair(&open, partial), Ok(9));
+    assert_eq!(gaps(&open), [(4, 6)]);
+
+    assert_eq!(repair(&open, |slice| slice), Ok(3));
+    assert_eq!(gaps(&open), []);
+    assert_eq!(open.read(CHAIN, 1), all(1..=9));
 }
 
 #[test]
@@ -87,7 +154,8 @@ fn a_compaction_never_drops_a_damaged_block() {
     let files = open.segment_files();
     flip(&files[1], 20);
     assert!(matches!(open.shared.compact(true), Err(Fatal::Damaged { .. })));
-    assert_eq!(open.shared.damage.get().and_then(|found| found.segment), Some(1));
+    assert_eq!(open.shared.incomplete_segments(), [1]);
+    assert_eq!(open.shared.compact(true), Ok(Compacted::Nothing));
     assert_eq!(open.segment_files(), files);
 }
 

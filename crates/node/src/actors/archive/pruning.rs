@@ -17,6 +17,7 @@ use crate::{
         NodeContext,
         archive::scheduler::{JobScheduler, LeaderJob, TurnError},
     },
+    audit::{AuditError, Gap},
     limits::{
         AUDIT_CHUNK_MAX_BYTES, PRUNING_HELD_AFTER_S, PRUNING_HOLDS_SHOWN_MAX, PRUNING_PAUSE_MAX_S,
         PRUNINGS_PER_RETENTION_MAX,
@@ -84,7 +85,13 @@ impl LeaderJob for Pruning {
         };
         let now = node.proposals.now_ms();
         let young = node.audit.first_seq_at(tenant, now.saturating_sub(kept_ms) + 1).await?;
-        let last = prunable.min(young - 1);
+        let mut last = prunable.min(young - 1);
+        if last != chain.head.seq {
+            // The tree's edge cannot be computed inside a gap.
+            let provable = Gap::around(&node.audit.unprovable(tenant), 1..=last);
+            last = provable.last().map_or(0, |seqs| *seqs.end());
+        }
+
         if last >= oldest {
             let through = node.audit.head_at(tenant, last).await?;
             let newest_at = node.audit.time_of(tenant, last).await?;
@@ -109,7 +116,15 @@ async fn search(
     (note.searched, note.next_at) = (note.searched.max(chain.pruned.seq), None);
     let read =
         node.audit.few_after(tenant, note.searched, SEARCH_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
-    for entry in read.await? {
+    let entries = match read.await {
+        Err(AuditError::Lost(gap)) => {
+            note.next_at = Some(node.audit.time_of(tenant, gap.last).await?);
+            return Ok(());
+        }
+        entries => entries?,
+    };
+
+    for entry in entries {
         let fields = entry.fields().map_err(TurnError::NeedsOperator)?;
         if fields.event != PRUNED {
             note.next_at = Some(node.audit.time_of(tenant, entry.seq).await?);

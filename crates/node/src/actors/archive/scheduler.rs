@@ -68,10 +68,12 @@ impl From<CommandError> for TurnError {
 impl From<AuditError> for TurnError {
     fn from(error: AuditError) -> Self {
         match error {
-            AuditError::Damaged { .. } | AuditError::Disk(_) => Self::NeedsOperator(format!(
-                "{error}. Transfer leadership to another node, and see \
+            AuditError::Damaged { .. } | AuditError::Lost(_) | AuditError::Disk(_) => {
+                Self::NeedsOperator(format!(
+                    "{error}. Transfer leadership to another node, and see \
                  docs/runbooks/damaged-store.md"
-            )),
+                ))
+            }
             _ => Self::Transient(error.to_string()),
         }
     }

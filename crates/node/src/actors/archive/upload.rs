@@ -4,8 +4,11 @@
 //! Existing files are never overwritten. Instead, the files are read back, and the upload succeeds
 //! if they contain this node's events under a checkpoint signed by the cluster, no matter who wrote
 //! them.
+//!
+//! Events that were lost to disk damage are left out, along with the neighbors whose proofs need
+//! them. Verifying the archive reports the gap.
 
-use std::io;
+use std::{io, ops::RangeInclusive};
 
 use authrai_audit::archive::{Archive, ArchiveError, Lines, Object, ObjectName};
 use authrai_core::{
@@ -21,7 +24,7 @@ use crate::{
         NodeContext,
         archive::scheduler::{JobScheduler, LeaderJob, TurnError},
     },
-    audit::SignError,
+    audit::{Gap, SignError},
     limits::{AUDIT_CHUNK_MAX_BYTES, UPLOAD_CHUNK_MAX_RECORDS, UPLOAD_DUE_EVENTS},
 };
 
@@ -78,12 +81,15 @@ impl LeaderJob for Upload {
             note.oldest = (first, node.audit.time_of(tenant, first).await?);
             return Ok(());
         }
-        let (lines, last) = compress(node, tenant, &chain).await?;
-        let (object, head) = with_proof(node, tenant, first, last, lines).await?;
+
+        let (objects, last) = self.prepare(node, tenant, &chain).await?;
         node.propose(BeginUpload { chain: tenant, first, last }).await?;
-        let name = object.name.clone();
-        self.archive.create(object).await?;
-        self.read_back(node, &name, &head).await?;
+        for (object, head) in objects {
+            let name = object.name.clone();
+            self.archive.create(object).await?;
+            self.read_back(node, &name, &head).await?;
+        }
+
         if node.views.load().state.audit.archive_url.as_deref() != Some(self.archive.url()) {
             return Err(TurnError::Transient("the cluster's archive has changed".into()));
         }
@@ -98,6 +104,55 @@ impl Upload {
         Self { archive, every_ms: node.archive.every.as_secs() * 1_000 }
     }
 
+    /// Builds the objects for the next range, and returns them with the range's last event. There
+    /// is exactly one, unless the range has a gap.
+    async fn prepare(
+        &self,
+        node: &NodeContext,
+        tenant: Tenant,
+        chain: &ChainState,
+    ) -> Result<(Vec<(Object, Head)>, u64), TurnError> {
+        let first = chain.archived + 1;
+        let end = chain.uploading.unwrap_or(chain.head.seq);
+        let parts = Gap::around(&node.audit.unprovable(tenant), first..=end);
+        let has_gap = parts.first() != Some(&(first..=end));
+        if has_gap && node.handle.journal().is_repairing() {
+            return Err(TurnError::NeedsOperator(
+                "events are missing on the leader, and another voter may have them. Start or \
+                 remove any voter that is down"
+                    .into(),
+            ));
+        }
+
+        if chain.uploading.is_none() {
+            return match parts.first() {
+                Some(seqs) if *seqs.start() == first => {
+                    let (lines, last) = compress(node, tenant, seqs.clone(), false).await?;
+                    Ok((vec![with_proof(node, tenant, first, last, lines).await?], last))
+                }
+                Some(later) => Ok((Vec::new(), later.start() - 1)),
+                None => Ok((Vec::new(), end)),
+            };
+        }
+
+        if has_gap {
+            // The whole object may have been uploaded before the damage.
+            let origin = audit::origin(&node.handle.status().cluster_id, tenant);
+            match self.archive.fetch(&ObjectName { origin, first, last: end }).await {
+                Ok(object) => return check(node, object).await.map(|_| (Vec::new(), end)),
+                Err(ArchiveError::Missing { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+
+        let mut objects = Vec::new();
+        for seqs in parts {
+            let (lines, last) = compress(node, tenant, seqs.clone(), true).await?;
+            objects.push(with_proof(node, tenant, *seqs.start(), last, lines).await?);
+        }
+        Ok((objects, end))
+    }
+
     /// Checks that the object is in the archive and ends at `head`.
     async fn read_back(
         &self,
@@ -106,11 +161,7 @@ impl Upload {
         head: &Head,
     ) -> Result<(), TurnError> {
         let object = self.archive.fetch(name).await?;
-        let log = node.views.load().state.log_keys.clone();
-        let keys: Vec<_> =
-            log.keys.iter().map(|key| VerifierKey::new(&log.name, key.public_key)).collect();
-        let checked = blocking(move || Ok(object.check(&keys, |_| {}))).await??;
-        if checked.head == *head {
+        if check(node, object).await? == *head {
             return Ok(());
         }
         let what =
@@ -127,17 +178,27 @@ impl JobScheduler<Upload> {
     }
 }
 
-/// Returns the next object's compressed lines and its last sequence number. The object covers the
-/// committed range if there is one; otherwise it ends when it is full or runs out of events.
+/// Verifies an object against the cluster's log keys, and returns the head that it ends at.
+async fn check(node: &NodeContext, object: Object) -> Result<Head, TurnError> {
+    let log = node.views.load().state.log_keys.clone();
+    let keys: Vec<_> =
+        log.keys.iter().map(|key| VerifierKey::new(&log.name, key.public_key)).collect();
+    let checked = blocking(move || Ok(object.check(&keys, |_| {}))).await??;
+    Ok(checked.head)
+}
+
+/// Returns an object's compressed lines and its last sequence number. The object covers all of
+/// `seqs` if that range is committed; otherwise it also ends when it is full.
 async fn compress(
     node: &NodeContext,
     tenant: Tenant,
-    chain: &ChainState,
+    seqs: RangeInclusive<u64>,
+    is_committed: bool,
 ) -> Result<(Vec<u8>, u64), TurnError> {
-    let (end, is_committed) =
-        (chain.uploading.unwrap_or(chain.head.seq), chain.uploading.is_some());
+    let (first, end) = seqs.into_inner();
     let has_room = move |lines: &Lines, last: u64| last < end && (is_committed || !lines.is_full());
-    let (mut lines, mut last) = (blocking(Lines::new).await?, chain.archived);
+    let mut lines = blocking(Lines::new).await?;
+    let mut last = first - 1;
     while has_room(&lines, last) {
         let (records, bytes) = (UPLOAD_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
         let entries = node.audit.few_after(tenant, last, records, bytes).await?;

@@ -19,6 +19,7 @@ use metrics::{counter, histogram};
 use super::{context::DeliveryContext, queue::PlannedAttempt};
 use crate::{
     actors::NodeContext,
+    audit::AuditError,
     delivery::{
         DeliveryResult, Destination,
         chat::{self, Entry},
@@ -39,6 +40,9 @@ pub(super) enum NotSent {
     Unreadable,
 }
 
+/// The event name in the delivery log for an event that was lost before its first attempt.
+const UNKNOWN_EVENT: &str = "event.lost";
+
 /// The metric label for a successful attempt.
 const DELIVERED: &str = "delivered";
 
@@ -52,7 +56,7 @@ pub(super) fn register_metrics() {
 
 /// The outcome of one message.
 pub(super) struct Sent {
-    /// The result to record for each of its events.
+    /// The result to record for each of its events. Other planned events were not attempted.
     pub(super) attempts: Vec<DeliveryAttempt>,
     /// How long the endpoint asks to wait.
     pub(super) retry_after: Option<Duration>,
@@ -69,7 +73,9 @@ pub(super) async fn make(
     let webhook = node.views.load().state.webhooks.get(&id).cloned().ok_or(NotSent::NotAllowed)?;
     let _slot = context.attempt_slots.take(webhook.tenant.org, is_struggling).await;
     // Load the message only now, so that queued attempts hold none in memory.
-    let (events, body) = compose(node, &webhook, planned).await.ok_or(NotSent::Unreadable)?;
+    let Some((events, body)) = compose(node, &webhook, planned).await else {
+        return fail_lost(node, &webhook, planned).await;
+    };
     // Load after all waiting is done, to use the endpoint's current URL and secrets.
     let view = node.views.load_full();
     let is_current = |now: &&Arc<Webhook>| {
@@ -100,6 +106,52 @@ pub(super) async fn make(
     };
     let attempts = planned.iter().zip(events).map(attempt).collect();
     Ok(Sent { attempts, retry_after: response.retry_after })
+}
+
+/// Permanently fails the `planned` events that no voter has any longer.
+async fn fail_lost(
+    node: &NodeContext,
+    webhook: &Webhook,
+    planned: &[PlannedAttempt],
+) -> Result<Sent, NotSent> {
+    let outbox = node.views.load().state.webhooks.outbox(&webhook.id).cloned();
+    let outbox = outbox.ok_or(NotSent::NotAllowed)?;
+    let at = clock::now_ms();
+
+    let mut attempts = Vec::new();
+    for &PlannedAttempt { seq, number } in planned {
+        if seq == CHECKPOINT_SEQ {
+            continue;
+        }
+        let read = node.audit.few_after(webhook.tenant, seq - 1, 1, usize::MAX).await;
+        if !matches!(read, Err(AuditError::Lost(_))) || node.handle.journal().is_repairing() {
+            continue;
+        }
+
+        let (event, event_name) = match outbox.log.iter().find(|delivery| delivery.seq == seq) {
+            Some(earlier) => (earlier.event, earlier.event_name.clone()),
+            // A ULID with only a timestamp, which delivery ids sort by.
+            None => (EventId((u128::from(at) << 80).to_be_bytes()), UNKNOWN_EVENT.to_owned()),
+        };
+        let fault = DeliveryError::EventLost;
+        let result = AttemptResult::Failed(FailedAttempt { fault, status: None, body: None });
+        counter!(ATTEMPTS_METRIC, "outcome" => fault.as_str()).increment(1);
+        attempts.push(DeliveryAttempt {
+            seq,
+            event,
+            event_name,
+            number,
+            at,
+            latency_ms: 0,
+            result,
+            retry_at: None,
+        });
+    }
+
+    if attempts.is_empty() {
+        return Err(NotSent::Unreadable);
+    }
+    Ok(Sent { attempts, retry_after: None })
 }
 
 /// Returns the id and name of each planned event, and the message's body.

@@ -25,7 +25,7 @@ use super::{
     queue::{DeliveryQueue, PlannedAttempt},
     recorder::Report,
 };
-use crate::limits;
+use crate::{audit::AuditError, limits};
 
 const PAUSE: Duration = Duration::from_millis(limits::WEBHOOK_PAUSE_MS);
 /// The backoff after failing to read an event or a signing secret.
@@ -216,8 +216,14 @@ impl EndpointState {
         let audit = &self.context.node.audit;
         let entries = match audit.few_after(webhook.tenant, after, records, bytes).await {
             Ok(entries) => entries,
+            Err(AuditError::Lost(gap)) if !self.context.node.handle.journal().is_repairing() => {
+                // One failed delivery stands for the whole gap.
+                self.queue.add(outbox, after + 1, true);
+                self.queue.add(outbox, gap.last, false);
+                Vec::new()
+            }
             Err(error) => {
-                // Never skip an event: deliveries stall until an operator intervenes.
+                // Never skip an event that a repair might bring back.
                 log_limited!(
                     error, &error,
                     "cannot read the audit log; new deliveries to this endpoint are stalled",
@@ -276,6 +282,11 @@ impl EndpointState {
         if self.queue.combines && self.slow_down(retry_after) {
             planned.into_iter().for_each(|it| self.queue.put_back(it));
             return Ok(());
+        }
+        for planned in planned {
+            if attempts.iter().all(|attempt| attempt.seq != planned.seq) {
+                self.queue.put_back(planned);
+            }
         }
         // Report each event before the position passes the next, or the core would ignore it.
         for attempt in attempts {

@@ -9,7 +9,7 @@ use authrai_core::{
 
 use super::groups::{Groups, Ranking, Tally};
 use crate::audit::{
-    query::{first_seq_at, time_of},
+    query::{first_seq_at, last_seq_before, time_of},
     source::{AuditError, Chain, EventReader},
     summary::{
         counted::{Counted, Counts, Dimension},
@@ -81,7 +81,12 @@ impl Counter {
     /// Blocks.
     pub fn new(chain: Chain, query: StatsQuery, bytes_max: usize) -> Result<Self, AuditError> {
         let first_seq = chain.state.first_seq();
-        let start = stretch_of(first_seq_at(&chain, query.from)?).max(first_seq);
+        let first = first_seq_at(&chain, query.from)?;
+        if !chain.gaps.is_empty() {
+            chain.check_intact(first - 1, last_seq_before(&chain, query.to)?)?;
+        }
+
+        let start = stretch_of(first).max(first_seq);
         // Pruning appends an event, so a pruned chain is never empty.
         let kept =
             (first_seq > 1).then(|| time_of(&mut EventReader::new(chain.clone()), first_seq));

@@ -131,6 +131,13 @@ impl Summary {
             self.keys.each_ref().map(|keys| frames(keys).map(Vec::from).zip(0..).collect());
         let mut reader = EventReader::new(chain.clone());
         while is_open(&self.bounds) {
+            // Queries reject a period that contains a gap.
+            if chain.gap_at(self.bounds.last + 1).is_some() {
+                self.bounds.last += 1;
+                self.bounds.is_complete = self.is_full();
+                continue;
+            }
+
             let entry = reader.entry(self.bounds.last + 1)?;
             let counted =
                 Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;

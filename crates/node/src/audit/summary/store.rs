@@ -38,8 +38,11 @@ impl Summaries {
         summary.extend(chain)?;
         let is_new = summary.bounds.is_complete != is_complete
             || summary.bounds.last - last >= SUMMARY_BEHIND_MAX_RECORDS;
+        // A peer may yet fill a gap, and the file would then miss its events.
+        let is_intact = chain.check_intact(first - 1, summary.bounds.last).is_ok();
         // `remove_pruned` may delete the temporary file before it is renamed.
         if is_new
+            && is_intact
             && let Err(error) = self.store(chain, &summary)
             && error.kind() != io::ErrorKind::NotFound
         {

@@ -1,0 +1,49 @@
+//! Tracks damaged segments and the gaps that they leave.
+//!
+//! The state never depends on the journal, so damage here fails only the reads that it affects. A
+//! repair replaces each record that no peer can supply with a placeholder. Placeholders are sealed,
+//! compacted, transferred, backed up and pruned like any record, so a gap blocks none of that.
+
+use std::sync::Arc;
+
+use super::record::RecordRange;
+use super::segment::Segment;
+use super::{JournalShared, lock};
+use crate::base::error::Fatal;
+
+impl JournalShared {
+    /// Requests a repair of `segment` if `error` reports corruption.
+    pub(super) fn report(&self, segment: &Segment, error: &Fatal) {
+        if matches!(error, Fatal::Damaged { .. }) && segment.mark_damaged(error) {
+            self.repairs.request();
+        }
+    }
+
+    /// Returns the ids of the segments that are damaged or have placeholders.
+    pub(crate) fn incomplete_segments(&self) -> Vec<u64> {
+        let incomplete = self.segments().into_iter().filter(|segment| segment.is_incomplete());
+        incomplete.map(|segment| segment.file.id).collect()
+    }
+
+    pub(crate) fn gaps(&self) -> Arc<[RecordRange]> {
+        lock(&self.gaps).clone()
+    }
+
+    /// Recomputes the gaps. The caller must hold the lock on `segments`.
+    pub(super) fn update_gaps(&self, segments: &[Arc<Segment>]) {
+        let mut parts = Vec::new();
+        for segment in segments.iter().filter(|segment| !segment.footer.lost.is_empty()) {
+            for source in self.live_runs(std::slice::from_ref(segment)) {
+                parts.extend(source.run.gaps().map(|gap| source.range(gap)));
+            }
+        }
+        // The sort is stable, and the segments are in order.
+        parts.sort_by(|one, other| one.chain.cmp(&other.chain));
+
+        let mut gaps = Vec::new();
+        for part in parts {
+            part.append_to(&mut gaps);
+        }
+        *lock(&self.gaps) = gaps.into();
+    }
+}
