@@ -24,6 +24,7 @@ use authrai_http::{
         budget::Budgets,
         cpu_pool::CpuPool,
         page_renderer::PageRenderer,
+        planning::PlanQueue,
         rate::{AddressRates, KeyRates},
         signature_checks::SignatureChecks,
         tarpit::Tarpit,
@@ -132,6 +133,7 @@ impl Server {
         let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
         let supervisor = Supervisor::start(NodeContext {
             id: config.node_id,
+            host: host.clone(),
             voter: config.peers.voter,
             handle: node.handle(),
             views: views.clone(),
@@ -176,7 +178,9 @@ impl Server {
             public_url: config.public_url.0.as_str().into(),
             rounds: Arc::new(ReadRounds::default()),
             signature_checks: SignatureChecks::default(),
-            cpu_pool: CpuPool::new().map_err(|error| StartError::Actors(error.to_string()))?,
+            cpu_pool: CpuPool::new().map_err(no_threads)?,
+            plan_queue: PlanQueue::new("plans").map_err(no_threads)?,
+            apply_queue: PlanQueue::new("applies").map_err(no_threads)?,
             tarpit: Tarpit::new(config.server.connections_per_address_max),
             stopping: CancellationToken::new(),
             aborting: CancellationToken::new(),
@@ -386,4 +390,8 @@ fn listen(
         Ok((Listener::start(listener, transport)?, taken))
     });
     listener.map_err(|source| StartError::Listen { address, key, source })
+}
+
+fn no_threads(error: impl std::fmt::Display) -> StartError {
+    StartError::Actors(error.to_string())
 }

@@ -22,6 +22,7 @@ use super::{
     },
     billing::{ChangePlan, SetPlans},
     call::DecideCall,
+    capacity::{ReportHardware, SetCapacity},
     change_set::{ApplyChanges, Contain},
     cluster::{LiftSuspension, RecordClusterOperation, Restore},
     dns_domain::{CreateDomain, DeleteDomain, RecordDomainCheck},
@@ -384,6 +385,8 @@ commands! { command;
 
     220 RecordClusterOperation: if command.operation.is_node_initiated() { &[Node] } else { &[Operator] },
             Committed, Harmless, Never;
+    225 ReportHardware: &[Node], Committed, Harmless, Never;
+    226 SetCapacity: &[Operator], Committed, Harmless, Never;
 
     230 RegisterLogKey: &[Operator, Node], Committed, Harmless, Never;
     231 SetAuditSettings: &[Operator, Setup], Committed, Harmless, Never;

@@ -2,10 +2,13 @@
 //! enforces limits on the result.
 
 use super::{
-    Action, Command, Decided, EventsSpent, Millis, Rejection, State, Visible, approval,
+    Action, Command, Decided, Event, EventsSpent, Millis, Rejection, State, Visible, approval,
     authority::caller,
     billing::{self, Allowance, Quota},
-    capacity::{charges, sizes},
+    capacity::{
+        admission::{self, Write},
+        charges, sizes,
+    },
     commands::Limited,
     id::{Environment, Tenant},
     idempotency,
@@ -28,7 +31,12 @@ impl State {
         text::request_id(&command.request_id)?;
         let callers = command.action.rules().callers;
         let (credential, action) = (command.credential.as_ref(), &command.action);
-        let caller = caller::admit(self, at, command.actor, credential, callers)?;
+        let mut caller = caller::admit(self, at, command.actor, credential, callers)?;
+        caller.check_quarantine(self, at)?;
+        if command.idempotency.is_some() {
+            caller.allow_replay();
+        }
+
         let rotation = if let Action::RotateApiKey(it) = action { Some(it) } else { None };
         let gets_secret = rotation.is_some() || action.creates_lasting_credential();
         credential.map_or(Ok(()), |it| it.check(self, at, caller, rotation))?;
@@ -62,7 +70,10 @@ impl State {
             // For a sign-in, take the organization from the events.
             let signs_in = decision.events.first().filter(|_| caller.signing_in().is_ok());
             let tenant = caller.tenant().ok().or(signs_in.map(|event| event.chain));
-            tenant.map_or(Ok(()), |it| check_quotas(self, at, it, action, grows, is_audited))
+            let Some(tenant) = tenant else { return Ok(()) };
+
+            check_quotas(self, at, tenant, action, grows, is_audited)?;
+            check_capacity(self, at, tenant, command, &decision.events, grows)
         });
         match checked {
             Ok(()) => Ok(decision),
@@ -92,7 +103,7 @@ fn check_quotas(
     }
     let Some(plan) = state.plan_of(org).filter(|_| is_audited) else { return Ok(()) };
     let of_plan = plan.limits.event_bytes_per_day();
-    let usage = state.usage.event_bytes(org, at);
+    let usage = state.usage.events_of_org(org, at).bytes;
     if usage < allowance.most(of_plan) {
         return Ok(());
     }
@@ -102,6 +113,34 @@ fn check_quotas(
         plan: plan.name.clone(),
         retry_after_s: billing::rest_of_day_s(at),
     }))
+}
+
+/// Checks the cluster's capacity, and the shares of the organization and the writer.
+fn check_capacity(
+    state: &State,
+    at: Millis,
+    tenant: Tenant,
+    command: &Command,
+    events: &[Event],
+    grows: bool,
+) -> Result<(), Rejection> {
+    let Some(allowance) = allowance(tenant.environment, &command.action) else { return Ok(()) };
+    match command.action.rules().limited {
+        Limited::AtDouble if grows => admission::check_urgent(state, tenant.org),
+        Limited::Never | Limited::AtReserve | Limited::AtDouble => Ok(()),
+        Limited::AtQuota => {
+            let requester = events.iter().find_map(|event| event.fact.requester());
+            let write = Write {
+                org: tenant.org,
+                writer: requester.or(command.actor.writer()),
+                allowance,
+                is_request: requester.is_some(),
+                grows,
+                is_audited: events.iter().any(|event| event.fact.name().is_some()),
+            };
+            write.check(state, at)
+        }
+    }
 }
 
 /// Returns the fraction of a quota that an API key in `environment` may use for this command, or

@@ -4,14 +4,32 @@
 use serde_json::value::RawValue;
 
 use super::{
-    State, Subject, agent::AgentEvent, api_key::ApiKeyEvent, approval::ApprovalEvent,
-    audit::AuditEvent, billing::BillingEvent, call::CallEvent, capacity::stored::Size,
-    cluster::ClusterEvent, dns_domain::DomainEvent, grant::GrantEvent, id::Tenant,
-    idempotency::IdempotencyEvent, identity_provider::IdentityProviderEvent,
-    key_file::KeyFileEvent, operator_key::OperatorKeyEvent, organization::OrganizationEvent,
-    person::PersonEvent, policy::PolicyEvent, protected_resource::ProtectedResourceEvent,
-    scim_user::ScimUserEvent, session::SessionEvent, signing_key::SigningKeyEvent,
-    token::TokenEvent, trust::TrustEvent, webhook::WebhookEvent,
+    State, Subject,
+    agent::AgentEvent,
+    api_key::ApiKeyEvent,
+    approval::ApprovalEvent,
+    audit::AuditEvent,
+    billing::BillingEvent,
+    call::CallEvent,
+    capacity::{CapacityEvent, stored::Size},
+    cluster::ClusterEvent,
+    dns_domain::DomainEvent,
+    grant::GrantEvent,
+    id::Tenant,
+    idempotency::IdempotencyEvent,
+    identity_provider::IdentityProviderEvent,
+    key_file::KeyFileEvent,
+    operator_key::OperatorKeyEvent,
+    organization::OrganizationEvent,
+    person::PersonEvent,
+    policy::PolicyEvent,
+    protected_resource::ProtectedResourceEvent,
+    scim_user::ScimUserEvent,
+    session::SessionEvent,
+    signing_key::SigningKeyEvent,
+    token::TokenEvent,
+    trust::TrustEvent,
+    webhook::WebhookEvent,
 };
 
 /// An event and its audit chain.
@@ -19,11 +37,13 @@ use super::{
 pub struct Event {
     pub chain: Tenant,
     pub fact: Fact,
+    /// Whether an apply caused the event. See [`crate::withdrawal`].
+    pub(crate) is_from_apply: bool,
 }
 
 impl Event {
-    pub(crate) fn new(chain: Tenant, fact: impl Into<Fact>) -> Self {
-        Self { chain, fact: fact.into() }
+    pub fn new(chain: Tenant, fact: impl Into<Fact>) -> Self {
+        Self { chain, fact: fact.into(), is_from_apply: false }
     }
 }
 
@@ -106,5 +126,6 @@ facts! {
     Billing(BillingEvent),
     Idempotency(IdempotencyEvent),
     Cluster(ClusterEvent),
+    Capacity(CapacityEvent),
     Audit(AuditEvent),
 }

@@ -18,7 +18,7 @@ mod audited;
 mod authority;
 pub mod billing;
 pub mod call;
-mod capacity;
+pub mod capacity;
 pub mod catalog;
 pub mod change_set;
 pub mod cluster;
@@ -63,13 +63,14 @@ mod units;
 pub mod verify;
 mod version;
 pub mod webhook;
+pub mod withdrawal;
 
 pub use crate::audit::Head;
 pub use crate::authority::caller::Actor;
 pub use crate::authority::credential::Credential;
 pub use crate::authority::permission::{Permission, Permissions};
 pub use crate::authority::role::{Role, Roles};
-pub use crate::authority::secret_holders::{Party, SecretHolders, Sponsor};
+pub use crate::authority::secret_holders::{Leak, Party, SecretHolders, Sponsor};
 pub use crate::rejection::{
     BudgetSpent, EventsSpent, GrantRejection, LimitReached, PersonRejection, Rejection,
     ResourceKind,

@@ -7,6 +7,7 @@ use super::{
     agent::AgentStatus,
     approval::ApprovalStatus,
     billing::{PlanLimitReached, PlanTooSmall},
+    capacity::CapacityExceeded,
     id::{DomainId, PolicyId},
 };
 use crate::codec::{stored_enum, stored_tags};
@@ -194,6 +195,9 @@ stored_enum! {
         201 => BudgetSpent(BudgetSpent),
         /// The requester described here has too many open approvals, or they are too large.
         202 => ApprovalBacklog(String),
+        203 => CapacityExceeded(CapacityExceeded),
+        /// At least half of the voters are almost out of disk space.
+        204 => DisksFull(()),
     }
 }
 

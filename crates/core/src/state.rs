@@ -31,6 +31,7 @@ pub struct State {
     pub plans: crate::billing::Plans,
     /// Usage counters that cannot be derived from other records.
     pub usage: crate::billing::UsageCounts,
+    pub capacity: Arc<crate::capacity::Capacity>,
     /// Requesters' shares of the daily event quota.
     pub budgets: crate::capacity::budgets::Budgets,
     pub api_keys: crate::api_key::ApiKeys,
@@ -58,6 +59,8 @@ pub struct State {
     pub trusted_issuers: crate::trust::TrustedIssuers,
     /// Agents' identities at trusted issuers.
     pub identities: crate::trust::Identities,
+    /// Access that was withdrawn by hand, which an apply must not restore.
+    pub withdrawals: crate::withdrawal::Withdrawals,
     pub identity_providers: crate::identity_provider::IdentityProviders,
     pub people: crate::person::People,
     pub sessions: crate::session::Sessions,

@@ -6,7 +6,7 @@
 
 #![cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "only Linux uses them"))]
 
-use std::{fs, io, net::IpAddr};
+use std::{fs, io, net::IpAddr, path::Path};
 
 use socket2::SockRef;
 
@@ -93,6 +93,52 @@ pub fn drop_new_connections(listener: &SockRef<'_>) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the memory that this process may use, in bytes: the machine's, or the lowest limit of its
+/// cgroups. Returns `None` outside Linux, or if these are hidden.
+///
+/// # Errors
+///
+/// Fails if a limit cannot be read right now, for example for lack of file descriptors.
+pub fn memory_limit() -> io::Result<Option<u64>> {
+    use io::ErrorKind::{NotFound, PermissionDenied};
+
+    if !is_linux() {
+        return Ok(None);
+    }
+    lowest_memory_limit(|path| match fs::read_to_string(path) {
+        Err(error) if matches!(error.kind(), NotFound | PermissionDenied) => Ok(String::new()),
+        result => result,
+    })
+}
+
+fn lowest_memory_limit(read: impl Fn(&Path) -> io::Result<String>) -> io::Result<Option<u64>> {
+    let meminfo = read(Path::new("/proc/meminfo"))?;
+    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"));
+    let total_kib = total.and_then(|total| total.split_whitespace().next()?.parse::<u64>().ok());
+    let mut limits: Vec<u64> = total_kib.map(|kib| kib * 1024).into_iter().collect();
+
+    for line in read(Path::new("/proc/self/cgroup"))?.lines() {
+        let mut fields = line.splitn(3, ':').skip(1);
+        let (mount, files) = match fields.next() {
+            Some("") => ("/sys/fs/cgroup", ["memory.max", "memory.high"].as_slice()),
+            Some(controllers) if controllers.split(',').any(|name| name == "memory") => {
+                ("/sys/fs/cgroup/memory", ["memory.limit_in_bytes"].as_slice())
+            }
+            _ => continue,
+        };
+
+        // Every ancestor's limit applies. A container may see its own group as the root.
+        let group = Path::new(fields.next().unwrap_or_default().trim_start_matches('/'));
+        for ancestor in group.ancestors() {
+            for file in files {
+                let limit = read(&Path::new(mount).join(ancestor).join(file))?;
+                limits.extend(limit.trim().parse::<u64>().ok());
+            }
+        }
+    }
+    Ok(limits.into_iter().min())
+}
+
 /// Returns the DNS servers to use if the resolver cannot parse the system configuration. On macOS,
 /// that happens if any server has a zone id, as in `fe80::1%en0`, which is common behind a home
 /// router.
@@ -112,6 +158,28 @@ fn servers_without_zone(resolv_conf: &str) -> Vec<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_memory_limit_is_the_lowest_of_the_machine_and_every_enclosing_cgroup() {
+        for (groups, file, limit, expected) in [
+            ("0::/a/b", "a/b/memory.max", "max\n", 8_192),
+            ("0::/a/b", "a/memory.max", "512\n", 512),
+            ("0::/", "memory.high", "512\n", 512),
+            ("4:memory:/docker/a\n0::/", "memory/memory.limit_in_bytes", "512\n", 512),
+            ("4:memory:/a", "memory/a/memory.limit_in_bytes", "9223372036854771712\n", 8_192),
+        ] {
+            let found = lowest_memory_limit(|path| {
+                let content = match path.to_str() {
+                    Some("/proc/meminfo") => "MemTotal:     8 kB\n",
+                    Some("/proc/self/cgroup") => groups,
+                    _ if path == Path::new("/sys/fs/cgroup").join(file) => limit,
+                    _ => "",
+                };
+                Ok(content.to_owned())
+            });
+            assert_eq!(found.unwrap(), Some(expected), "{file}");
+        }
+    }
 
     #[test]
     fn a_dns_server_with_a_zone_does_not_hide_the_others() {

@@ -1,4 +1,4 @@
-// Storage on the node serving this page, and audit log retention and archiving.
+// Storage on the node serving this page, the cluster's capacity, and audit log retention and archiving.
 
 import { Stack, Text } from "@mantine/core";
 import { Meter } from "../ui/meter";
@@ -41,6 +41,22 @@ export function ThisNode({ cluster: { node } }: { cluster: Cluster }) {
             "Open files": `At most ${number(node.open_files_max)}`,
             ...Object.fromEntries(certificates),
           }}
+        />
+      </Stack>
+    </Panel>
+  );
+}
+
+export function Capacity({ cluster: { capacity } }: { cluster: Cluster }) {
+  return (
+    <Panel title="Capacity" badge={capacity.disks_full && <Status status="disks full" tone="bad" />}>
+      <Stack gap="md">
+        <Meter label="Records in memory" used={capacity.memory_used_bytes} limit={capacity.memory_bytes} show={bytes} />
+        <Meter
+          label="Audit data written today"
+          used={capacity.disk_bytes_today}
+          limit={capacity.disk_bytes_per_day}
+          show={bytes}
         />
       </Stack>
     </Panel>

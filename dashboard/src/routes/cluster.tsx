@@ -11,7 +11,7 @@ import { admitNode, Joining } from "../cluster/joining";
 import { Members } from "../cluster/members";
 import { OperatorKeys } from "../cluster/operator-keys";
 import { LogKey, SigningKeys } from "../cluster/signing-keys";
-import { Archive, ThisNode } from "../cluster/storage";
+import { Archive, Capacity, ThisNode } from "../cluster/storage";
 import { ActionMenu } from "../ui/actions";
 import { Nothing } from "../ui/empty";
 import { count } from "../ui/format";
@@ -36,6 +36,7 @@ const Nodes = ({ cluster }: { cluster: Cluster }) => (
     <Attention cluster={cluster} />
     <Joining cluster={cluster} />
     <Members cluster={cluster} />
+    <Capacity cluster={cluster} />
     <SimpleGrid cols={{ base: 1, md: 2 }}>
       <ThisNode cluster={cluster} />
       <Archive cluster={cluster} />

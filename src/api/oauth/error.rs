@@ -71,6 +71,7 @@ const TABLE: &[(u16, &str, &[Code])] = &[
             Code::INDEX_NOT_REACHED,
             Code::ISSUER_UNREACHABLE,
             Code::OVERLOADED,
+            Code::CLUSTER_FULL,
             Code::SEND_ALONE,
             Code::NO_QUORUM,
             Code::OUTCOME_UNKNOWN,

@@ -4,7 +4,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Period;
-use crate::{Millis, id::OrgId};
+use crate::{Millis, capacity::Writer, id::OrgId, limits};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -17,13 +17,33 @@ pub struct TokenCount {
     pub tokens: u64,
 }
 
-/// An organization's audit event bytes for one day.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// The size of one day's audit events.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventDay {
     /// UTC days since 1970-01-01.
     pub day: u64,
     /// Total size of the events' journal records.
     pub bytes: u64,
+    /// Their estimated size on disk, after compression.
+    pub disk_bytes: u64,
+}
+
+impl EventDay {
+    /// Returns this count if it is for the day of `at`, or else an empty one.
+    fn on(self, at: Millis) -> Self {
+        let day = at / DAY_MS;
+        if self.day == day { self } else { Self { day, ..Self::default() } }
+    }
+
+    fn add(&mut self, at: Millis, bytes: u64) {
+        // Field names and ids compress well. Anything beyond them may be random.
+        let usual = bytes.min(limits::EVENT_COMPRESSIBLE_BYTES);
+        let disk_bytes = usual / limits::EVENT_COMPRESSION_RATIO + (bytes - usual);
+
+        *self = self.on(at);
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.disk_bytes = self.disk_bytes.saturating_add(disk_bytes);
+    }
 }
 
 /// Usage counters that cannot be derived from other records.
@@ -33,6 +53,10 @@ pub struct UsageCounts {
     pub(crate) tokens: OrdMap<OrgId, TokenCount>,
     /// Per organization, the count for the day of its latest event.
     pub(crate) events: OrdMap<OrgId, EventDay>,
+    /// Today's count for all organizations.
+    pub(crate) all_events: Option<EventDay>,
+    /// Today's count per writer.
+    pub(crate) writer_events: OrdMap<Writer, EventDay>,
 }
 
 impl UsageCounts {
@@ -47,19 +71,44 @@ impl UsageCounts {
         TokenCount { period, tokens: self.tokens_in(org, period).saturating_add(1) }
     }
 
-    pub(super) fn count_event_bytes(&mut self, org: OrgId, at: Millis, bytes: u64) {
-        let bytes = self.event_bytes(org, at).saturating_add(bytes);
-        self.events.insert(org, EventDay { day: at / DAY_MS, bytes });
+    pub(crate) fn count_event(
+        &mut self,
+        org: OrgId,
+        writer: Option<Writer>,
+        at: Millis,
+        bytes: u64,
+    ) {
+        self.all_events.get_or_insert_default().add(at, bytes);
+        self.events.entry(org).or_default().add(at, bytes);
+        for writer in writer.into_iter().flat_map(Writer::with_members) {
+            self.writer_events.entry(writer).or_default().add(at, bytes);
+        }
     }
 
-    /// Returns `org`'s event bytes so far on the day of `at`.
-    pub(crate) fn event_bytes(&self, org: OrgId, at: Millis) -> u64 {
-        let day = self.events.get(&org).filter(|known| known.day == at / DAY_MS);
-        day.map_or(0, |day| day.bytes)
+    /// Drops the counts that last only a day, if that day has ended by `at`.
+    pub(crate) fn forget_past_day(&mut self, at: Millis) {
+        if self.all_events.take_if(|all| all.day != at / DAY_MS).is_some() {
+            self.writer_events = OrdMap::new();
+        }
+    }
+
+    /// Returns `org`'s events so far on the day of `at`.
+    pub(crate) fn events_of_org(&self, org: OrgId, at: Millis) -> EventDay {
+        self.events.get(&org).copied().unwrap_or_default().on(at)
+    }
+
+    /// Returns `writer`'s events so far on the day of `at`.
+    pub(crate) fn events_of_writer(&self, writer: Writer, at: Millis) -> EventDay {
+        self.writer_events.get(&writer).copied().unwrap_or_default().on(at)
+    }
+
+    /// Returns the estimated disk space of all organizations' events so far on the day of `at`.
+    pub fn disk_bytes_today(&self, at: Millis) -> u64 {
+        self.all_events.unwrap_or_default().on(at).disk_bytes
     }
 }
 
 /// Returns the seconds from `at` until midnight UTC.
-pub(crate) fn rest_of_day_s(at: Millis) -> u64 {
+pub fn rest_of_day_s(at: Millis) -> u64 {
     (DAY_MS - at % DAY_MS).div_ceil(1000)
 }

@@ -16,8 +16,7 @@ mod usage;
 
 pub use commands::{ChangePlan, SetPlans};
 pub(crate) use commands::{change_plan, unknown_plan};
-pub(crate) use counts::rest_of_day_s;
-pub use counts::{EventDay, TokenCount, UsageCounts};
+pub use counts::{EventDay, TokenCount, UsageCounts, rest_of_day_s};
 pub use events::BillingEvent;
 pub use period::Period;
 pub use plans::{Excess, Plan, PlanLimitReached, PlanLimits, PlanTooSmall, Plans, Quota};

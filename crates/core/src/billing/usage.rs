@@ -57,7 +57,7 @@ impl State {
             tokens_this_month: self.usage.tokens_in(org, Period::of(at)),
             webhooks: self.webhooks.count_of(org) as u64,
             state_bytes: self.state_bytes(org),
-            event_bytes_today: self.usage.event_bytes(org, at),
+            event_bytes_today: self.usage.events_of_org(org, at).bytes,
         }
     }
 
@@ -94,13 +94,6 @@ impl State {
         let all = all.fold(0, u64::saturating_add);
         let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
         all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
-    }
-
-    /// Counts the bytes of an audit event at `at`.
-    pub fn count_event_bytes(&mut self, chain: Tenant, at: Millis, bytes: u64) {
-        if self.organizations.is_open(chain.org) {
-            self.usage.count_event_bytes(chain.org, at, bytes);
-        }
     }
 }
 

@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Millis, Rejection,
-    capacity::shares::{self, Bound},
+    capacity::{
+        Writer, WriterCounts,
+        shares::{self, Bound},
+    },
     collections::{Counts, Expires, Expiring},
     id::Tenant,
     limits,
@@ -32,6 +35,7 @@ pub struct Attempt {
     pub admission: Admission,
     /// When the attempt is forgotten.
     pub until: Millis,
+    pub writer: Writer,
 }
 
 impl Expires for Attempt {
@@ -44,7 +48,8 @@ impl Expires for Attempt {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Attempts {
     pub(crate) admitted: Expiring<AttemptId, Attempt>,
-    of_tenant: Counts<Tenant>,
+    pub(crate) of_tenant: Counts<Tenant>,
+    pub(crate) of_writer: WriterCounts,
 }
 
 impl Attempts {
@@ -70,14 +75,17 @@ impl Attempts {
 
     pub(crate) fn insert(&mut self, id: AttemptId, attempt: Attempt) {
         self.of_tenant.add(attempt.tenant, 1);
+        self.of_writer.add(attempt.writer, 1);
         if let Some(old) = self.admitted.insert(id, attempt) {
             self.of_tenant.subtract(old.tenant, 1);
+            self.of_writer.subtract(old.writer, 1);
         }
     }
 
     pub(super) fn remove(&mut self, id: &AttemptId) {
         if let Some(old) = self.admitted.remove(id) {
             self.of_tenant.subtract(old.tenant, 1);
+            self.of_writer.subtract(old.writer, 1);
         }
     }
 }

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::{Admission, AdmittedCall, Attempt, AttemptId, CallEvent, CallRequest};
 use crate::{
     Decide, Decided, Decision, Fact, Millis, Rejection, State, agent, approval,
     authority::caller::Caller,
     billing::{self, Allowance, Quota},
+    capacity::Writer,
     codec,
     id::{ApprovalId, Tenant},
     limits,
@@ -109,12 +110,13 @@ impl DecideCall {
         state.attempts.check_room(tenant)?;
         let admission = Admission { seq: state.chain_end(tenant) + earlier_events + 1 };
         let until = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);
+        let writer = Writer::new(self.request.agent, provenance.person());
         let call = AdmittedCall {
             agent: self.request.agent,
             scope: self.request.scope.clone(),
             target_service: self.request.target_service.clone(),
             provenance,
-            attempt: (id, Attempt { tenant, request, admission, until }),
+            attempt: (id, Attempt { tenant, request, admission, until, writer }),
             count: state.usage.with_one_more_token(tenant.org, at),
         };
         Ok((CallEvent::Allowed(Arc::new(call)).into(), TokenReply::Admitted(admission)))

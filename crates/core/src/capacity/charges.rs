@@ -1,11 +1,11 @@
-//! Which events are charged to which [`Budget`].
+//! Which events are charged to which [`Writer`] and [`Budget`].
 //!
 //! Events that end a session, grant or approval are free: revocations must always succeed, and each
 //! follows an event that was already charged.
 
-use super::{budgets::Budget, requester::Requester};
+use super::{Writer, budgets::Budget, requester::Requester};
 use crate::{
-    BudgetSpent, Event, Fact, Millis, Rejection, State,
+    Actor, BudgetSpent, Event, Fact, Millis, Rejection, State,
     approval::ApprovalEvent,
     call::CallEvent,
     grant::GrantEvent,
@@ -77,15 +77,63 @@ pub(crate) fn check(state: &State, at: Millis, events: &[Event]) -> Result<(), R
     charges.flat_map(|(budgets, _)| budgets).try_for_each(|budget| budget.check(state, at))
 }
 
+impl Fact {
+    /// Returns the writer of the token request or call that this event records, if any.
+    pub(crate) fn requester(&self) -> Option<Writer> {
+        if let Self::Token(TokenEvent::Issued(details, .., provenance)) = self {
+            Some(Writer::new(details.agent, provenance.person()))
+        } else if let Self::Call(CallEvent::Allowed(call)) = self {
+            Some(Writer::new(call.agent, call.provenance.person()))
+        } else if let Self::Token(
+            TokenEvent::Denied(denial, _)
+            | TokenEvent::CallDenied(denial, _)
+            | TokenEvent::DenialCounted(denial, _),
+        ) = self
+        {
+            Some(denial.writer())
+        } else if let Self::Approval(ApprovalEvent::Requested(approval, _)) = self {
+            let on_behalf_of = approval.source.as_ref().and_then(|source| source.on_behalf_of);
+            Some(Writer::new(approval.agent, on_behalf_of.map(|authority| authority.person)))
+        } else {
+            None
+        }
+    }
+}
+
+impl Actor {
+    /// Returns the actor if it is an agent or a person.
+    pub(crate) const fn writer(self) -> Option<Writer> {
+        match self {
+            Self::Agent(id) => Some(Writer::Agent(id)),
+            Self::Person(id) => Some(Writer::Person(id)),
+            Self::ApiKey(_)
+            | Self::Operator(_)
+            | Self::Node(_)
+            | Self::Setup(())
+            | Self::Provider(_) => None,
+        }
+    }
+}
+
 impl State {
     /// Applies an event and charges it to its budgets. Does no validation, and does not panic if
     /// the event is inconsistent with the state.
     pub fn apply(&mut self, event: &Event) {
+        self.track_withdrawals(event);
+        self.usage.forget_past_day(self.clock);
         event.fact.apply(self);
         self.extend_retention(event);
         let Some((budgets, bytes)) = charge_for(&event.fact) else { return };
         for budget in budgets {
             budget.charge(self, event.chain.org, bytes as u64 + limits::EVENT_ENVELOPE_BYTES);
+        }
+    }
+
+    /// Charges an audit event of this many `bytes` to its organization and its writer.
+    pub fn count_event(&mut self, actor: Actor, event: &Event, bytes: u64) {
+        if self.organizations.is_open(event.chain.org) {
+            let writer = event.fact.requester().or(actor.writer());
+            self.usage.count_event(event.chain.org, writer, self.clock, bytes);
         }
     }
 

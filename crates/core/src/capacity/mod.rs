@@ -1,8 +1,27 @@
-//! State capacity limits: record sizes, and fair shares for tenants and requesters.
+//! Capacity: what the cluster can hold, and how organizations, agents and people share it.
+//!
+//! Each voter reports its memory and disk, and the smallest determines the capacity. `admission`
+//! checks every write against it, and against the shares of its organization and its [`Writer`].
 
+pub(crate) mod admission;
 pub(crate) mod budgets;
 pub(crate) mod charges;
+mod commands;
+mod events;
+mod exceeded;
+mod memory;
+mod records;
 pub(crate) mod requester;
 pub(crate) mod shares;
 pub(crate) mod sizes;
 pub(crate) mod stored;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub use commands::{ReportHardware, SetCapacity};
+pub use events::CapacityEvent;
+pub use exceeded::{CapacityExceeded, CapacityKind, ShareOwner};
+pub use records::{Capacity, CapacityOverrides, Hardware};
+pub use writer::Writer;
+pub(crate) use writer::WriterCounts;

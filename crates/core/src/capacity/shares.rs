@@ -1,9 +1,10 @@
-//! Divides a cluster-wide limit fairly among tenants.
+//! Divides a cluster-wide limit fairly among tenants, and a tenant's among its writers.
 //!
 //! If a few tenants could exhaust such a limit, they would starve everyone else. A tenant therefore
 //! cannot add records once it holds as many as remain free, which always leaves room for another
 //! tenant. Nodes use the same dynamic threshold for their local resources.
 
+use super::{ShareOwner, Writer};
 use crate::{Rejection, SecretHolders, limits};
 
 /// A limit and its current usage.
@@ -45,10 +46,78 @@ pub(crate) fn check(more: u64, own: &Bound<'_>, all: &Bound<'_>) -> Result<(), R
     Ok(())
 }
 
+/// Returns how much of `total` one party may use while the others use `others`: this many
+/// `quarters` of the rest.
+///
+/// A few parties could still take nearly everything, one after another. So the last sixteenth is
+/// handed out only in small pieces.
+fn share(total: u64, others: u64, quarters: u64) -> u64 {
+    let rest = total.saturating_sub(others);
+    let large = rest.saturating_sub(total / 16) / 4 * quarters;
+    let small = (rest / 2).min(total / 1024);
+    large.max(small)
+}
+
+/// Returns an organization's share of `total` while other organizations use `others`.
+pub(super) fn of_organization(total: u64, others: u64) -> u64 {
+    share(total, others, 3)
+}
+
+/// A writer's usage, and the share that it exceeds.
+pub(crate) struct Excess {
+    pub(super) owner: ShareOwner,
+    pub(super) used: u64,
+    pub(super) limit: u64,
+}
+
+impl Excess {
+    /// Converts this into a rejection. `what` describes the records.
+    pub(crate) fn too_many(self, what: &str) -> Rejection {
+        Rejection::too_many(&format!("{what} for this {}", self.owner.as_str()), self.limit)
+    }
+}
+
+/// Checks that `writer` is within its share of `total`, of which everyone together has `used` this
+/// much. No share exceeds `most`. `held` returns a writer's usage.
+pub(crate) fn check_writer(
+    writer: Writer,
+    used: u64,
+    total: u64,
+    most: u64,
+    held: impl Fn(Writer) -> u64,
+) -> Result<(), Excess> {
+    let check = |writer, owner, all: u64, total| {
+        let used = held(writer);
+        let limit = share(total, all.saturating_sub(used), 2).min(most);
+        if used > limit { Err(Excess { owner, used, limit }) } else { Ok((used, limit)) }
+    };
+
+    match writer {
+        Writer::Agent(_) => check(writer, ShareOwner::Agent, used, total)?,
+        Writer::Person(_) => check(writer, ShareOwner::Person, used, total)?,
+        Writer::OnBehalf((agent, person)) => {
+            check(Writer::Person(person), ShareOwner::Person, used, total)?;
+            let (agent_used, agent_share) =
+                check(Writer::Agent(agent), ShareOwner::Agent, used, total)?;
+            check(writer, ShareOwner::Person, agent_used, agent_share)?
+        }
+    };
+    Ok(())
+}
+
 impl SecretHolders {
-    /// Returns the set if it is small enough to store.
+    /// Returns the set if it is small enough to store. Nothing is ever dropped from it, so a thief
+    /// cannot overflow it to hide.
     pub(crate) fn bounded(self) -> Result<Self, Rejection> {
-        let most = limits::SECRET_HOLDERS_MAX;
+        self.at_most(limits::SECRET_HOLDERS_MAX)
+    }
+
+    /// Like [`Self::bounded`], for an object whose holders other callers inherit. Leaves them room.
+    pub(crate) fn bounded_for_sharing(self) -> Result<Self, Rejection> {
+        self.at_most(limits::SHARED_SECRET_HOLDERS_MAX)
+    }
+
+    fn at_most(self, most: usize) -> Result<Self, Rejection> {
         if self.count() <= most {
             return Ok(self);
         }

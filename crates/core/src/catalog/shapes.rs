@@ -346,6 +346,8 @@ shapes! {
     NodeAddress extends Node { address: Text }
     /// An operator requested activation of the newest version.
     VersionRaiseOrdered {}
+    /// The capacity that an operator has set. Null means that it is derived from the voters' hardware.
+    CapacityChanged { memory_bytes: Nullable(&Integer), disk_bytes_per_day: Nullable(&Integer) }
     /// The state machine version that is now active.
     VersionRaised { version: Integer }
     /// A log entry that no node could apply, and its SHA-256 hash.

@@ -426,6 +426,9 @@ event_types! {
         "cluster.key_file_rotated": KeyFileRotated,
             sentence(rotated, Neutral, "{actor} rotated the key file to version {data.key_version}"),
             ocsf(Other("Rotate Key File"), High, "rotated the key file to version {key_version}");
+        "cluster.capacity_changed": CapacityChanged,
+            sentence(changed, Neutral, "{actor} changed the cluster's capacity"),
+            ocsf(Update, Medium, "changed the cluster's capacity");
         "plans.updated": PlansUpdated,
             sentence(changed, Neutral, "{actor} updated the cluster's plans"),
             ocsf(Update, Low, "updated the cluster's plans");

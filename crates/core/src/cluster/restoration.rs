@@ -65,7 +65,7 @@ impl Decide for Restore {
             operators.map(|key| Fact::from(OperatorKeyEvent::Deleted(Arc::clone(key), at))),
         );
         facts.push(OperatorKeyEvent::Created(self.operator_key.key(at)).into());
-        let system = facts.into_iter().map(|fact| Event { chain: Tenant::SYSTEM, fact });
+        let system = facts.into_iter().map(|fact| Event::new(Tenant::SYSTEM, fact));
         let others = state.chains.keys().filter(|chain| **chain != Tenant::SYSTEM);
         let others =
             others.map(|it| Event::new(*it, ClusterEvent::ChainRestored(continuation(*it))));
@@ -195,11 +195,13 @@ impl State {
             plans: _,
             usage: _,
             budgets: _,
+            capacity: _,
             retired_secrets: _,
             policies: _,
             denials: _,
             attempts: _,
             revoked_targets: _,
+            withdrawals: _,
             scim_users: _,
             recent_operations: _,
         } = self;

@@ -116,6 +116,11 @@ impl<R: Record> Table<R> {
         self.bytes.get(&org)
     }
 
+    /// Returns the bytes charged to each organization's quota.
+    pub(crate) fn bytes_per_org(&self) -> &Counts<OrgId> {
+        &self.bytes
+    }
+
     /// Returns the number of records in `list`.
     pub fn count(&self, list: &R::List) -> usize {
         self.lists.get(list).map_or(0, OrdSet::len)

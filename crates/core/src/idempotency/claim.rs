@@ -6,7 +6,10 @@ use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, StoredReply};
 use crate::{
     Decided, Decision, Event, Millis, Rejection, State,
     authority::caller::Caller,
-    capacity::shares::{self, Bound},
+    capacity::{
+        Writer,
+        shares::{self, Bound},
+    },
     codec,
     id::{OrgId, Tenant},
     limits,
@@ -37,7 +40,8 @@ pub(crate) fn decide_once(
         return Ok(decision);
     };
     let reply = StoredReply { outcome: codec::encode(outcome), sealed: claim.sealed.clone() };
-    if let Err(rejection) = check_room(state, org, reply.bytes()) {
+    let writer = decision.events.iter().find_map(|event| event.fact.requester());
+    if let Err(rejection) = check_room(state, org, writer, reply.bytes()) {
         return decision.reject(rejection);
     }
     let record = IdempotencyRecord {
@@ -45,13 +49,19 @@ pub(crate) fn decide_once(
         request: claim.request,
         reply,
         expires_at: at.saturating_add(limits::IDEMPOTENCY_MEMORY_S * 1000),
+        writer,
     };
     let event = IdempotencyEvent::ReplyKept(claim.record, Arc::new(record));
     decision.events.push(Event::new(Tenant::live(org), event));
     Ok(decision)
 }
 
-fn check_room(state: &State, org: OrgId, more: u64) -> Result<(), Rejection> {
+fn check_room(
+    state: &State,
+    org: OrgId,
+    writer: Option<Writer>,
+    more: u64,
+) -> Result<(), Rejection> {
     let most = limits::IDEMPOTENCY_REPLY_MAX_BYTES;
     if more > most {
         let message = format!(
@@ -82,5 +92,12 @@ fn check_room(state: &State, org: OrgId, more: u64) -> Result<(), Rejection> {
         what: "bytes of responses stored for idempotency keys in the cluster",
     };
     shares::check(1, &own_records, &all_records)?;
-    shares::check(more, &own_bytes, &all_bytes)
+    shares::check(more, &own_bytes, &all_bytes)?;
+
+    // A record's memory is about twice its size.
+    let Some(writer) = writer else { return Ok(()) };
+    shares::check_writer(writer, own_bytes.used, own_bytes.most, u64::MAX, |writer| {
+        replies.writer_memory.get(writer) / 2
+    })
+    .map_err(|excess| excess.too_many("bytes of responses stored under idempotency keys"))
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Hash, Millis,
+    capacity::{Writer, WriterCounts},
     collections::{Counts, Expires, Expiring},
     id::OrgId,
     limits,
@@ -46,6 +47,15 @@ pub struct IdempotencyRecord {
     pub reply: StoredReply,
     /// When the record expires.
     pub expires_at: Millis,
+    /// The writer of the token request that the reply belongs to, if any.
+    pub writer: Option<Writer>,
+}
+
+impl IdempotencyRecord {
+    fn memory_bytes(&self) -> u64 {
+        // An encoded reply can have as much spare capacity as content.
+        limits::SMALL_RECORD_MEMORY_BYTES + 2 * self.reply.bytes()
+    }
 }
 
 impl Expires for IdempotencyRecord {
@@ -62,6 +72,9 @@ pub struct IdempotencyRecords {
     pub(crate) counts: Counts<OrgId>,
     /// Reply bytes per organization.
     pub(crate) bytes: Counts<OrgId>,
+    /// Estimated memory per organization.
+    pub(crate) memory: Counts<OrgId>,
+    pub(crate) writer_memory: WriterCounts,
 }
 
 impl IdempotencyRecords {
@@ -79,6 +92,10 @@ impl IdempotencyRecords {
         self.remove(&id);
         self.counts.add(record.org, 1);
         self.bytes.add(record.org, record.reply.bytes());
+        self.memory.add(record.org, record.memory_bytes());
+        if let Some(writer) = record.writer {
+            self.writer_memory.add(writer, record.memory_bytes());
+        }
         self.records.insert(id, record);
     }
 
@@ -86,5 +103,9 @@ impl IdempotencyRecords {
         let Some(old) = self.records.remove(id) else { return };
         self.counts.subtract(old.org, 1);
         self.bytes.subtract(old.org, old.reply.bytes());
+        self.memory.subtract(old.org, old.memory_bytes());
+        if let Some(writer) = old.writer {
+            self.writer_memory.subtract(writer, old.memory_bytes());
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use crate::{
     agent::*,
@@ -149,7 +149,8 @@ fn a_reply_is_kept_for_a_day() {
 fn a_tick_removes_a_limited_number_of_idempotency_records() {
     let mut world = World::new();
     let reply = StoredReply { outcome: vec![1], sealed: Vec::new() };
-    let record = IdempotencyRecord { org: org(1), request: hash(1), reply, expires_at: T0 };
+    let record =
+        IdempotencyRecord { org: org(1), request: hash(1), reply, writer: None, expires_at: T0 };
     let record = Arc::new(record);
     for n in 0..limits::PRUNE_BATCH_MAX as u64 + 1 {
         let mut id = hash(0);
@@ -184,7 +185,7 @@ fn idempotency_records_are_limited_per_organization_and_cluster() {
     const ALL: [(Fill, &str, u64); 2] = [
         (
             |replies| {
-                let id = |n: u64| Sha256::digest(n.to_be_bytes()).into();
+                let id = |n: u64| Sha256::digest(n.to_be_bytes());
                 let ids = (0..limits::IDEMPOTENCY_KEYS_MAX).map(id);
                 replies.records.fill(ids, &Arc::new(an_idempotency_record()));
             },

@@ -2,6 +2,7 @@
 //!
 //! A command that exceeds a limit is rejected with an error naming it. No limit applies silently.
 
+mod capacity;
 mod policies;
 
 // These limits are defined alongside their formats, which other programs also read.
@@ -102,6 +103,12 @@ pub const ROTATION_GRACE_MAX_S: u64 = 7 * 86_400;
 /// times larger.
 pub const ITEM_MAX_BYTES: usize = 256 * 1024;
 
+pub use capacity::{
+    CAPACITY_OVERRIDE_BYTES, DISK_FILL_MIN_DAYS, EVENT_COMPRESSIBLE_BYTES, EVENT_COMPRESSION_RATIO,
+    HARDWARE_REPORTS_MAX, MEMORY_PER_STORED_BYTE, NODE_BASE_MEMORY_BYTES,
+    ORGANIZATION_MEMORY_BYTES, SCOPE_MEMORY_BYTES, SMALL_RECORD_MEMORY_BYTES,
+    TOKEN_CONTEXT_MEMORY_BYTES, TOKEN_MEMORY_BYTES, WRITER_MEMORY_MAX_BYTES,
+};
 pub use policies::{
     APPROVAL_TTL_DEFAULT_S, APPROVAL_TTL_MAX_S, CALL_RUN_STEPS_MAX, CHANGES_MAX, CHANGES_MAX_BYTES,
     CHECK_ADVICE_STEPS_MAX, CHECK_STEPS_MAX, CONDITION_DEPTH_MAX, CONDITION_MAX_BYTES,
@@ -171,7 +178,9 @@ pub const APPROVALS_RECHECKED_MAX: usize = 1_000;
 pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 /// Maximum secret holders (keys and people) for one credential, or for the requests behind one
 /// approval.
-pub const SECRET_HOLDERS_MAX: usize = 100;
+pub const SECRET_HOLDERS_MAX: usize = 400;
+/// Maximum secret holders for a trusted issuer, an identity provider, a role or a reactivation.
+pub const SHARED_SECRET_HOLDERS_MAX: usize = 100;
 /// Maximum reviewers a rule can require.
 pub const REVIEWERS_MAX: u8 = 3;
 /// Maximum rules that can require approval of one request. A request that matches more is denied.

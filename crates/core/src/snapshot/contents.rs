@@ -14,7 +14,7 @@ use crate::{
     audit::{ChainState, LogKeys, Retention},
     billing::{EventDay, Plan, TokenCount},
     call::{Attempt, AttemptId},
-    capacity::budgets::Budget,
+    capacity::{Capacity, Writer, budgets::Budget},
     cluster::{Restoration, TrustAnchor},
     codec::stored_enum,
     collections::Record as _,
@@ -35,6 +35,7 @@ use crate::{
     token::{DenialReason, DenialSeries, RequestId, TokenBlock, TokenContext},
     trust::{Identity, TrustedIssuer},
     webhook::{Delivery, OpenRetry, Outbox, Progress, Webhook},
+    withdrawal::Withdrawal,
 };
 
 /// A record's sort position in a snapshot: (tag, key).
@@ -206,9 +207,10 @@ contents! { state, no_other;
             state.nonces.insert(tenant, agent, nonce, until);
         },
         needs state.agents.contains(agent), "a nonce of an unknown agent";
-    25 Denied((id, reason, tenant, until) => (RequestId, DenialReason, Tenant, Millis)):
-        state.denials.reasons.iter().map(|(id, ((why, of), until))| (*id, *why, *of, *until)),
-        id, state.denials.insert(id, reason, tenant, until);
+    25 Denied((id, reason, tenant, writer, until) => (RequestId, DenialReason, Tenant, Writer, Millis)):
+        state.denials.reasons.iter()
+            .map(|(id, ((why, of, writer), until))| (*id, *why, *of, *writer, *until)),
+        id, state.denials.insert(id, reason, tenant, writer, until);
     26 DenialSeries(series => Arc<DenialSeries>):
         state.denials.series.iter().map(|(_, series)| Arc::clone(series)),
         [series.tenant.chain_key().as_slice(), &series.key].concat(),
@@ -292,6 +294,11 @@ contents! { state, no_other;
             .map(|((tenant, key), revocation)| (*tenant, Arc::clone(key), *revocation)),
         [tenant.chain_key().as_slice(), key.as_bytes()].concat(),
         state.revoked_targets.insert(tenant, key, revocation);
+    75 Withdrawal((tenant, record) => (Tenant, Arc<Withdrawal>)): state.withdrawals.iter(),
+        [tenant.chain_key().as_slice(), &crate::codec::encode(&record.object)].concat(),
+        state.withdrawals.insert(tenant, record),
+        needs state.organizations.contains(&tenant.org) && record.is_well_formed(),
+        "a malformed withdrawal, or one of an unknown organization";
     76 Settings((tenant, settings) => (Tenant, Settings)):
         state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, settings.clone())),
         tenant.chain_key(), state.organizations.configure(tenant, settings),
@@ -344,6 +351,16 @@ contents! { state, no_other;
         state.usage.events.iter().map(|(org, day)| (*org, *day)),
         org.0, state.usage.events.insert(org, day),
         needs state.organizations.contains(org), "the event count of an unknown organization";
+    201 ClusterEventDay(day => EventDay): state.usage.all_events.into_iter(),
+        [], state.usage.all_events = Some(day);
+    202 WriterEventDay((writer, day) => (Writer, EventDay)):
+        state.usage.writer_events.iter().map(|(writer, day)| (*writer, *day)),
+        crate::codec::encode(writer), state.usage.writer_events.insert(writer, day),
+        needs state.usage.all_events.is_some(), "a writer's event count without the cluster's";
+    210 Capacity(capacity => Arc<Capacity>):
+        Some(Arc::clone(&state.capacity)).into_iter().filter(|it| **it != Capacity::default()),
+        [], state.capacity = capacity,
+        needs **capacity != Capacity::default(), "an unknown capacity";
     220 RecentOperation((place, id) => (u8, [u8; 16])):
         (0u8..).zip(state.recent_operations.iter().copied()),
         [*place], state.note_operation(id),

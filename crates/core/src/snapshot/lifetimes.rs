@@ -70,6 +70,8 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Budget", AnHour, AnHour),
     ("ThrottleWindow", AnHour, NoTime),
     ("Answer", ADay, ADay),
+    ("ClusterEventDay", ADay, ADay),
+    ("WriterEventDay", ADay, ADay),
     ("RevokedTarget", FortyDays, FortyDays),
     // An erased local person's session is only removed by expiry.
     ("Session", ADay, ADay),
@@ -100,6 +102,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Identity", Indefinitely, AnHour),
     // These are removed only after all the records above that refer to the organization.
     ("Settings", Indefinitely, ADay),
+    ("Withdrawal", Indefinitely, ADay),
     ("PolicyEpoch", Indefinitely, ADay),
     ("TokenCount", Indefinitely, ADay),
     ("EventDay", Indefinitely, ADay),
@@ -114,6 +117,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Restoration", Indefinitely, Indefinitely),
     ("LogKeys", Indefinitely, Indefinitely),
     ("AuditSettings", Indefinitely, Indefinitely),
+    ("Capacity", Indefinitely, Indefinitely),
     ("KeyVersions", Indefinitely, Indefinitely),
     // These are also cluster-wide, and bounded by `OPERATOR_KEYS_MAX`, `SIGNING_KEYS_MAX`,
     // `PLANS_MAX` and `CLUSTER_OPERATIONS_REMEMBERED_MAX`.
@@ -130,6 +134,7 @@ fn add_configuration(world: &mut World) {
         (OPERATOR, SetRetention { org: org(2), retention, confirmed: true }.into()),
         (OPERATOR, ReserveKeyVersion { above: 1 }.into()),
         (NODE, new_log_key(1).into()),
+        (NODE, hardware_report(512).into()),
         (NODE, an_operation(ClusterOperation::KeyFileGiven(2)).into()),
         (ALICE_TEST, deny_by_default().into()),
         (ALICE, new_webhook(1).into()),

@@ -4,7 +4,15 @@ use std::collections::BTreeSet;
 
 use super::world::{T0, hash, new_operator, new_request, org};
 use crate::{
-    cluster::*, dns_domain::*, id::*, operator_key::*, policy::*, token::*, webhook::*, *,
+    capacity::{Hardware, ReportHardware, SetCapacity},
+    cluster::*,
+    dns_domain::*,
+    id::*,
+    operator_key::*,
+    policy::*,
+    token::*,
+    webhook::*,
+    *,
 };
 
 pub fn pol(n: u128) -> PolicyId {
@@ -150,4 +158,15 @@ pub fn a_domain() -> DnsDomain {
 pub fn record_rejection(n: u128, of: u128) -> RecordRejection {
     let reason = DenialReason::NotAllowed(Rejected::Scope);
     RecordRejection { id: n.to_be_bytes(), request: new_request(of, 300).into(), reason }
+}
+
+/// Returns the report of a voter with this much memory and a 20 GiB disk.
+pub fn hardware_report(memory_mib: u64) -> ReportHardware {
+    let hardware =
+        Hardware { memory_bytes: memory_mib << 20, disk_bytes: 20 << 30, is_disk_low: false };
+    ReportHardware { hardware, departed: None }
+}
+
+pub fn memory_capacity(mib: u64) -> SetCapacity {
+    SetCapacity { memory_bytes: Some(Some(mib << 20)), disk_bytes_per_day: None }
 }

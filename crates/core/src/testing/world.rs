@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use super::client_samples::*;
 use crate::{
@@ -228,7 +228,7 @@ pub fn signed(nonce: u8, at: Seconds) -> SignedRequest {
 pub fn hashed(mut new: IssueToken) -> IssueToken {
     let signed = new.request.signed.take();
     new.hash = [0; 32];
-    new.hash = Sha256::digest(crate::codec::encode(&new)).into();
+    new.hash = Sha256::digest(crate::codec::encode(&new));
     new.request.signed = signed;
     new
 }
@@ -338,7 +338,7 @@ impl World {
                 // The real state machine chains events by hash. Any hash will do here.
                 self.state.chain_mut(event.chain).head.push([0; 32]);
                 let bytes = event.fact.data().get().len() as u64;
-                self.state.count_event_bytes(event.chain, self.state.clock, bytes);
+                self.state.count_event(command.actor, event, bytes);
             }
         }
         let names = decision.events.iter().map(|event| event.fact.name().unwrap_or("-")).collect();

@@ -74,7 +74,11 @@ fn rows() -> Vec<Row> {
         WebhooksWrite,
     };
     let denied = evaluation(1, S0, PolicyDecision::Deny(None));
-    let changes = ApplyChanges { precondition: Precondition::default(), changes: Vec::new() };
+    let changes = ApplyChanges {
+        precondition: Precondition::default(),
+        changes: Vec::new(),
+        overwrite: Vec::new(),
+    };
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),
         row(update_org(1, Some("New")), &[], &[OPERATOR]),
@@ -152,6 +156,8 @@ fn rows() -> Vec<Row> {
         row(an_operation(ClusterOperation::KeyFileGiven(2)), &[], &[NODE]),
         row(new_log_key(1), &[], &[OPERATOR, NODE]),
         row(audit_settings(true), &[], &[OPERATOR, SETUP]),
+        row(hardware_report(512), &[], &[NODE]),
+        row(memory_capacity(64), &[], &[OPERATOR]),
         row(SetRetention { org: org(1), retention: None, confirmed: true }, &[], &[OPERATOR]),
         row(BeginUpload { chain: ALICE_TENANT, first: 1, last: 1 }, &[], &[NODE]),
         row(FinishUpload { chain: ALICE_TENANT, first: 1, last: 1 }, &[], &[NODE]),
@@ -163,8 +169,13 @@ fn rows() -> Vec<Row> {
 }
 
 fn rows_of_people() -> Vec<Row> {
+    use std::sync::LazyLock;
+
     use Permission::{GrantsWrite, PeopleWrite, TokensRevoke};
-    const ALL: &[Permission] = &Permission::ALL;
+    static ALL: LazyLock<Vec<Permission>> = LazyLock::new(|| {
+        let all = Permission::ALL.into_iter();
+        all.filter(|permission| !permission.as_str().starts_with("billing:")).collect()
+    });
     let sign_in = SignIn {
         account: account(1),
         groups: BTreeSet::new(),
@@ -172,19 +183,19 @@ fn rows_of_people() -> Vec<Row> {
         session: new_session(9),
     };
     vec![
-        row(AdoptApiKey(key(2)), ALL, &[]),
-        row(Contain(Vec::new()), ALL, &[]),
-        row(new_provider(9), ALL, &[]),
-        row(update_provider(1, |it| it.enabled = Some(false)), ALL, &[]),
-        row(SetScimSecret { id: idp(1), secret_hash: None }, ALL, &[]),
-        row(DeleteIdentityProvider(idp(1)), ALL, &[]),
-        row(new_person(9, &[Role::Member]), ALL, &[SETUP]),
-        row(new_link(9, 9), ALL, &[SETUP]),
+        row(AdoptApiKey(key(2)), &ALL, &[]),
+        row(Contain(Vec::new()), &ALL, &[]),
+        row(new_provider(9), &ALL, &[]),
+        row(update_provider(1, |it| it.enabled = Some(false)), &ALL, &[]),
+        row(SetScimSecret { id: idp(1), secret_hash: None }, &ALL, &[]),
+        row(DeleteIdentityProvider(idp(1)), &ALL, &[]),
+        row(new_person(9, &[Role::Member]), &ALL, &[SETUP]),
+        row(new_link(9, 9), &ALL, &[SETUP]),
         row(suspend_person(1, true), &[PeopleWrite], &[]),
         row(RevokePersonTokens(usr(1)), &[TokensRevoke], &[]),
         row(OffboardPerson(usr(1)), &[PeopleWrite], &[]),
         row(ErasePerson(usr(1)), &[PeopleWrite], &[]),
-        row(UnblockPerson(usr(1)), ALL, &[]),
+        row(UnblockPerson(usr(1)), &ALL, &[]),
         row(AdmitPerson { id: usr(1), account: account(1) }, &[], &[AGENT]),
         row(sign_in, &[], &[SIGNING_IN]),
         row(sign_in_with_link(1, 1, 9).action, &[], &[SIGNING_IN]),

@@ -192,7 +192,13 @@ fn large() -> World {
             signing_key: sig(3),
             ..details
         });
-        state.denials.insert([n as u8; 16], DenialReason::Policy(None), ALICE_TENANT, T0 + 9);
+        state.denials.insert(
+            [n as u8; 16],
+            DenialReason::Policy(None),
+            ALICE_TENANT,
+            capacity::Writer::Agent(agent(1)),
+            T0 + 9,
+        );
         state.attempts.insert(n.to_be_bytes(), call::Attempt { until: T0 + 9, ..an_attempt() });
         state.agents.suspended.insert(id);
         let window = Window { ends_at: T0 + 600_000, count: 1 };
@@ -246,7 +252,7 @@ fn large() -> World {
 
 fn planned(world: &World, changes: Vec<Change>) -> Action {
     let precondition = Precondition::of(&world.state, ALICE_TENANT, &changes);
-    ApplyChanges { precondition, changes }.into()
+    ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
 }
 
 /// Returns the command that revokes the tokens of these agents by containment.
@@ -347,6 +353,8 @@ fn commands(world: &World) -> Vec<Command> {
         (OPERATOR, activation(2, 1).into()),
         (NODE, resealing(1, 2).into()),
         (NODE, new_log_key(1).into()),
+        (NODE, hardware_report(512).into()),
+        (OPERATOR, memory_capacity(64).into()),
         (OPERATOR, audit_settings(false).into()),
         (
             OPERATOR,

@@ -27,7 +27,13 @@ pub(crate) fn a_call() -> Arc<Call> {
 }
 
 pub(crate) fn an_attempt() -> Attempt {
-    Attempt { tenant: ALICE_TENANT, request: [2; 20], admission: Admission { seq: 3 }, until: 4 }
+    Attempt {
+        tenant: ALICE_TENANT,
+        request: [2; 20],
+        admission: Admission { seq: 3 },
+        until: 4,
+        writer: crate::capacity::Writer::Agent(agent(1)),
+    }
 }
 
 #[test]

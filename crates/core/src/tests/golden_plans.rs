@@ -30,7 +30,7 @@ pub(crate) fn a_plan() -> Plan {
 
 pub(crate) fn an_idempotency_record() -> IdempotencyRecord {
     let reply = StoredReply { outcome: vec![1, 2], sealed: vec![3] };
-    IdempotencyRecord { org: org(1), request: hash(2), reply, expires_at: 3 }
+    IdempotencyRecord { org: org(1), request: hash(2), reply, expires_at: 3, writer: None }
 }
 
 pub(crate) fn a_token_count() -> TokenCount {
@@ -41,6 +41,8 @@ pub(crate) fn a_token_count() -> TokenCount {
 fn plan_action_encodings_are_stable() {
     check(&[
         (SetPlans(vec![a_plan()]).into(), "0182010161016201010200010304010000"),
+        (hardware_report(1).into(), "01e1fc00001000fd00000000050000000000"),
+        (memory_capacity(1).into(), "01e20101fc0000100000"),
         (DeleteOrganization(org(1)).into(), "010300000000000000000000000000000001"),
         (
             Action::RecordClusterOperation(an_operation(ClusterOperation::KeyFileGiven(2))),

@@ -106,7 +106,10 @@ fn shared_limits() -> Vec<SharedLimit> {
             name: "denied requests",
             most: limits::DENIALS_MAX,
             fill: |state, all| {
-                let one = ((DenialReason::Policy(None), BOB_TENANT), T0);
+                let one = (
+                    (DenialReason::Policy(None), BOB_TENANT, capacity::Writer::Agent(agent(3))),
+                    T0,
+                );
                 state.denials.reasons.fill(ids(all).map(u128::to_be_bytes), &one);
             },
             set_own: |state, own| {

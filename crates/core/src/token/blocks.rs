@@ -2,13 +2,13 @@
 //!
 //! A node must write or read a million tokens within a second. Each token therefore refers to its
 //! agent and access by index, which is compact and needs no lookup, and its random bytes are copied
-//! in bulk. A token takes about 65 bytes, 42 of them random.
+//! in bulk. A token takes about 70 bytes, 42 of them random.
 
 use std::{collections::BTreeMap, iter, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{TokenAccess, TokenFingerprint, TokenRecord};
+use super::{TokenAccess, TokenCharge, TokenFingerprint, TokenRecord};
 use crate::{
     State,
     id::{AgentId, TokenId},
@@ -41,6 +41,7 @@ pub(super) struct StoredToken {
     pub(super) revoked: bool,
     /// `None` for an unlisted token, which can never be valid again.
     pub(super) listed: Option<Listed>,
+    pub(super) charge: TokenCharge,
 }
 
 /// The remaining fields of a [`TokenRecord`], except its context.
@@ -112,6 +113,7 @@ impl Numbers {
             expires_at: live.expires_at,
             revoked: live.revoked,
             listed,
+            charge: record.charge,
         });
     }
 }

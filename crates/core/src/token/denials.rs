@@ -10,9 +10,11 @@ use std::sync::Arc;
 use super::{DenialSeries, Rejected};
 use crate::{
     Hash, Millis,
+    capacity::{Writer, WriterCounts},
     codec::stored_enum,
     collections::{Counts, Expiring},
-    id::Tenant,
+    id::{OrgId, Tenant},
+    limits,
     policy::RuleRef,
     reply::{Throttled, TokenReply},
 };
@@ -57,12 +59,19 @@ impl From<DenialReason> for TokenReply {
 /// The remembered denials.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Denials {
-    /// Each denial's reason, tenant and expiry.
-    pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant), Millis)>,
+    /// Each denial's reason, tenant, writer and expiry.
+    pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant, Writer), Millis)>,
     pub(crate) of_tenant: Counts<Tenant>,
+    pub(crate) of_writer: WriterCounts,
     /// Open series by [`DenialSeries::key`]. Their size is bounded by the budgets they are charged
     /// to.
     pub(crate) series: Expiring<(Tenant, Hash), Arc<DenialSeries>>,
+    /// The memory of the open series, in bytes.
+    pub(crate) series_memory: Counts<OrgId>,
+}
+
+fn memory_of(series: &DenialSeries) -> u64 {
+    2 * limits::SMALL_RECORD_MEMORY_BYTES + series.data.len() as u64
 }
 
 impl Denials {
@@ -77,22 +86,40 @@ impl Denials {
     }
 
     pub(crate) fn insert_series(&mut self, series: Arc<DenialSeries>) {
-        self.series.insert((series.tenant, series.key), series);
+        self.series_memory.add(series.tenant.org, memory_of(&series));
+        if let Some(old) = self.series.insert((series.tenant, series.key), series) {
+            self.series_memory.subtract(old.tenant.org, memory_of(&old));
+        }
+    }
+
+    pub(super) fn remove_series(&mut self, tenant: Tenant, key: Hash) {
+        if let Some(old) = self.series.remove(&(tenant, key)) {
+            self.series_memory.subtract(tenant.org, memory_of(&old));
+        }
     }
 
     /// Returns the reply to a request that was denied recently.
     pub(crate) fn reply_to(&self, request: &RequestId) -> Option<TokenReply> {
-        self.reasons.get(request).map(|((reason, _), _)| (*reason).into())
+        self.reasons.get(request).map(|((reason, ..), _)| (*reason).into())
     }
 
-    pub(crate) fn insert(&mut self, id: RequestId, why: DenialReason, of: Tenant, until: Millis) {
+    pub(crate) fn insert(
+        &mut self,
+        id: RequestId,
+        why: DenialReason,
+        of: Tenant,
+        writer: Writer,
+        until: Millis,
+    ) {
         self.remove(&id);
-        self.reasons.insert(id, ((why, of), until));
+        self.reasons.insert(id, ((why, of, writer), until));
+        self.of_writer.add(writer, 1);
         self.of_tenant.add(of, 1);
     }
 
     pub(super) fn remove(&mut self, request: &RequestId) {
-        if let Some(((_, tenant), _)) = self.reasons.remove(request) {
+        if let Some(((_, tenant, writer), _)) = self.reasons.remove(request) {
+            self.of_writer.subtract(writer, 1);
             self.of_tenant.subtract(tenant, 1);
         }
     }

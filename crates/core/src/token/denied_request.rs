@@ -8,7 +8,7 @@ use super::{DenialReason, Provenance, RequestId};
 use crate::{
     Data, Millis, Party, Seconds,
     audited::{object, without_secrets},
-    capacity::{budgets::Budget, requester::Requester},
+    capacity::{Writer, budgets::Budget, requester::Requester},
     id::{AgentId, Tenant},
     policy::EvaluationError,
 };
@@ -39,10 +39,13 @@ pub struct Denial {
 }
 
 impl Denial {
+    pub(crate) fn writer(&self) -> Writer {
+        Writer::new(self.agent, self.provenance.person())
+    }
+
     /// Returns the budgets charged for recording the request in detail.
     pub(crate) fn budgets(&self) -> Vec<Budget> {
-        let person =
-            self.provenance.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person);
+        let person = self.provenance.person();
         Requester::all(self.tenant, self.agent, person).into_iter().map(Budget::Denials).collect()
     }
 

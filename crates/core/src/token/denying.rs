@@ -4,14 +4,17 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 use super::{Denial, DenialSeries, TokenEvent};
 use crate::{
     Event, Millis, Rejection, State,
     audited::object,
-    capacity::shares::{self, Bound},
+    capacity::{
+        Writer,
+        shares::{self, Bound},
+    },
     codec,
     id::Tenant,
     limits,
@@ -19,7 +22,7 @@ use crate::{
 
 /// Returns the event that records `denial`. It must be the first audited event of its command.
 pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Rejection> {
-    check_room_for_denial(state, denial.tenant)?;
+    check_room_for_denial(state, denial.tenant, denial.writer())?;
     let (at, denial) = (denial.at, Arc::new(denial));
     let known = |new: &DenialSeries| state.denials.series.get(&(new.tenant, new.key));
     let is_affordable = denial.budgets().iter().all(|budget| budget.check(state, at).is_ok());
@@ -46,7 +49,7 @@ fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
     let identity = (agent, caller, policy, from.delegation_chain.grant(), &from.workload, &data);
     DenialSeries {
         tenant,
-        key: Sha256::digest(codec::encode(&identity)).into(),
+        key: Sha256::digest(codec::encode(&identity)),
         agent,
         policy,
         is_of_calls: from.bearer().is_some(),
@@ -70,13 +73,13 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
             json!({ "ttl": 0, "intent": null, "client_auth": "", "grant_type": null }),
         ));
     }
-    let key = Sha256::digest(codec::encode(&(series.agent, series.is_of_calls))).into();
+    let key = Sha256::digest(codec::encode(&(series.agent, series.is_of_calls)));
     let data = Value::Object(data).to_string().into();
     DenialSeries { key, policy: None, data, first_seq: None, ..*series }
 }
 
-/// Rejects the request if no more of `tenant`'s denials can be remembered.
-fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Rejection> {
+/// Rejects the request if no more of `tenant`'s or `writer`'s denials can be remembered.
+fn check_room_for_denial(state: &State, tenant: Tenant, writer: Writer) -> Result<(), Rejection> {
     let own = Bound {
         used: state.denials.of_tenant.get(&tenant),
         most: limits::DENIALS_PER_TENANT_MAX,
@@ -87,7 +90,12 @@ fn check_room_for_denial(state: &State, tenant: Tenant) -> Result<(), Rejection>
         most: limits::DENIALS_MAX,
         what: "token requests and calls in the cluster denied by policies in the last 30 seconds",
     };
-    shares::check(1, &own, &all)
+    shares::check(1, &own, &all)?;
+
+    shares::check_writer(writer, own.used, own.most, u64::MAX, |writer| {
+        state.denials.of_writer.get(writer)
+    })
+    .map_err(|excess| excess.too_many("denials in 30 seconds"))
 }
 
 impl State {

@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json, value::RawValue};
 
 use super::{
-    ClientAuth, Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes,
-    RequestId, TokenContext, TokenDetails, TokenRecord,
+    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes, RequestId,
+    TokenContext, TokenDetails, TokenRecord,
 };
 use crate::{
     Data, Hash, Millis, Seconds, State, Subject,
@@ -218,14 +218,20 @@ impl TokenEvent {
             | Self::CallDenied(denial, series)
             | Self::DenialCounted(denial, series) => {
                 let until = denial.at.saturating_add(limits::DENIAL_MEMORY_S * 1000);
-                state.denials.insert(denial.request, denial.reason, denial.tenant, until);
+                state.denials.insert(
+                    denial.request,
+                    denial.reason,
+                    denial.tenant,
+                    denial.writer(),
+                    until,
+                );
                 state.denials.insert_series(Arc::clone(series));
             }
             Self::DenialsCoalesced(series) | Self::CallDenialsCoalesced(series) => {
                 state.denials.insert_series(Arc::new(series.written(state.clock)));
             }
             Self::SeriesForgotten(tenant, key) => {
-                state.denials.series.remove(&(*tenant, *key));
+                state.denials.remove_series(*tenant, *key);
             }
             Self::NonceUsed(agent, nonce, until) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
@@ -269,9 +275,12 @@ impl State {
         if let Some(context) = context {
             self.tokens.set_context(tenant, details.id, Arc::clone(context));
         }
-        let used_agent_key = matches!(from.client_auth, ClientAuth::Secret | ClientAuth::Key);
-        let access =
-            details.access(from.requesters.clone(), used_agent_key, self.policies.epoch(tenant));
+
+        let access = details.access(
+            from.requesters.clone(),
+            from.is_replayable,
+            self.policies.epoch(tenant),
+        );
         self.tokens.describe(tenant, details, access);
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }

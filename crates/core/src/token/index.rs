@@ -7,10 +7,13 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::{
-    LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint, TokenLists, TokenRecord,
+    LiveToken, TokenAccess, TokenCharge, TokenContext, TokenDetails, TokenFingerprint, TokenLists,
+    TokenRecord, memory::TokenMemory,
 };
 use crate::{
-    Hash, Millis, codec,
+    Hash, Millis,
+    capacity::Writer,
+    codec,
     collections::{Counts, Tree},
     id::{Tenant, TokenId},
     limits,
@@ -40,6 +43,7 @@ pub struct Tokens {
     pub expired_through: (u32, TokenId),
     /// Record counts per tenant, including revoked and expired tokens.
     pub(crate) counts: Counts<Tenant>,
+    pub(crate) memory: TokenMemory,
     /// Derived and on-behalf-of tokens.
     pub(super) relations: RelationIndex,
     /// Each agent's live tokens.
@@ -110,6 +114,11 @@ impl Tokens {
     pub(crate) fn describe(&mut self, tenant: Tenant, details: &TokenDetails, access: TokenAccess) {
         let Some(record) = self.records.get_mut(&details.id) else { return };
         if record.access.is_none() {
+            record.charge =
+                TokenCharge::new(&access, details.intent.as_deref(), record.context.as_deref());
+            let writer = Writer::new(record.live.agent, record.charge.person);
+            self.memory.add(tenant.org, writer, record.charge.bytes.into());
+
             record.issued_at = u32::try_from(details.issued_at).unwrap_or(u32::MAX);
             record.access = Some(Self::intern(&mut self.accesses, access));
             record.intent.clone_from(&details.intent);
@@ -159,7 +168,8 @@ impl Tokens {
 
     pub(crate) fn remove(&mut self, tenant: Tenant, id: TokenId) {
         self.unlist(tenant, id);
-        let Some(TokenRecord { live, access, context, .. }) = self.records.remove(&id) else {
+        let Some(TokenRecord { live, access, context, charge, .. }) = self.records.remove(&id)
+        else {
             return;
         };
         if let Some(context) = context {
@@ -169,6 +179,11 @@ impl Tokens {
         self.consumed.remove(&id);
         self.by_expiry.remove(&(live.expires_at, id));
         self.counts.subtract(tenant, 1);
+        self.memory.subtract(
+            tenant.org,
+            Writer::new(live.agent, charge.person),
+            charge.bytes.into(),
+        );
         if let Some(access) = access {
             match self.accesses.get(&access) {
                 Some(records @ 2..) => self.accesses.insert(access, records - 1),
@@ -194,6 +209,7 @@ impl PartialEq for Tokens {
             && self.consumed == other.consumed
             && self.expired_through == other.expired_through
             && self.counts == other.counts
+            && self.memory == other.memory
             && self.lists == other.lists
     }
 }

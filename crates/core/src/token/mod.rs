@@ -26,6 +26,7 @@ mod granting;
 mod index;
 mod lists;
 mod live_ids;
+mod memory;
 mod nonces;
 mod parties;
 mod records;
@@ -59,8 +60,8 @@ pub use lists::TokenLists;
 pub use nonces::{Nonces, SignedRequest};
 pub use parties::Parties;
 pub use records::{
-    ANY_TARGET, Ancestor, LiveToken, TokenAccess, TokenContext, TokenDetails, TokenFingerprint,
-    TokenRecord,
+    ANY_TARGET, Ancestor, LiveToken, TokenAccess, TokenCharge, TokenContext, TokenDetails,
+    TokenFingerprint, TokenRecord,
 };
 pub use rejected::Rejected;
 pub use rejection::RecordRejection;

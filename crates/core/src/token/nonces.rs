@@ -34,7 +34,7 @@ pub struct Nonces {
     pub(crate) used: Expiring<(AgentId, Hash), Millis>,
     /// The number of agents that used each nonce.
     pub(crate) users: Counts<Hash>,
-    pub(super) of_agent: Counts<AgentId>,
+    pub(crate) of_agent: Counts<AgentId>,
     pub(crate) of_tenant: Counts<Tenant>,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Hash, Seconds, SecretHolders,
     call::Call,
-    id::{AgentId, SigningKeyId, TokenId},
+    id::{AgentId, PersonId, SigningKeyId, TokenId},
     person::OnBehalfOf,
 };
 
@@ -56,10 +56,10 @@ pub struct TokenAccess {
     /// The granted scopes.
     pub scope: Arc<[String]>,
     /// The secret holders behind the requests for the token and its ancestors. They cannot approve
-    /// its calls.
+    /// its calls. The provenance also has whoever approved those requests.
     pub requesters: SecretHolders,
-    /// Whether the request was authenticated with the agent's own secret or keys.
-    pub used_agent_key: bool,
+    /// Whether the requester can read the token again, by replaying its `Idempotency-Key`.
+    pub is_replayable: bool,
     /// The tenant's policy epoch at issuance. See [`crate::protected_resource::RevokedTargets`].
     pub policy_epoch: u64,
 }
@@ -79,6 +79,15 @@ pub struct TokenRecord {
     pub intent: Option<Arc<str>>,
     /// `None` for a plain agent token, or one without `access`.
     pub context: Option<Arc<TokenContext>>,
+    pub charge: TokenCharge,
+}
+
+/// The memory charged for a token. It is stored, because snapshots omit a revoked token's details.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenCharge {
+    pub bytes: u32,
+    /// The person who is charged along with the token's agent.
+    pub person: Option<PersonId>,
 }
 
 /// Extra data for delegated, on-behalf-of and single-use tokens.
@@ -153,14 +162,14 @@ impl TokenDetails {
     pub(crate) fn access(
         &self,
         requesters: SecretHolders,
-        used_agent_key: bool,
+        is_replayable: bool,
         policy_epoch: u64,
     ) -> TokenAccess {
         TokenAccess {
             target_service: Arc::clone(&self.target_service),
             scope: Arc::clone(&self.scope),
             requesters,
-            used_agent_key,
+            is_replayable,
             policy_epoch,
         }
     }
@@ -169,7 +178,15 @@ impl TokenDetails {
 impl TokenRecord {
     /// Creates a token record without details.
     pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
-        Self { live, hash, issued_at: 0, access: None, intent: None, context: None }
+        Self {
+            live,
+            hash,
+            issued_at: 0,
+            access: None,
+            intent: None,
+            context: None,
+            charge: TokenCharge::default(),
+        }
     }
 
     /// Returns the token's ancestors, root first.

@@ -11,9 +11,11 @@ use super::{
     blocks::{Listed, StoredToken},
     index::bytes_of,
     lists::ListsBuilder,
+    memory::TokenMemory,
 };
 use crate::{
     State,
+    capacity::Writer,
     collections::{Tree, TreeBuilder},
     id::{AgentId, Tenant, TokenId},
     limits::SNAPSHOT_BLOCK_TOKENS,
@@ -26,6 +28,8 @@ pub(crate) struct RestoredTokens<I> {
     /// Accesses by index, with reference counts.
     accesses: Vec<(Arc<TokenAccess>, u64)>,
     records: TreeBuilder<TokenId, TokenRecord>,
+    /// The memory of tokens on behalf of people. The rest is summed per agent first, which is faster.
+    memory: TokenMemory,
     /// Whether the last block was partial, so no more may follow.
     has_ended: bool,
     indexer: I,
@@ -93,6 +97,8 @@ struct Holder {
     id: AgentId,
     tenant: Tenant,
     records: u64,
+    /// The memory of the tokens that it holds for itself.
+    own_bytes: u64,
 }
 
 impl<I: Indexer> RestoredTokens<I> {
@@ -106,9 +112,17 @@ impl<I: Indexer> RestoredTokens<I> {
             id: agent.id,
             tenant: agent.tenant,
             records: 0,
+            own_bytes: 0,
         });
         let (accesses, records, has_ended) = Default::default();
-        Ok(Self { agents: agents.collect(), accesses, records, has_ended, indexer: I::start()? })
+        Ok(Self {
+            agents: agents.collect(),
+            accesses,
+            records,
+            memory: TokenMemory::default(),
+            has_ended,
+            indexer: I::start()?,
+        })
     }
 
     /// Adds the next block's tokens. The caller must check that it [fits](TokenBlock::fits) the
@@ -145,6 +159,16 @@ impl<I: Indexer> RestoredTokens<I> {
             LiveToken { id, agent: holder.id, signing_key, token_epoch, expires_at, revoked };
         let mut record = TokenRecord::new(hash, live);
         holder.records += 1;
+
+        record.charge = token.charge;
+        let charged = u64::from(token.charge.bytes);
+        match token.charge.person {
+            Some(person) => {
+                self.memory.add(holder.tenant.org, Writer::OnBehalf((holder.id, person)), charged);
+            }
+            None => holder.own_bytes += charged,
+        }
+
         if let Some(Listed { issued_at, access, intent }) = &token.listed {
             let shared = self.accesses.get_mut(*access as usize);
             let (access, records) = shared.ok_or("a token with an unknown access")?;
@@ -164,10 +188,11 @@ impl<I: Indexer> RestoredTokens<I> {
     /// # Errors
     ///
     /// If the same access was stored twice.
-    pub(crate) fn restore(self, state: &mut State) -> Result<(), &'static str> {
+    pub(crate) fn restore(mut self, state: &mut State) -> Result<(), &'static str> {
         let mut counts = BTreeMap::new();
         for holder in &self.agents {
             *counts.entry(holder.tenant).or_default() += holder.records;
+            self.memory.add(holder.tenant.org, Writer::Agent(holder.id), holder.own_bytes);
         }
         let (records, numbered) = (self.records.finish(), self.accesses.len());
         let TokenIndexes { by_expiry, lists } = self.indexer.finish();
@@ -177,6 +202,7 @@ impl<I: Indexer> RestoredTokens<I> {
             accesses: self.accesses.into_iter().collect(),
             by_expiry,
             lists,
+            memory: self.memory,
             ..Tokens::default()
         };
         counts.into_iter().for_each(|(tenant, count)| state.tokens.counts.add(tenant, count));

@@ -60,10 +60,16 @@ fn was_signed_after_restoration(state: &State, signed: &SignedRequest) -> bool {
 
 /// Checks that there is room to remember another of the agent's nonces.
 pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> {
-    if state.nonces.of_agent.get(&agent.id) >= limits::NONCES_PER_AGENT_MAX as u64 {
+    // A rejected request still consumes its nonce, so nonces need their own bound on memory.
+    let memory = state.capacity.memory_bytes().unwrap_or(u64::MAX);
+    let cluster_max =
+        (memory / 4 / limits::SMALL_RECORD_MEMORY_BYTES).min(limits::NONCES_MAX as u64);
+    let agent_max = (cluster_max / 8).min(limits::NONCES_PER_AGENT_MAX as u64);
+
+    if state.nonces.of_agent.get(&agent.id) >= agent_max {
         return Err(Rejection::too_many(
             "signed requests from this agent in the last few minutes",
-            limits::NONCES_PER_AGENT_MAX as u64,
+            agent_max,
         ));
     }
     let own = Bound {
@@ -73,7 +79,7 @@ pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> 
     };
     let all = Bound {
         used: state.nonces.used.len() as u64,
-        most: limits::NONCES_MAX as u64,
+        most: cluster_max,
         what: "signed requests in the cluster in the last few minutes",
     };
     shares::check(1, &own, &all)

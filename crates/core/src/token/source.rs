@@ -136,9 +136,16 @@ pub struct Provenance {
     pub call: Option<Box<CallFacts>>,
     /// See [`super::TokenAccess::requesters`]. Not shown in events.
     pub requesters: SecretHolders,
+    /// See [`super::TokenAccess::is_replayable`]. Not shown in events.
+    pub is_replayable: bool,
 }
 
 impl Provenance {
+    /// Returns the person for whom the agent acts.
+    pub(crate) fn person(&self) -> Option<PersonId> {
+        self.delegation_chain.on_behalf_of.map(|authority| authority.person)
+    }
+
     /// Starts with what `source` itself says.
     pub fn new(source: &TokenSource, delegation_chain: DelegationChain) -> Self {
         Self {
@@ -152,6 +159,7 @@ impl Provenance {
             attributes: RequestAttributes::default(),
             call: None,
             requesters: SecretHolders::default(),
+            is_replayable: false,
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Each detail says what happened, why, and how to fix it. Rejections never contain secrets.
 
+mod capacity;
 mod quotas;
 
 use authrai_core::{
@@ -240,6 +241,8 @@ impl From<Rejection> for Problem {
             ),
             Rejection::PlanLimitReached(reached) => plan_limit_reached(reached),
             Rejection::EventsSpent(spent) => events_spent(&spent),
+            Rejection::CapacityExceeded(exceeded) => capacity::exceeded(exceeded),
+            Rejection::DisksFull(()) => capacity::disks_full(),
             Rejection::BudgetSpent(spent) => budget_spent(&spent),
             Rejection::ApprovalBacklog(whose) => {
                 approval_backlog(&whose).retry_after(LIMIT_RETRY_AFTER_S)

@@ -468,6 +468,7 @@ schemas! {
     DomainStatus(Word) = words(authrai_core::dns_domain::DomainStatus::ALL.map(authrai_core::dns_domain::DomainStatus::as_str));
     /// `forever`, or a whole number of seconds, minutes, hours or days, such as `90s` or `30d`.
     Retention(String) = matching(authrai_node::config::RETENTION_PATTERN, "9999999s".len(), "30d");
+    CapacitySetting(String) = matching("^(auto|[1-9][0-9]{0,5}[MG]iB)$", "999999MiB".len(), "auto");
     ArchiveUrl = matching("^(none|s3://.+|file:/.+)$", limits::ARCHIVE_URL_MAX_CHARS, "file:///mnt/audit");
     OfferedPlans(String) = matching(r"^\s*\[", 512 * limits::PLANS_MAX, "[{ name = 'unlimited', price = 'Free', requests_per_second = 1000000 }]");
     PlanName(String) =

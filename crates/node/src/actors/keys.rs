@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use tracing::{info, warn};
 
 use super::{
-    CommandError, NodeContext, ProposalResult, RequestContext,
+    CommandError, NodeContext, ProposalResult, RequestContext, hardware,
     key_file::{distribution, reseal::ResealProgress},
     slot::{Slot, call},
 };
@@ -110,6 +110,10 @@ impl Actor for KeysActor {
         match message {
             KeysMessage::Inspect => {
                 let can_serve = self.node.can_serve();
+                // This comes first, so that the capacity is known before the first token is signed.
+                if can_serve && let Err(error) = hardware::report(&self.node).await {
+                    warn!(%error, "failed to report this node's hardware; retrying in a second");
+                }
                 if can_serve && let Err(error) = self.inspect().await {
                     warn!(%error, "no signing key is ready; retrying in a second");
                 }

@@ -5,7 +5,7 @@
 //!
 //! - `agents`: token request queuing and batching, and agent mutations;
 //! - `policies`: the compiled policy cache;
-//! - `keys`: signing key rotation, and this node's part in key file rotation;
+//! - `keys`: signing key rotation, this node's part in key file rotation, and its hardware report;
 //! - `webhooks`: webhook delivery, with one actor per endpoint;
 //! - `domains`: periodic DNS rechecks of verified domains;
 //! - `archive`: archiving and pruning the audit log;
@@ -23,6 +23,7 @@ mod command;
 mod discovery;
 mod domains;
 mod fetch_cache;
+mod hardware;
 pub mod key_file;
 mod key_store;
 mod keys;
@@ -51,7 +52,7 @@ pub use fetch_cache::{CacheError, FetchCache, FetchResult, OnFailure};
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;
 pub use node::{ArchiveConfig, NodeContext};
-pub use policies::{CheckError, Explained, Policies, replay};
+pub use policies::{CheckError, Explained, Policies, replay, turns::Writer};
 pub use proposals::Proposals;
 pub use sandbox::{Sandbox, SandboxDecision};
 pub use supervisor::{Actors, Supervisor};

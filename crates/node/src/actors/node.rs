@@ -11,6 +11,7 @@ use super::{KeyStore, ProposalResult, Proposals, RequestContext};
 use crate::{
     audit::{AuditLog, Signer},
     delivery::Deliverer,
+    host::Host,
     machine::AuthMachine,
 };
 
@@ -23,6 +24,8 @@ pub struct NodeContext {
     pub handle: Handle<AuthMachine>,
     /// The applied state.
     pub views: Views,
+    /// Measures this machine's memory and disk.
+    pub host: Host,
     /// Proposes commands.
     pub proposals: Proposals,
     /// On-disk storage for private signing keys.

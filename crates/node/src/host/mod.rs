@@ -1,5 +1,5 @@
-//! Host health for operators: free disk space and its forecast, the open file limit, and
-//! certificate expiry.
+//! Host health for operators: free disk space and its forecast, the memory and open file limits,
+//! and certificate expiry.
 //!
 //! A dedicated thread measures every few seconds, because a call to a failed disk can block
 //! forever. Readers get the latest result immediately.
@@ -14,6 +14,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use authrai_sys::platform;
 use rustix::{fs::statvfs, process};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use x509_parser::certificate::X509Certificate;
@@ -22,7 +23,7 @@ use x509_parser::prelude::FromDer;
 use crate::{
     config::Config,
     host::forecast::{Forecast, Growth},
-    limits::{GROWTH_PAUSE_PER_CHAIN_MS, HOST_MEASURED_EVERY_S},
+    limits::{GROWTH_PAUSE_PER_CHAIN_MS, HOST_MEASURED_EVERY_S, MEMORY_ASSUMED_BYTES},
 };
 
 /// The result of a measurement.
@@ -34,6 +35,8 @@ pub struct HostStatus {
     pub disk_total_bytes: u64,
     /// That disk's usage forecast, or `None` until its growth has been measured.
     pub disk_forecast: Option<Forecast>,
+    /// The memory that this process may use, or `None` if the measurement failed.
+    pub memory_bytes: Option<u64>,
     /// How many files and connections this process can have open.
     pub open_files_max: u64,
     /// This node's readable certificates.
@@ -48,6 +51,9 @@ pub struct Certificate {
     /// When it expires, in seconds since the Unix epoch.
     pub expires_at_s: u64,
 }
+
+/// Counts the writes that exceeded the cluster's capacity, or a share of it.
+pub const CAPACITY_REJECTIONS_METRIC: &str = "authrai_capacity_rejections_total";
 
 /// The certificates monitored for expiry.
 pub const CERTIFICATES: [&str; 2] = ["api", "peers"];
@@ -112,9 +118,17 @@ fn measure(data_dir: &Path, certificates: &[Option<PathBuf>; 2]) -> HostStatus {
         disk_free_bytes: bytes(disk.as_ref().map(|disk| disk.f_bavail)),
         disk_total_bytes: bytes(disk.as_ref().map(|disk| disk.f_blocks)),
         disk_forecast: None,
+        memory_bytes: memory_bytes(),
         open_files_max: process::getrlimit(process::Resource::Nofile).current.unwrap_or(u64::MAX),
         certificates: certificates.collect(),
     }
+}
+
+fn memory_bytes() -> Option<u64> {
+    let available = platform::memory_limit().ok()?.unwrap_or(MEMORY_ASSUMED_BYTES);
+    let resources = [process::Resource::Data, process::Resource::As];
+    let limits = resources.into_iter().filter_map(|resource| process::getrlimit(resource).current);
+    limits.chain([available]).min()
 }
 
 /// Returns the expiry of the first certificate in a file, which is the node's own.

@@ -6,6 +6,7 @@ use authrai_node::config::{ArchiveUrl, OfferedPlans};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::capacity::{format_setting, parse_setting};
 use crate::{organization::billing::plan_name, schema};
 
 request_body! {
@@ -22,6 +23,12 @@ request_body! {
         changeable plans: OfferedPlans as schema::OfferedPlans = rules::setting,
         /// The plan for new organizations that do not specify one.
         changeable default_plan: String as schema::PlanName = plan_name,
+        /// The memory available for records, such as `2GiB`, or `auto` to derive it from the
+        /// smallest voter.
+        changeable memory_capacity: Option<u64> as schema::CapacitySetting = parse_setting,
+        /// The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+        /// it from the smallest voter.
+        changeable daily_disk_capacity: Option<u64> as schema::CapacitySetting = parse_setting,
         /// Must be true if the change shortens the retention or turns the archive off.
         optional confirm: bool,
     }
@@ -39,6 +46,12 @@ pub struct ClusterSettings {
     pub plans: schema::OfferedPlans,
     /// The plan for new organizations that do not specify one.
     pub default_plan: schema::PlanName,
+    /// The memory available for records, such as `2GiB`, or `auto` to derive it from the
+    /// smallest voter.
+    pub memory_capacity: schema::CapacitySetting,
+    /// The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+    /// it from the smallest voter.
+    pub daily_disk_capacity: schema::CapacitySetting,
 }
 
 impl From<&State> for ClusterSettings {
@@ -48,6 +61,8 @@ impl From<&State> for ClusterSettings {
             archive_url: state.audit.archive_url.clone(),
             plans: schema::OfferedPlans(OfferedPlans::from(&state.plans).to_string()),
             default_plan: schema::PlanName(state.plans.default_name().to_owned()),
+            memory_capacity: format_setting(state.capacity.overrides.memory_bytes),
+            daily_disk_capacity: format_setting(state.capacity.overrides.disk_bytes_per_day),
         }
     }
 }

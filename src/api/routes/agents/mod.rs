@@ -139,7 +139,7 @@ async fn update(
     Json(body): Json<PatchAgent>,
 ) -> WriteResult<UpdatedAgent> {
     caller.check_unread_responses()?;
-    let before = caller.view().state.clone();
+    let before = Box::new(caller.view().state.clone());
     let old = before.agents.get(&id).cloned();
     let update = body.into_update(id);
     let completed = if update.name.is_some() {
@@ -159,7 +159,7 @@ async fn update(
 /// busy to compute them.
 async fn rules_left(
     caller: &Caller<perm::AgentsWrite>,
-    before: authrai_core::State,
+    before: Box<authrai_core::State>,
     old: Arc<agent::Agent>,
 ) -> Vec<PolicyWarning> {
     let view = caller.view();
@@ -175,7 +175,7 @@ async fn rules_left(
             })
             .collect()
     };
-    caller.app.pages.run(caller.org(), find).await.unwrap_or_default()
+    caller.scan(find).await.unwrap_or_default()
 }
 
 /// Rotate an agent's secret key

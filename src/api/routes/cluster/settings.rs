@@ -1,6 +1,6 @@
 //! Operator routes for cluster-wide settings.
 
-use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans};
+use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans, capacity::SetCapacity};
 use authrai_http::{
     app::App,
     auth::Operator,
@@ -21,7 +21,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 /// Get the cluster's settings
 ///
-/// Returns the audit log's retention and archive settings, and the plans.
+/// Returns the audit log's retention and archive settings, the plans and the capacity.
 #[utoipa::path(
     get, path = "/v1/cluster/settings", tag = "Cluster", operation_id = "getClusterSettings",
     responses((status = 200, description = "The settings.", body = ClusterSettings)),
@@ -33,7 +33,7 @@ async fn get(operator: Operator) -> Json<ClusterSettings> {
 
 /// Update the cluster's settings
 ///
-/// Changes the retention, archive or plans on all nodes. Configuration files only seed these
+/// Changes the retention, archive, plans or capacity on all nodes. Configuration files only seed
 /// settings when the cluster is created.
 ///
 /// Fails with 409 `confirmation_required` if an unconfirmed request would shorten the retention or turn
@@ -47,7 +47,15 @@ async fn update(
     operator: Operator,
     Json(body): Json<PatchClusterSettings>,
 ) -> WriteResult<ClusterSettings> {
-    let PatchClusterSettings { audit_retention, archive_url, plans, default_plan, confirm } = body;
+    let PatchClusterSettings {
+        audit_retention,
+        archive_url,
+        plans,
+        default_plan,
+        memory_capacity,
+        daily_disk_capacity,
+        confirm,
+    } = body;
     let audit = SetAuditSettings {
         archive_url: archive_url.map(|url| url?.0),
         retention: audit_retention,
@@ -61,6 +69,11 @@ async fn update(
     // The core can still reject the plans, so the irreversible part comes last.
     if let Some(plans) = plans {
         operator.propose(plans).await?;
+    }
+    let capacity =
+        SetCapacity { memory_bytes: memory_capacity, disk_bytes_per_day: daily_disk_capacity };
+    if capacity != SetCapacity::default() {
+        operator.propose(capacity).await?;
     }
     let changed = operator.propose(audit).await?;
     Ok(Reply::ok(changed.map(|()| ClusterSettings::from(&operator.view().state))))

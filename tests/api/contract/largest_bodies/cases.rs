@@ -94,10 +94,12 @@ pub fn case(route: &str) -> Option<Case> {
         "PATCH /v1/trusted-issuers/{id}" => {
             Case { of: Some(Kind::TrustedIssuer), without: &["jwks"], ..PLAIN }
         }
-        // The generated scopes lack `openid`.
-        "POST /v1/identity-providers" => Case { without: &["jwks", "scopes"], ..PLAIN },
+        // The generated scopes lack `openid`, and the generated claims are not allow-listed.
+        "POST /v1/identity-providers" => {
+            Case { without: &["jwks", "scopes", "subject_claim", "groups_claim"], ..PLAIN }
+        }
         "PATCH /v1/identity-providers/{id}" => {
-            Case { of: Some(Kind::Provider), without: &["jwks", "scopes"], ..PLAIN }
+            Case { of: Some(Kind::Provider), without: &["jwks", "scopes", "groups_claim"], ..PLAIN }
         }
         "POST /v1/trusted-issuers/{id}/check" => Case { of: Some(Kind::TrustedIssuer), ..PLAIN },
         "POST /v1/agents/{id}/identities" => {
@@ -131,9 +133,16 @@ pub fn case(route: &str) -> Option<Case> {
         "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
         "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,
         // The rest of the test needs the plans, and there is no archive.
-        "PATCH /v1/cluster/settings" => {
-            Case { without: &["plans", "default_plan", "archive_url"], ..OPERATOR }
-        }
+        "PATCH /v1/cluster/settings" => Case {
+            without: &[
+                "plans",
+                "default_plan",
+                "archive_url",
+                "memory_capacity",
+                "daily_disk_capacity",
+            ],
+            ..OPERATOR
+        },
         // The node does not exist, and nothing was restored.
         "POST /v1/cluster/leader" => Case { accepted: false, ..OPERATOR },
         "POST /v1/cluster/suspensions/lift" => {

@@ -71,6 +71,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         Ok(cluster) => {
             checks.extend(members(&cluster));
             checks.extend(machine(&cluster["node"]));
+            checks.push(capacity(&cluster["capacity"]));
             checks.extend(archive(&cluster["audit"]));
         }
         Err(failure) => checks.push(without_status(has_operator_key, failure)),
@@ -143,6 +144,32 @@ async fn readiness(client: &Client) -> Check {
             None => Check::new("node", "ready", None),
         },
     }
+}
+
+/// Checks the cluster's capacity, at the same threshold as the `AuthraiCapacityLow` alert.
+fn capacity(capacity: &Value) -> Check {
+    let names = ["memory_used_bytes", "memory_bytes", "disk_bytes_today", "disk_bytes_per_day"];
+    let [Some(memory), Some(memory_max), Some(disk), Some(disk_max)] =
+        names.map(|name| capacity[name].as_u64())
+    else {
+        return Check::skipped("capacity", "no voter has reported its hardware yet");
+    };
+
+    let remedy = if capacity["disks_full"] == true {
+        Some("The disks are almost full, so tokens are rejected. See docs/runbooks/full-disk.md.")
+    } else if memory > memory_max / 5 * 3 || disk > disk_max / 5 * 3 {
+        Some("Tokens may soon be rejected. See docs/runbooks/full-cluster.md.")
+    } else {
+        None
+    };
+    let found = format!(
+        "records use {} of {} MiB, and today's events {} of {} MiB",
+        memory >> 20,
+        memory_max >> 20,
+        disk >> 20,
+        disk_max >> 20
+    );
+    Check::new("capacity", found, remedy.map(str::to_owned))
 }
 
 /// Checks the responding node's host.

@@ -185,7 +185,7 @@ fn with_event_bytes(bytes: u64) -> World {
     let mut world = on_tiny();
     world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
     world.events(ALICE, large_policy(1));
-    world.state.usage.events.insert(org(1), EventDay { day: T0 / DAY_MS, bytes });
+    world.state.usage.events.insert(org(1), EventDay { day: T0 / DAY_MS, bytes, disk_bytes: 0 });
     world
 }
 

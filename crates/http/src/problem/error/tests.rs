@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use authrai_core::{
     BudgetSpent, EventsSpent,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
+    capacity::{CapacityExceeded, CapacityKind, ShareOwner},
     id::{DomainId, PolicyId},
 };
 
@@ -31,6 +32,9 @@ fn every_rejection_has_a_status() {
             429,
             "limit_reached",
         ),
+        (out_of_memory(ShareOwner::Agent), 429, "limit_reached"),
+        (out_of_memory(ShareOwner::Cluster), 503, "cluster_full"),
+        (Rejection::DisksFull(()), 503, "cluster_full"),
         (Rejection::ApprovalBacklog("for this agent".into()), 429, "limit_reached"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Canceled), 409, "approval_stale"),
         (Rejection::TooMany(reached), 429, "limit_reached"),
@@ -83,6 +87,11 @@ fn every_rejection_has_a_status() {
         assert!(problem.detail.ends_with(['.', '"']), "{}", problem.detail);
     }
     assert_eq!(tested, BTreeSet::from(Rejection::VARIANTS));
+}
+
+fn out_of_memory(owner: ShareOwner) -> Rejection {
+    let kind = CapacityKind::Memory;
+    Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes: 2, limit_bytes: 1 })
 }
 
 fn limit_reached(upgrade_to: Option<&str>) -> Rejection {

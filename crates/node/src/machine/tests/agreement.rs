@@ -299,7 +299,10 @@ fn is_idempotent(action: &Action) -> bool {
         // The state cannot tell whether a person has been issued anything since the last
         // revocation. A change set may undo its own changes, and is never retried.
         Action::RevokePersonTokens(_) | Action::ApplyChanges(_) => false,
-        Action::Contain(all) => all.0.iter().all(|(it, _)| is_idempotent(&Action::from(*it))),
+        // A quarantine is renewed each time.
+        Action::Contain(all) => {
+            !all.0.iter().any(|(step, _)| matches!(step, change_set::Suspension::Quarantine(_)))
+        }
         _ => true,
     }
 }
@@ -374,9 +377,11 @@ const OTHER_EVENTS: [&str; 8] = [
 
 /// Rejections that need a full state or the delivery of a pruned event. The core's tests cover
 /// them.
-const OTHER_REFUSALS: [&str; 6] = [
+const OTHER_REFUSALS: [&str; 8] = [
     "ApprovalBacklog",
     "BudgetSpent",
+    "CapacityExceeded",
+    "DisksFull",
     "EventPruned",
     "EventsSpent",
     "PoliciesTooExpensive",

@@ -1,9 +1,13 @@
-//! Random commands for log keys, the archive and retention.
+//! Random commands for log keys, the archive, retention and capacity.
 
 use authrai_core::{
     audit::*,
     id::Tenant,
-    testing::{audit_samples::*, world::*},
+    testing::{
+        audit_samples::*,
+        samples::{hardware_report, memory_capacity},
+        world::*,
+    },
     *,
 };
 use proptest::{option, prelude::*, sample::select};
@@ -17,6 +21,11 @@ pub(super) fn audit() -> impl Strategy<Value = Action> {
         2 => (1u32..9, 1u8..3).prop_map(|(version, n)| activation(version, n).into()),
         1 => (1u8..4, 1u8..4).prop_map(|(n, new)| resealing(n, new).into()),
         1 => (1u8..4).prop_map(|n| new_log_key(n).into()),
+        1 => select(vec![
+            Action::from(hardware_report(512)),
+            memory_capacity(64).into(),
+            memory_capacity(0).into(),
+        ]),
         3 => any::<bool>().prop_map(|has_archive| audit_settings(has_archive).into()),
         1 => (1u128..4, option::of(retention))
             .prop_map(|(id, retention)| SetRetention { org: org(id), retention, confirmed: true }.into()),

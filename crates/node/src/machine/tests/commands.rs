@@ -366,6 +366,7 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         | Action::SetPlans(_)
         | Action::SetAuditSettings(_)
         | Action::SetRetention(_)
+        | Action::SetCapacity(_)
         | Action::LiftSuspension(_) => vec![OPERATOR],
         Action::RecordClusterOperation(_) | Action::RegisterLogKey(_) => vec![OPERATOR, NODE],
         Action::Restore(_) | Action::ReplaceOperatorKey(_) => vec![SETUP],
@@ -383,6 +384,7 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
             vec![Actor::Agent(agent(1))]
         }
         Action::TouchApiKeys(_)
+        | Action::ReportHardware(_)
         | Action::RegisterSigningKey(_)
         | Action::RetireSigningKey(_)
         | Action::ResealSecrets(_)

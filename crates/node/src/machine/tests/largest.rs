@@ -309,6 +309,8 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::DeleteDomain(_)
         | Action::ChangePlan(_)
         | Action::SetRetention(_)
+        | Action::SetCapacity(_)
+        | Action::ReportHardware(_)
         | Action::BeginUpload(_)
         | Action::FinishUpload(_)
         | Action::PruneAudit(_)

@@ -1,0 +1,38 @@
+//! Why a write does not fit.
+
+use serde::{Deserialize, Serialize};
+
+use crate::codec::stored_tags;
+
+stored_tags! {
+    /// Something that writes consume.
+    pub enum CapacityKind {
+        /// The cluster's memory for records.
+        1 => Memory = "memory",
+        /// The disk space that the cluster's audit events may take per day.
+        2 => DiskPerDay = "disk_per_day",
+        /// The plan's storage quota.
+        3 => StateQuota = "state_bytes",
+        /// The plan's daily event quota.
+        4 => EventQuota = "event_bytes_per_day",
+    }
+}
+
+stored_tags! {
+    /// Whose limit was reached.
+    pub enum ShareOwner {
+        1 => Agent = "agent",
+        2 => Person = "person",
+        3 => Organization = "organization",
+        4 => Cluster = "cluster",
+    }
+}
+
+/// The cluster is full, or someone's share is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CapacityExceeded {
+    pub kind: CapacityKind,
+    pub owner: ShareOwner,
+    pub used_bytes: u64,
+    pub limit_bytes: u64,
+}

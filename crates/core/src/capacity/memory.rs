@@ -1,0 +1,97 @@
+//! Estimates the memory that records take, including revoked and expired ones that are still held.
+//!
+//! Decisions must be the same on every replica, so nothing is measured. The capacity leaves a
+//! margin for error, which `scripts/bench --only capacity` tests with real processes.
+
+use super::Writer;
+use crate::{
+    State,
+    collections::Counts,
+    id::{OrgId, Tenant},
+    limits,
+};
+
+/// Whose records to count.
+#[derive(Clone, Copy)]
+pub(super) enum Within {
+    Cluster,
+    Organization(OrgId),
+}
+
+impl Within {
+    fn orgs(self, counts: &Counts<OrgId>) -> u64 {
+        match self {
+            Self::Cluster => counts.total(),
+            Self::Organization(org) => counts.get(&org),
+        }
+    }
+
+    fn tenants(self, counts: &Counts<Tenant>) -> u64 {
+        match self {
+            Self::Cluster => counts.total(),
+            Self::Organization(org) => org.tenants().iter().map(|tenant| counts.get(tenant)).sum(),
+        }
+    }
+}
+
+impl State {
+    /// Returns the estimated memory of all records, in bytes.
+    pub fn memory_used(&self) -> u64 {
+        self.organizations.len() as u64 * limits::ORGANIZATION_MEMORY_BYTES
+            + self.object_memory(Within::Cluster)
+            + self.request_memory(Within::Cluster)
+    }
+
+    /// Returns the memory of agents, policies, people and other long-lived objects.
+    pub(super) fn object_memory(&self, within: Within) -> u64 {
+        let tables = [
+            self.api_keys.bytes_per_org(),
+            self.agents.bytes_per_org(),
+            self.policies.bytes_per_org(),
+            self.domains.bytes_per_org(),
+            self.resources.bytes_per_org(),
+            self.trusted_issuers.bytes_per_org(),
+            self.identities.bytes_per_org(),
+            self.identity_providers.bytes_per_org(),
+            self.people.bytes_per_org(),
+            self.sessions.bytes_per_org(),
+            self.grants.bytes_per_org(),
+            self.scim_users.bytes_per_org(),
+        ];
+        let stored: u64 = tables.into_iter().map(|bytes| within.orgs(bytes)).sum();
+
+        // A webhook is already charged for a full outbox.
+        stored * limits::MEMORY_PER_STORED_BYTE
+            + within.orgs(self.webhooks.bytes_per_org())
+            + within.tenants(&self.withdrawals.bytes)
+    }
+
+    /// Returns the memory of the records that requests leave behind.
+    pub(super) fn request_memory(&self, within: Within) -> u64 {
+        let small_records = within.tenants(&self.nonces.of_tenant)
+            + within.tenants(&self.denials.of_tenant)
+            + within.tenants(&self.attempts.of_tenant)
+            + within.tenants(&self.policies.windows.of_tenant)
+            + within.orgs(&self.retired_secrets.of_org);
+
+        small_records * limits::SMALL_RECORD_MEMORY_BYTES
+            + within.orgs(&self.tokens.memory.of_org)
+            + within.orgs(&self.denials.series_memory)
+            + within.orgs(&self.replies.memory)
+            + within.orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
+    }
+
+    /// Returns the memory that `writer`'s requests hold. Approvals have a smaller share of their own.
+    pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
+        let nonces = match writer {
+            Writer::Agent(agent) => self.nonces.of_agent.get(&agent),
+            Writer::Person(_) | Writer::OnBehalf(_) => 0,
+        };
+        let small_records =
+            nonces + self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer);
+
+        small_records * limits::SMALL_RECORD_MEMORY_BYTES
+            + self.tokens.memory.of_writer.get(writer)
+            + self.replies.writer_memory.get(writer)
+    }
+}

@@ -1,0 +1,69 @@
+//! The cluster's capacity, and the hardware from which it is derived.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Seconds, limits};
+
+/// A voter's memory and disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hardware {
+    /// The memory that the process may use.
+    pub memory_bytes: u64,
+    /// The size of the data directory's disk.
+    pub disk_bytes: u64,
+    /// Whether that disk is almost full.
+    pub is_disk_low: bool,
+}
+
+impl Hardware {
+    /// Returns the memory available for records.
+    fn record_bytes(&self) -> u64 {
+        // A node that installs a snapshot holds two states. The last fifth is for the allocator.
+        let usable = self.memory_bytes.saturating_sub(limits::NODE_BASE_MEMORY_BYTES) / 5 * 2;
+        // The disk holds up to three snapshots.
+        usable.max(self.memory_bytes / 16).min(self.disk_bytes / 4)
+    }
+}
+
+/// Limits that an operator has set. `None` derives the limit from the voters' hardware.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CapacityOverrides {
+    pub memory_bytes: Option<u64>,
+    pub disk_bytes_per_day: Option<u64>,
+}
+
+/// What the cluster can hold. Lowering it deletes nothing, so a misconfigured voter does no lasting
+/// harm.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Capacity {
+    /// Each voter's latest report, by node id.
+    pub voters: BTreeMap<u64, Hardware>,
+    pub overrides: CapacityOverrides,
+}
+
+impl Capacity {
+    /// Returns the memory available for records, or `None` before the first report.
+    pub fn memory_bytes(&self) -> Option<u64> {
+        self.overrides
+            .memory_bytes
+            .or_else(|| self.voters.values().map(Hardware::record_bytes).min())
+    }
+
+    /// Returns the disk space that audit events may take per day, or `None` before the first report.
+    pub fn disk_bytes_per_day(&self, retention_s: Option<Seconds>) -> Option<u64> {
+        // With a short retention, the events that are kept may fill half of the disk.
+        let half_days = retention_s.map_or(u64::MAX, |seconds| seconds.div_ceil(43_200));
+        let days = half_days.clamp(2, limits::DISK_FILL_MIN_DAYS);
+        let smallest = self.voters.values().map(|voter| voter.disk_bytes).min();
+        self.overrides.disk_bytes_per_day.or(smallest.map(|bytes| bytes / days))
+    }
+
+    /// Whether so many disks are almost full that filling them would lose the quorum. A minority of
+    /// full disks must not stop a cluster that can do without them.
+    pub fn are_disks_full(&self) -> bool {
+        let low = self.voters.values().filter(|voter| voter.is_disk_low).count();
+        low > 0 && 2 * low >= self.voters.len()
+    }
+}

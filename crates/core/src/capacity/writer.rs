@@ -1,0 +1,57 @@
+//! The agent or person that a write is charged to.
+
+use crate::{
+    codec::stored_enum,
+    collections::Counts,
+    id::{AgentId, PersonId},
+};
+
+stored_enum! {
+    /// The agent or person that a write is charged to. A token is charged to its agent, even if an
+    /// API key requested it.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Writer {
+        1 => Agent(AgentId),
+        2 => Person(PersonId),
+        /// An agent acting for a person. The pair has a smaller share than either, so neither can
+        /// exhaust the other's.
+        3 => OnBehalf((AgentId, PersonId)),
+    }
+}
+
+impl Writer {
+    pub(crate) fn new(agent: AgentId, person: Option<PersonId>) -> Self {
+        person.map_or(Self::Agent(agent), |person| Self::OnBehalf((agent, person)))
+    }
+
+    /// Returns this writer and, for a pair, its agent and its person.
+    pub(crate) fn with_members(self) -> impl Iterator<Item = Self> {
+        let members = match self {
+            Self::Agent(_) | Self::Person(_) => None,
+            Self::OnBehalf((agent, person)) => Some([Self::Agent(agent), Self::Person(person)]),
+        };
+        members.into_iter().flatten().chain([self])
+    }
+}
+
+/// A counter per writer. What a pair uses also counts for its agent and its person.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct WriterCounts(Counts<Writer>);
+
+impl WriterCounts {
+    pub(crate) fn get(&self, writer: Writer) -> u64 {
+        self.0.get(&writer)
+    }
+
+    pub(crate) fn add(&mut self, writer: Writer, amount: u64) {
+        for member in writer.with_members() {
+            self.0.add(member, amount);
+        }
+    }
+
+    pub(crate) fn subtract(&mut self, writer: Writer, amount: u64) {
+        for member in writer.with_members() {
+            self.0.subtract(member, amount);
+        }
+    }
+}

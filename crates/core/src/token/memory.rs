@@ -1,0 +1,54 @@
+//! The memory that tokens hold.
+//!
+//! A token is charged from its issuance until its record is removed. Revoking it frees nothing.
+
+use super::{TokenAccess, TokenCharge, TokenContext};
+use crate::{
+    capacity::{Writer, WriterCounts},
+    codec,
+    collections::Counts,
+    id::OrgId,
+    limits,
+};
+
+/// The bytes that tokens hold.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct TokenMemory {
+    pub(crate) of_org: Counts<OrgId>,
+    pub(crate) of_writer: WriterCounts,
+}
+
+impl TokenMemory {
+    pub(super) fn add(&mut self, org: OrgId, writer: Writer, bytes: u64) {
+        self.of_org.add(org, bytes);
+        self.of_writer.add(writer, bytes);
+    }
+
+    pub(super) fn subtract(&mut self, org: OrgId, writer: Writer, bytes: u64) {
+        self.of_org.subtract(org, bytes);
+        self.of_writer.subtract(writer, bytes);
+    }
+}
+
+impl TokenCharge {
+    /// Estimates a token's memory. Its access counts in full even if it is shared, because replicas
+    /// differ in what they share.
+    pub(super) fn new(
+        access: &TokenAccess,
+        intent: Option<&str>,
+        context: Option<&TokenContext>,
+    ) -> Self {
+        let fixed = limits::TOKEN_MEMORY_BYTES
+            + access.scope.len() as u64 * limits::SCOPE_MEMORY_BYTES
+            + context.map_or(0, |_| limits::TOKEN_CONTEXT_MEMORY_BYTES);
+        // The allocator rounds sizes up by as much as a quarter.
+        let variable = codec::encoded_len(&(access, intent, context)) as u64 * 5 / 4;
+
+        Self {
+            bytes: u32::try_from(fixed + variable).unwrap_or(u32::MAX),
+            person: context
+                .and_then(|context| context.on_behalf_of)
+                .map(|authority| authority.person),
+        }
+    }
+}

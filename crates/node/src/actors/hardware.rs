@@ -1,0 +1,83 @@
+//! Reports this voter's memory and disk, from which the core derives the cluster's capacity.
+//!
+//! Only changes are reported, so an idle cluster writes nothing.
+
+use authrai_core::capacity::{Hardware, ReportHardware};
+
+use super::{CommandError, NodeContext};
+use crate::{host::HostStatus, limits::DISK_RESERVE_BYTES};
+
+/// Proposes a report if the cluster's record of this node, or of who votes, is out of date.
+pub(super) async fn report(node: &NodeContext) -> Result<(), CommandError> {
+    if let Some(report) = due_report(node) {
+        node.propose(report).await?;
+    }
+    Ok(())
+}
+
+fn due_report(node: &NodeContext) -> Option<ReportHardware> {
+    if !node.handle.is_voter(node.id) {
+        return None;
+    }
+    let view = node.views.load();
+    let voters = &view.state.capacity.voters;
+    let known = voters.get(&node.id).copied();
+
+    let hardware = current(&node.host.status(), known, view.state.memory_used())?;
+    let departed = voters.keys().copied().find(|id| !node.handle.is_voter(*id));
+    (known != Some(hardware) || departed.is_some()).then_some(ReportHardware { hardware, departed })
+}
+
+/// Returns the hardware to report, or `None` if the measurement failed. Ignores small differences
+/// from the `known` report, because sizes fluctuate on ZFS and with memory ballooning.
+fn current(host: &HostStatus, known: Option<Hardware>, state_bytes: u64) -> Option<Hardware> {
+    let memory_bytes = host.memory_bytes?;
+    let disk_bytes = Some(host.disk_total_bytes).filter(|bytes| *bytes > 0)?;
+
+    // At most a twentieth, so that the alert at a tenth comes first.
+    let mut reserve = (DISK_RESERVE_BYTES + state_bytes).min(disk_bytes / 20);
+    if known.is_some_and(|known| known.is_disk_low) {
+        reserve += reserve / 4;
+    }
+    let is_disk_low = host.disk_free_bytes < reserve;
+
+    // A volume shrinks as others fill its pool. One full disk must not shrink the whole cluster.
+    let disk_bytes = known.filter(|_| is_disk_low).map_or(disk_bytes, |known| known.disk_bytes);
+
+    Some(Hardware {
+        memory_bytes: steady(memory_bytes, known.map(|known| known.memory_bytes)),
+        disk_bytes: steady(disk_bytes, known.map(|known| known.disk_bytes)),
+        is_disk_low,
+    })
+}
+
+fn steady(measured: u64, known: Option<u64>) -> u64 {
+    known.filter(|known| known.abs_diff(measured) < known / 32).unwrap_or(measured)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_significant_changes_are_reported() {
+        let mut known = None;
+        for (disk_total_bytes, disk_free_bytes, expected) in [
+            (2_000, 100, (2_000, false)),
+            (2_010, 100, (2_000, false)),
+            (100, 0, (2_000, true)),
+            (1_990, 110, (2_000, true)),
+            (4_000, 2_000, (4_000, false)),
+        ] {
+            let host = HostStatus {
+                disk_total_bytes,
+                disk_free_bytes,
+                memory_bytes: Some(1),
+                ..HostStatus::default()
+            };
+            known = current(&host, known, 0);
+            assert_eq!(known.map(|known| (known.disk_bytes, known.is_disk_low)), Some(expected));
+        }
+        assert_eq!(current(&HostStatus::default(), known, 0), None);
+    }
+}
