@@ -111,7 +111,7 @@ const remove = (key: ApiKey, onDone?: () => void) =>
 const adopt = (key: ApiKey) =>
   confirm({
     title: titled("Adopt", key.name),
-    body: "The key transfers to the organization permanently, and keeps working after the person it depends on leaves.",
+    body: "The key transfers to the organization permanently, and keeps working after the person it depends on leaves. An inherited expiry is extended to that of your own access.",
     label: "Adopt key",
     isNonDestructive: true,
     action: (api) => api.POST("/v1/api-keys/{id}/adopt", at(key)),
@@ -162,7 +162,7 @@ export function KeyMenu({
   // A key created by another key may also depend on a person, but only the server knows.
   const mayHavePerson = key.created_by !== null && (key.created_by.startsWith("usr_") || !inRow);
   const can = useCan();
-  const mayAdopt = can("everything") && !key.adopted && mayHavePerson;
+  const mayAdopt = can("everything") && (!key.adopted || key.expires_at !== null) && mayHavePerson;
   return (
     <ActionMenu
       of={key.name}

@@ -71,7 +71,7 @@ function Preview({ id, onSince }: { id: string; onSince: (since?: string) => voi
         type="datetime-local"
         label="Leaked since"
         data-autofocus
-        description="Optional, in your time zone. Spares what has not changed since then, because secrets are shown only once. If in doubt, leave it empty."
+        description="Optional, in your time zone. Spares what the key did before then, except secrets that it could still replay. If in doubt, leave it empty."
         onChange={({ target }) => choose(target.value)}
       />
       <Loaded query={useContainment(id, since)} what="the preview" height={200}>

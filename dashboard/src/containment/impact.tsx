@@ -47,6 +47,8 @@ const MEASURES: Record<keyof Counts, [verb: string, one: string, many?: string]>
   webhooks: ["Disabled", "webhook"],
   identities: ["Removed", "workload identity", "workload identities"],
   people: ["Signed out", "person", "people"],
+  roles: ["Removed", "assigned role"],
+  approvals: ["Canceled", "approval"],
 };
 
 export function Contained({ counts, isDone = false }: { counts: Counts; isDone?: boolean }) {

@@ -17,6 +17,7 @@ const KINDS = [
   ["identity_providers", "identity provider"],
   ["webhooks", "webhook"],
   ["sessions", "sign-in link"],
+  ["people", "account"],
 ] as const;
 
 /** Links to an object. Only a person can follow a link into the other environment. */

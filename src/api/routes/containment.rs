@@ -3,9 +3,7 @@
 use authrai_core::{
     Millis, Party, State,
     api_key::DeleteApiKey,
-    change_set::Contain,
     id::{ApiKeyId, Tenant},
-    limits,
 };
 use authrai_http::{
     app::App,
@@ -62,15 +60,17 @@ async fn preview(
 /// Contain a leaked key
 ///
 /// Deletes the key, and suspends everything through which a thief could keep access, in both
-/// environments. It revokes the tokens requested with the key or with a secret that it has seen. It
-/// pauses such agents, disables such keys, trusted issuers, identity providers and webhooks, and removes
-/// such workload identities and SCIM secrets. Once you have the response, no node accepts any of them.
+/// environments. It follows every credential that derives from the key, even through deleted objects. It
+/// revokes the tokens that those requested or approved, and cancels their unused approvals. It pauses such
+/// agents, disables such keys, trusted issuers, identity providers and webhooks, removes such workload
+/// identities, SCIM secrets and roles, and suspends reactivated people again. Once you have the response,
+/// no node accepts any of them.
 /// If more than 10,000 tokens are affected, their agents lose all of their tokens and grants.
 ///
 /// It does not undo other changes, such as to policies: find those with `GET /v1/audit?actor=`. You can
 /// repeat the request, even after the key is deleted.
 ///
-/// Fails with 403 `forbidden` if the key may know your own credential.
+/// Fails with 403 `forbidden` if your own access came from the key.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/contain", tag = "API Keys", operation_id = "containApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
@@ -110,7 +110,15 @@ async fn name_of<P>(caller: &Caller<P>, id: ApiKeyId) -> ApiResult<String> {
     if let Some(name) = find(&caller.view().state) {
         return Ok(name);
     }
-    let name = name_of_deleted_key(&caller.app, Tenant::live(caller.org()), id).await?;
+    let name =
+        name_of_deleted_key(&caller.app.audit.urgent(), Tenant::live(caller.org()), id).await?;
+    if let Some(name) = name {
+        return Ok(name);
+    }
+
+    // The event may have been pruned, and a key that was revoked with its creator has none.
+    let scope = Scope { party: Party::ApiKey(id), since: 0 };
+    let name = scope.inspect(caller, move |now| now.has_traces().then(|| id.to_string())).await?;
     name.ok_or_else(|| not_found(ApiKeyId::KIND))
 }
 
@@ -142,42 +150,47 @@ impl Scope {
         let (Self { party, since }, view, org) = (self, caller.view(), caller.org());
         let at = now_ms(&caller.app, &view.state);
         let work = move || report(Footprint { state: &view.state, org, party, since, at });
-        caller.app.cpu_pool.run_unmetered(Client::Urgent(org).into(), work).await
+        caller.app.cpu_pool.run_urgent(caller.queue_key(), work).await
     }
 
     /// Rejects a caller who could be the thief, and who would lose access halfway.
     pub(super) fn check_independent<P>(self, caller: &Caller<P>) -> ApiResult<()> {
-        let (Self { party, since }, view, holders) = (self, caller.view(), caller.secret_holders());
+        let Self { party, since } = self;
+        let view = caller.view();
         let footprint =
             Footprint { state: &view.state, org: caller.org(), party, since, at: view.state.clock };
-        let cause = if holders.includes(party) {
-            "your own key or session came from it"
-        } else if footprint.controls_provider_of(&holders) {
-            "it configured the identity provider that you sign in with"
-        } else {
-            return Ok(());
+
+        let is_cut_off = match caller.reader().party {
+            Some(Party::ApiKey(id)) => {
+                view.state.api_keys.get(&id).is_some_and(|key| footprint.cuts_off_key(key))
+            }
+            Some(Party::Person(_)) | None => {
+                caller.session().is_some_and(|session| footprint.cuts_off_session(session))
+            }
         };
+        if !is_cut_off {
+            return Ok(());
+        }
+
         Err(Code::FORBIDDEN.problem(format!(
-            "You would lose access yourself, because {cause}. No changes were made. Use an unrelated \
-             administrator, or have an operator create a key: `authrai org create-key ORG --name responder \
-             --environment live --permissions '*'`."
+            "You would lose access yourself, because your key, sign-in link, role or identity provider came \
+             from {party}. No changes were made. Use an unrelated administrator, or have an operator create a \
+             key: `authrai org create-key ORG --name responder --environment live --permissions '*'`."
         )))
     }
 
     /// Suspends the footprint. The party itself must already be cut off.
     ///
     /// A credential can be used between being found and being suspended, so this repeats until it
-    /// finds none.
+    /// finds none. The first entry quarantines every key and person that could make more.
     pub(super) async fn contain<P>(self, caller: &Caller<P>) -> ApiResult<Completed<Contained>> {
         let (agents, mut contained) = (caller.app.requests.agents(), Contained::default());
         loop {
             let found = self.inspect(caller, Suspensions::of).await?;
             contained = contained.and(&found);
-            let mut parts = found.all.chunks(limits::SUSPENSIONS_MAX);
-            // Propose even an empty list: an earlier request may not have reached every node yet.
-            let last = Contain(parts.next_back().unwrap_or_default().to_vec());
+            let (parts, last) = found.commands();
             for part in parts {
-                agents.change(caller.context(), Contain(part.to_vec())).await?;
+                agents.change(caller.context(), part).await?;
             }
             let completed = agents.change(caller.context(), last).await?;
             if !found.has_credentials {

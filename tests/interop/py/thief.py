@@ -332,6 +332,25 @@ def signs_in_through_its_own_provider(thief, owner):
 
 
 @trick
+def deletes_the_provider_that_it_used(thief, owner):
+    provider = Provider(thief)
+    person = Session(owner, provider)
+    key = new_key(person)
+    person.post(f"{key.path}/adopt", None, 200)
+    probes = [caller(key), by_secret(owner, person.agent())]
+    thief.delete(f"/v1/identity-providers/{provider.settings['id']}")
+    return probes
+
+
+@trick
+def promotes_an_accomplice(thief, owner):
+    member = owner.post("/v1/people", {"name": "Mallory", "roles": ["member"]}, 201)
+    person = Session(owner, member["sign_in_url"])
+    thief.patch(f"/v1/people/{member['id']}", roles=["member", "admin"])
+    return [caller(person), caller(new_key(person)), by_secret(owner, person.agent())]
+
+
+@trick
 def creates_a_scim_secret(thief, owner):
     scim = thief.post(f"{new_provider(owner, Platform())}/scim-secret", None, 201)
     path = urlparse(scim["scim_url"]).path + "/Users"

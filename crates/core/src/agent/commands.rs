@@ -55,7 +55,7 @@ impl Decide for CreateAgent {
         let tenant = caller.tenant()?;
         let known = state.agents.get(&self.id);
         let created_at = known.map_or(at, |known| known.created_at);
-        let set_by = caller.holders_of_new_secret().bounded()?;
+        let set_by = caller.holders_of_new_secret(state, created_at).bounded()?;
         let agent = Agent {
             name: self.name.clone(),
             owner: self.owner.clone(),
@@ -70,7 +70,7 @@ impl Decide for CreateAgent {
             keys_set_by: if self.client.keys.is_empty() {
                 SecretHolders::default()
             } else {
-                set_by.clone()
+                caller.holders_of_change(state, created_at)
             },
             secret_set_by: set_by,
             ..Agent::new(self.id, tenant, self.public_key, created_at)
@@ -274,7 +274,7 @@ impl Decide for UpdateAgent {
             let kept = agent.client.keys.iter().find(is_kept).map(|_| &old.keys_set_by);
             agent.keys_set_by = kept
                 .into_iter()
-                .fold(caller.holders_of_new_secret(), SecretHolders::and)
+                .fold(caller.holders_of_change(state, at), SecretHolders::and)
                 .bounded()?;
         }
         if !changed.is_empty() {
@@ -285,6 +285,9 @@ impl Decide for UpdateAgent {
         }
         let is_paused = agent.status == AgentStatus::Paused;
         if let Some(paused) = self.paused.filter(|paused| *paused != is_paused) {
+            if !paused {
+                agent.secret_set_by = caller.holders_of_revived(state, at, agent.secret_set_by)?;
+            }
             agent.updated_at = at;
             agent.status = if paused { AgentStatus::Paused } else { AgentStatus::Active };
             let event = if paused { AgentEvent::Paused } else { AgentEvent::Activated };
@@ -389,7 +392,7 @@ impl Decide for RotateAgentKey {
         let agent = Agent {
             public_key: self.public_key,
             secret_hash: Some(self.secret_hash),
-            secret_set_by: caller.holders_of_new_secret().bounded()?,
+            secret_set_by: caller.holders_of_new_secret(state, at).bounded()?,
             key_epoch: next_epoch(old.key_epoch)?,
             updated_at: at,
             ..Agent::clone(old)

@@ -8,7 +8,7 @@ use crate::{
     Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind,
     SecretHolders, State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
-    audited::set,
+    audited::{marked, set},
     authority::caller::Caller,
     capacity::shares::{self, Bound},
     id::{ApiKeyId, Environment, OrgId, Tenant},
@@ -51,7 +51,8 @@ impl Decide for CreateApiKey {
         text::name("name", &self.name)?;
         text::last_four(&self.last_four)?;
         let creator = caller.api_key();
-        let inherited = creator.and_then(|creator| state.api_keys.expiry(creator));
+        let holders = caller.holders_of_new_secret(state, at).bounded()?;
+        let inherited = holders.expires_at;
         let expires_at = self.expires_at.or(inherited);
         if let Some(key) = state.api_keys.get(&self.id) {
             return Decision::repeated(key, self.created(key, expires_at), KIND);
@@ -64,7 +65,10 @@ impl Decide for CreateApiKey {
             ));
         }
         if let Some(creator) = creator {
-            self.check_creator(state, creator)?;
+            check_depth(state, creator)?;
+        }
+        if let Some(limit) = inherited {
+            self.check_expiry(at, limit)?;
         }
         check_new_secret(state, self.org, &self.secret_hash)?;
         if let Some(end) = self.expires_at
@@ -90,8 +94,8 @@ impl Decide for CreateApiKey {
             last_used_at: None,
             created_by: caller.party(),
             is_adopted: false,
-            creators: caller.holders_of_new_secret().bounded()?,
-            secret_set_by: caller.holders_of_new_secret(),
+            creators: holders.clone(),
+            secret_set_by: holders,
             sponsors: caller.session().map(Session::key_sponsors).unwrap_or_default(),
         };
         Ok(Decision::storing(Tenant::live(self.org), key, ApiKeyEvent::Created))
@@ -107,24 +111,41 @@ impl CreateApiKey {
             && key.secret_hash == self.secret_hash
     }
 
-    /// Ensures that the new key does not outlive its creator.
-    fn check_creator(&self, state: &State, creator: &ApiKey) -> Result<(), Rejection> {
-        if !state.api_keys.can_create(creator.id) {
-            let most = limits::API_KEY_GENERATIONS_MAX;
+    /// Ensures that the new key does not outlive the key that its creator's access came from.
+    fn check_expiry(&self, at: Millis, limit: Millis) -> Result<(), Rejection> {
+        let time = rfc3339::seconds(limit / 1000);
+        if limit <= at {
             return Err(Rejection::forbidden(format!(
-                "this key is at the end of a chain of {most} keys, each created by the previous \
-                 one, which is the limit; use a key higher up the chain"
+                "your access came from an API key that expired at {time}, and a new key cannot \
+                 outlive it. An administrator whose access does not expire must undo and redo what \
+                 that key did: assign your role, reactivate you, or enable your identity provider"
             )));
         }
-        if let Some(own) = state.api_keys.expiry(creator)
-            && self.expires_at.is_some_and(|requested| requested > own)
-        {
-            let own = rfc3339::seconds(own / 1000);
-            let reason = format!("must be no later than the expiry of the creating key, {own}");
+        if self.expires_at.is_some_and(|requested| requested > limit) {
+            let reason = format!(
+                "must be no later than the expiry of the key that your access comes from, {time}"
+            );
             return Err(text::invalid("expires_at", reason));
         }
         Ok(())
     }
+}
+
+fn check_depth(state: &State, creator: &ApiKey) -> Result<(), Rejection> {
+    if state.api_keys.can_create(creator.id) {
+        return Ok(());
+    }
+
+    let most = limits::API_KEY_GENERATIONS_MAX;
+    Err(Rejection::forbidden(format!(
+        "this key is at the end of a chain of {most} keys, each created by the previous one, which \
+         is the limit; use a key higher up the chain"
+    )))
+}
+
+/// Compares two expiry times, where `None` means never.
+fn outlives(expiry: Option<Millis>, other: Option<Millis>) -> bool {
+    expiry.unwrap_or(Millis::MAX) > other.unwrap_or(Millis::MAX)
 }
 
 /// Rejects granting permissions the caller does not hold.
@@ -135,9 +156,10 @@ fn check_grant(caller: Caller<'_>, granted: Permissions) -> Result<(), Rejection
     Err(Rejection::forbidden("an API key cannot grant permissions that it does not hold"))
 }
 
-/// Rejects updating or deleting a key that has permissions the caller lacks.
+/// Rejects updating or deleting a key that has permissions the caller lacks, unless the caller is
+/// an administrator.
 fn check_control(caller: Caller<'_>, key: &ApiKey) -> Result<(), Rejection> {
-    if caller.holds(key.permissions) {
+    if caller.holds(key.permissions) || caller.is_administrator() {
         return Ok(());
     }
     Err(Rejection::forbidden("an API key cannot modify a key that has permissions it lacks"))
@@ -178,7 +200,7 @@ impl UpdateApiKey {
 impl Decide for UpdateApiKey {
     type Reply = Arc<ApiKey>;
 
-    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.id)?;
         check_control(caller, old)?;
         let mut new = ApiKey::clone(old);
@@ -193,6 +215,7 @@ impl Decide for UpdateApiKey {
         }
         if new.enabled && !old.enabled {
             check_grant(caller, new.permissions)?;
+            new.secret_set_by = caller.holders_of_revived(state, at, new.secret_set_by)?;
         }
         let event = |it| ApiKeyEvent::Updated(it, Arc::clone(old), changed);
         Ok(Decision::storing(Tenant::live(new.tenant.org), new, event))
@@ -222,6 +245,13 @@ impl Decide for RotateApiKey {
         text::last_four(&self.last_four)?;
         text::grace(self.grace_s)?;
         check_takeover(state, caller, old)?;
+        if outlives(state.api_keys.expiry(old), caller.secret_holders(state).expires_at) {
+            return Err(Rejection::forbidden(
+                "your access comes from an API key that expires before this one, so you cannot \
+                 receive its secret. Disable the key, or have an administrator whose access does not \
+                 expire rotate it",
+            ));
+        }
         check_new_secret(state, old.tenant.org, &self.secret_hash)?;
         let previous = (self.grace_s > 0).then(|| PreviousSecret {
             hash: old.secret_hash,
@@ -232,7 +262,7 @@ impl Decide for RotateApiKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
             secret_set_by: spared
-                .fold(caller.holders_of_new_secret(), SecretHolders::and)
+                .fold(caller.holders_of_new_secret(state, at), SecretHolders::and)
                 .bounded()?,
             previous,
             ..ApiKey::clone(old)
@@ -281,21 +311,32 @@ impl Decide for DeleteApiKey {
 }
 
 /// Transfers a key from the person it depends on to the organization, so that it keeps working
-/// after they leave.
+/// after they leave. An expiry that the key inherited is extended to the adopter's own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptApiKey(pub ApiKeyId);
 
 impl Decide for AdoptApiKey {
     type Reply = Arc<ApiKey>;
 
-    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.0)?;
-        if old.is_adopted {
+        let adopter = caller.holders_of_change(state, at);
+        let owner = state.api_keys.owner(old.id);
+        let works = state.key_works(old, at);
+
+        // An adopter whose access came from the same key has the same expiry, and extends nothing.
+        let extends = old.expires_at == old.creators.expires_at
+            && outlives(adopter.expires_at, old.expires_at);
+        if old.is_adopted && !extends {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        if state.api_keys.owner(old.id).is_none() {
+        if old.expires_at.is_some_and(|end| end <= at) {
+            return Err(Rejection::forbidden("this key has expired; create a new key"));
+        }
+        if owner.is_none() && !(extends && works) {
             return Err(Rejection::forbidden(
-                "this key does not depend on a person, so there is nothing to adopt",
+                "this key does not depend on a person, and is not an active key with an inherited \
+                 expiry that you could extend, so there is nothing to adopt",
             ));
         }
         // Otherwise a stolen key could create keys that survive its deletion.
@@ -313,10 +354,27 @@ impl Decide for AdoptApiKey {
                 "this key was revoked when a person it depends on was offboarded or erased; create a new key",
             ));
         }
-        let key = ApiKey { is_adopted: true, ..ApiKey::clone(old) };
-        Ok(Decision::storing(Tenant::live(key.tenant.org), key, |it| {
-            ApiKeyEvent::Updated(it, Arc::clone(old), vec!["adopted"])
-        }))
+
+        // The key no longer needs its person's access, so record the adopter's part in that access.
+        let mut holders = old.secret_set_by.clone();
+        if let Some(owner) = owner {
+            let given = state.provenance_of_access(owner).with_only_sources_of(&adopter);
+            holders = holders.and_provenance_of(&given);
+        }
+        if extends || !works {
+            holders = holders.and_provenance_of(&adopter);
+        }
+
+        let mut key =
+            ApiKey { is_adopted: true, secret_set_by: holders.bounded()?, ..ApiKey::clone(old) };
+        if extends {
+            key.expires_at = adopter.expires_at;
+            key.creators.expires_at = adopter.expires_at;
+        }
+
+        let changed = marked(&[("adopted", !old.is_adopted), ("expires_at", extends)]);
+        let event = |key| ApiKeyEvent::Updated(key, Arc::clone(old), changed);
+        Ok(Decision::storing(Tenant::live(key.tenant.org), key, event))
     }
 }
 

@@ -56,7 +56,7 @@ pub struct ApiKey {
     pub created_by: Option<Party>,
     /// Whether the key was transferred to the organization and no longer depends on its creator.
     pub is_adopted: bool,
-    /// The creator's secret holders.
+    /// The creator's secret holders. If their expiry equals the key's, the key inherited it.
     pub creators: SecretHolders,
     /// The parties who have seen the current secret, or an earlier one that was given a grace
     /// period.
@@ -66,11 +66,6 @@ pub struct ApiKey {
 }
 
 impl ApiKey {
-    /// Returns the parties who may know one of the key's secrets.
-    pub fn secret_holders(&self) -> SecretHolders {
-        self.creators.clone().and(&self.secret_set_by)
-    }
-
     /// Returns the key or person this key depends on.
     pub(super) fn depends_on(&self) -> Option<Party> {
         self.created_by.filter(|_| !self.is_adopted)
@@ -147,7 +142,7 @@ impl ApiKeys {
     }
 
     /// Returns the ancestors of `id`, creator first. Stops one step past the maximum depth.
-    fn ancestors(&self, id: ApiKeyId) -> impl Iterator<Item = ApiKeyId> {
+    pub fn ancestors(&self, id: ApiKeyId) -> impl Iterator<Item = ApiKeyId> {
         let creator = |id: &ApiKeyId| match self.get(id)?.depends_on()? {
             Party::ApiKey(id) => Some(id),
             Party::Person(_) => None,

@@ -99,7 +99,7 @@ pub(super) fn with_review_by(
     reviews.push(Review {
         by,
         counts_for,
-        secret_holders: caller.secret_holders(),
+        secret_holders: caller.secret_holders(state).exposed_until(at).bounded()?,
         epoch: session.map_or(0, |session| session.epoch),
         sponsors: session.map(|session| session.sponsors.clone()).unwrap_or_default(),
         at,
@@ -137,7 +137,7 @@ fn check_approver(
         }
     };
 
-    let holders = caller.secret_holders();
+    let holders = caller.secret_holders(state);
     if let Some(party) = holders.shared_with(&approval.requesters, rule.allow_local) {
         return Err(format!(
             "you cannot approve your own request: {party} is linked to both you and this request \

@@ -12,7 +12,7 @@ use crate::{
     Millis, Permission, Permissions, Rejection, State,
     agent::{Agent, AgentStatus},
     api_key::ApiKey,
-    authority::secret_holders::{Party, SecretHolders},
+    authority::secret_holders::Party,
     codec::stored_enum,
     id::{
         AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, SessionId,
@@ -84,13 +84,21 @@ impl Actor {
     }
 }
 
+/// How often a caller can read its response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Response {
+    ShownOnce,
+    /// The request has an `Idempotency-Key`.
+    Replayable,
+}
+
 /// An actor that is authorized to run the command.
 #[derive(Debug, Clone, Copy)]
 pub enum Caller<'a> {
-    ApiKey(&'a ApiKey),
+    ApiKey(&'a ApiKey, Response),
     /// A signed-in person, with the request's environment and the permissions their roles grant
     /// there.
-    Person(&'a Session, Environment, Permissions),
+    Person(&'a Session, Environment, Permissions, Response),
     /// A person whose command carries proof of their identity.
     SigningIn(PersonId),
     Provider(&'a IdentityProvider),
@@ -104,8 +112,8 @@ impl<'a> Caller<'a> {
     /// Returns the tenant the caller acts for.
     pub(crate) fn tenant(self) -> Result<Tenant, Rejection> {
         match self {
-            Self::ApiKey(key) => Ok(key.tenant),
-            Self::Person(session, environment, _) => Ok(Tenant { org: session.org, environment }),
+            Self::ApiKey(key, _) => Ok(key.tenant),
+            Self::Person(session, environment, ..) => Ok(Tenant { org: session.org, environment }),
             Self::Provider(provider) => Ok(Tenant::live(provider.org)),
             Self::Agent(agent) => Ok(agent.tenant),
             Self::SigningIn(_) | Self::Operator | Self::Node(_) | Self::Setup => {
@@ -129,7 +137,7 @@ impl<'a> Caller<'a> {
 
     /// Returns the caller's API key, if it has one.
     pub(crate) fn api_key(self) -> Option<&'a ApiKey> {
-        if let Self::ApiKey(key) = self { Some(key) } else { None }
+        if let Self::ApiKey(key, _) = self { Some(key) } else { None }
     }
 
     /// Returns the caller's session, if it is a person.
@@ -153,30 +161,26 @@ impl<'a> Caller<'a> {
         self.api_key().map(|key| Party::ApiKey(key.id)).or_else(person)
     }
 
-    /// Returns the caller and its secret holders.
-    pub(crate) fn secret_holders(self) -> SecretHolders {
-        match self.api_key() {
-            Some(key) => key.secret_holders().with(Party::ApiKey(key.id)),
-            None => self.holders_of_new_secret(),
+    /// Notes that the response is stored for retries.
+    pub(crate) fn allow_replay(&mut self) {
+        if let Self::ApiKey(.., response) | Self::Person(.., response) = self {
+            *response = Response::Replayable;
         }
     }
 
-    /// Returns the holders of a secret set by the caller: the caller's own secret holders, with a
-    /// root key listed apart.
-    pub(crate) fn holders_of_new_secret(self) -> SecretHolders {
-        match (self.api_key(), self.session()) {
-            (Some(key), _) if key.created_by.is_none() => key.secret_holders().with_root(key.id),
-            (Some(key), _) => key.secret_holders().with(Party::ApiKey(key.id)),
-            (_, Some(session)) => session.link_issuers.clone().with(Party::Person(session.person)),
-            (None, None) => SecretHolders::default(),
-        }
+    /// Returns whether the caller can read the response again, including its secret.
+    pub(crate) fn can_replay(self) -> bool {
+        matches!(
+            self,
+            Self::ApiKey(.., Response::Replayable) | Self::Person(.., Response::Replayable)
+        )
     }
 
     /// Returns whether the caller has these permissions.
     pub(crate) fn holds(self, permissions: Permissions) -> bool {
         match self {
-            Self::ApiKey(key) => key.permissions.covers(permissions),
-            Self::Person(.., own) => own.covers(permissions),
+            Self::ApiKey(key, _) => key.permissions.covers(permissions),
+            Self::Person(_, _, own, _) => own.covers(permissions),
             Self::Agent(_) | Self::SigningIn(_) | Self::Provider(_) => false,
             Self::Operator | Self::Node(_) | Self::Setup => true,
         }
@@ -195,9 +199,9 @@ impl<'a> Caller<'a> {
         if self.has(permission) { Ok(()) } else { Err(lacks()) }
     }
 
-    /// Returns whether the caller has every permission in the live environment.
+    /// Returns whether the caller has [`Permissions::administrative`] in the live environment.
     pub(crate) fn is_administrator(self) -> bool {
-        self.holds(Permissions::all()) && !self.is_of_test()
+        self.holds(Permissions::administrative()) && !self.is_of_test()
     }
 
     fn is_of_test(self) -> bool {
@@ -237,7 +241,7 @@ pub(crate) enum Allowed {
     KeyWithBoth(Permission, Permission),
     /// A live API key with this permission.
     LiveKey(Permission),
-    /// A live API key with every permission.
+    /// A live API key with [`Permissions::administrative`].
     KeyWithAll,
     /// Any signed-in person. The command does its own authorization.
     Person,
@@ -263,7 +267,7 @@ impl Allowed {
             Self::Key(needed) => Some(of(needed, needed)),
             Self::KeyWithBoth(needed, second) => Some(of(needed, second)),
             Self::LiveKey(needed) => Some((of(needed, needed).0, true)),
-            Self::KeyWithAll => Some((Permissions::all(), true)),
+            Self::KeyWithAll => Some((Permissions::administrative(), true)),
             Self::Person
             | Self::SigningIn
             | Self::Provider
@@ -339,7 +343,7 @@ fn api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Reject
     if state.api_keys.is_suspended(id) {
         return Err(Rejection::CallerSuspended(()));
     }
-    Ok(Caller::ApiKey(key))
+    Ok(Caller::ApiKey(key, Response::ShownOnce))
 }
 
 fn person(
@@ -353,7 +357,8 @@ fn person(
         state.sessions.find(id, session).and_then(|it| Some((it, state.person_of(it, at)?)));
     let (session, person) = found.ok_or(Rejection::CallerUnknown(()))?;
     check_organization(state, person.org)?;
-    Ok(Caller::Person(session, environment, state.permissions_of(person, environment)))
+    let permissions = state.permissions_of(person, environment);
+    Ok(Caller::Person(session, environment, permissions, Response::ShownOnce))
 }
 
 /// Admits a provider even if it or its organization is suspended, so that it can still deprovision

@@ -1,15 +1,24 @@
 //! Secret holders: everyone who may know the secret of a caller or credential.
 //!
-//! Two callers are independent if they share no secret holder, and only an independent caller may
-//! approve a request. Each credential records its holders when its secret is set, so deleting a key
-//! does not erase that history. A root key that sets a secret matters only if it leaks; if it
-//! counted toward independence, no two callers in an organization would be independent.
+//! Each credential copies its maker's holders when it is made, so they are transitive, and deleting
+//! a key, person or provider erases no history. They answer three questions:
+//!
+//! - **Who may review a request?** Only a caller who shares none of its [`SecretHolders::parties`].
+//!   These leave out root keys and whoever set up a provider or assigned a role, or no two callers in
+//!   an organization would be independent.
+//! - **What does a [`Leak`] reach?** Whatever has the leaked party in its provenance, which leaves out
+//!   nobody.
+//! - **When must a new API key expire?** With the first expiring key behind its maker.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    Millis,
     codec::stored_enum,
     id::{ApiKeyId, PersonId},
 };
@@ -51,34 +60,81 @@ impl Sponsor {
     }
 }
 
-/// The parties who may know a secret.
+/// A key or person that can no longer be trusted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Leak {
+    pub party: Party,
+    /// What the party did before this time is still trusted.
+    pub since: Millis,
+}
+
+impl Leak {
+    /// Returns whether whoever controls the party could have a credential with these holders.
+    pub fn reaches(self, holders: &SecretHolders) -> bool {
+        holders.provenance.get(&self.party).is_some_and(|until| *until >= self.since)
+    }
+}
+
+/// The parties who may know a secret, and those through whom it was obtained.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SecretHolders {
     direct: BTreeSet<Party>,
     /// Parties included only because they issued a sign-in link.
     link_issuers: BTreeSet<Party>,
-    /// The root keys that set a secret. Only [`Self::includes`] sees them.
-    roots: BTreeSet<ApiKeyId>,
+    /// Every party that the credential derives from, with the last time at which stealing that
+    /// party's credential would have led to this one.
+    provenance: BTreeMap<Party, Millis>,
+    /// The earliest expiry of the API keys that the credential derives from.
+    pub(crate) expires_at: Option<Millis>,
 }
 
 impl SecretHolders {
     /// Returns this set with `party`.
     pub fn with(mut self, party: Party) -> Self {
         self.direct.insert(party);
-        self
+        self.with_source(party)
     }
 
-    /// Returns this set with the root key `id`.
-    pub(crate) fn with_root(mut self, id: ApiKeyId) -> Self {
-        self.roots.insert(id);
+    /// Adds `party` to the provenance only.
+    pub(crate) fn with_source(mut self, party: Party) -> Self {
+        self.provenance.insert(party, Millis::MAX);
         self
     }
 
     /// Returns the union of both sets.
-    pub(crate) fn and(mut self, other: &Self) -> Self {
+    pub(crate) fn and(self, other: &Self) -> Self {
+        self.and_parties_of(other).and_provenance_of(other)
+    }
+
+    /// Adds only the part of `other` that decides independence.
+    pub(crate) fn and_parties_of(mut self, other: &Self) -> Self {
         self.direct.extend(&other.direct);
         self.link_issuers.extend(&other.link_issuers);
-        self.roots.extend(&other.roots);
+        self
+    }
+
+    /// Adds only the provenance and the expiry of `other`.
+    pub(crate) fn and_provenance_of(mut self, other: &Self) -> Self {
+        for (party, until) in &other.provenance {
+            let latest = self.provenance.entry(*party).or_default();
+            *latest = (*latest).max(*until);
+        }
+
+        self.expires_at = self.expires_at.into_iter().chain(other.expires_at).min();
+        self
+    }
+
+    /// Keeps only the provenance that `other` has too.
+    pub(crate) fn with_only_sources_of(mut self, other: &Self) -> Self {
+        self.provenance.retain(|party, _| other.provenance.contains_key(party));
+        self
+    }
+
+    /// Records that a theft after `end` does not lead to the credential.
+    pub(crate) fn exposed_until(mut self, end: Millis) -> Self {
+        for until in self.provenance.values_mut() {
+            *until = (*until).min(end);
+        }
         self
     }
 
@@ -102,16 +158,9 @@ impl SecretHolders {
         })
     }
 
-    /// Returns whether `party` may know the secret.
-    pub fn includes(&self, party: Party) -> bool {
-        self.direct.contains(&party)
-            || self.link_issuers.contains(&party)
-            || matches!(party, Party::ApiKey(id) if self.roots.contains(&id))
-    }
-
-    /// Returns the number of entries.
+    /// Returns the size of the largest of the overlapping sets.
     pub(crate) fn count(&self) -> usize {
-        self.direct.len() + self.link_issuers.len() + self.roots.len()
+        self.provenance.len().max(self.direct.len()).max(self.link_issuers.len())
     }
 
     /// Returns a party present in both sets, if any.
@@ -123,6 +172,8 @@ impl SecretHolders {
 
     /// Returns the size charged against quotas, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        self.count() as u64 * size_of::<Party>() as u64
+        let parties = (self.direct.len() + self.link_issuers.len()) * size_of::<Party>();
+        let provenance = self.provenance.len() * (size_of::<Party>() + size_of::<Millis>());
+        (parties + provenance) as u64
     }
 }

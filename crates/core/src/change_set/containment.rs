@@ -1,32 +1,39 @@
 //! The command that suspends what a leaked key or a departing person could still use.
-//! [`super::Draft`] decides it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    Leak, Role,
     codec::stored_enum,
     id::{
-        AgentId, ApiKeyId, Environment, IdentityId, PersonId, ProviderId, TokenId, TrustedIssuerId,
-        WebhookId,
+        AgentId, ApiKeyId, ApprovalId, Environment, GrantId, IdentityId, PersonId, ProviderId,
+        SessionId, TokenId, TrustedIssuerId, WebhookId,
     },
 };
 
 stored_enum! {
-    /// One way to cut off access.
+    /// One step of a containment.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Suspension {
+        /// Rejects writes by the keys and people that the leak reaches, for the next minute.
+        1 => Quarantine(Leak),
         // Credentials sort before the tokens that they could replace.
-        1 => DisableApiKey(ApiKeyId),
-        2 => SignOut(PersonId),
-        3 => RemoveScimSecret(ProviderId),
-        4 => DisableIssuer(TrustedIssuerId),
-        5 => RemoveIdentity((AgentId, IdentityId)),
-        6 => PauseAgent(AgentId),
-        7 => DisableWebhook(WebhookId),
-        8 => RevokeAgentTokens(AgentId),
-        9 => RevokeToken(TokenId),
-        // Last, because it may sign the caller out.
-        10 => DisableProvider(ProviderId),
+        2 => DisableApiKey(ApiKeyId),
+        3 => RemoveSignInLink(PersonId),
+        4 => EndSession((PersonId, SessionId)),
+        5 => EndGrant((PersonId, GrantId)),
+        6 => RemoveRole((PersonId, Role)),
+        7 => SuspendPerson(PersonId),
+        8 => RemoveScimSecret(ProviderId),
+        9 => DisableProvider(ProviderId),
+        10 => DisableIssuer(TrustedIssuerId),
+        11 => RemoveIdentity((AgentId, IdentityId)),
+        12 => PauseAgent(AgentId),
+        13 => DisableWebhook(WebhookId),
+        14 => CancelApproval(ApprovalId),
+        15 => RevokeAgentTokens(AgentId),
+        16 => RevokeToken(TokenId),
+        17 => LiftQuarantine(Leak),
     }
 }
 

@@ -1,33 +1,37 @@
 //! Decides commands one after another, each on the state that the previous one left.
 
-use super::{ApplyChanges, Change, Contain, Precondition, Suspension};
+use super::{ApplyChanges, Change, Precondition};
 use crate::{
     Action, Decide, Decided, Decision, Event, Millis, Permission, Permissions, Rejection, State,
-    agent::{AgentStatus, RevokeAgentTokens, UpdateAgent},
-    api_key::{ApiKey, UpdateApiKey},
+    agent::AgentStatus,
+    api_key::ApiKey,
     approval,
-    authority::caller::{Caller, permit},
+    authority::caller::{Caller, Response, permit},
     capacity::sizes,
     id::{ApiKeyId, Tenant},
-    identity_provider::{ProviderChanges, SetScimSecret, UpdateIdentityProvider},
     limits,
-    person::RevokePersonTokens,
     text::invalid,
-    token::{RevokeToken, TokenRef},
-    trust::{RemoveIdentity, UpdateTrustedIssuer},
-    webhook::UpdateWebhook,
+    withdrawal::Conflict,
 };
 
 /// A private copy of the state, with the changes made so far.
 pub struct Draft {
     pub state: State,
+    /// What the changes of an apply undo.
+    pub conflicts: Vec<Conflict>,
     at: Millis,
+    is_apply: bool,
 }
 
 impl Draft {
     /// Starts from `state` at `at`, which must not be earlier than [`State::clock`].
     pub fn new(state: &State, at: Millis) -> Self {
-        Self { state: state.clone(), at }
+        Self { state: state.clone(), conflicts: Vec::new(), at, is_apply: false }
+    }
+
+    /// Like [`Draft::new`], for the changes of an apply.
+    pub fn for_apply(state: &State, at: Millis) -> Self {
+        Self { is_apply: true, ..Self::new(state, at) }
     }
 
     /// Makes a change as an administrator of `tenant` would. Returns the size of its audit data in
@@ -37,7 +41,8 @@ impl Draft {
     ///
     /// If the change is rejected, in which case the draft is unchanged.
     pub fn rehearse(&mut self, tenant: Tenant, action: &Action) -> Result<usize, Rejection> {
-        let events = self.run(action, Caller::ApiKey(&administrator(tenant)))?;
+        let events =
+            self.run(action, Caller::ApiKey(&administrator(tenant), Response::ShownOnce))?;
         Ok(audit_bytes(&events))
     }
 
@@ -46,8 +51,12 @@ impl Draft {
     pub fn missing(&self, tenant: Tenant, action: &Action, held: Permissions) -> Vec<Permission> {
         let is_forbidden = |permissions| {
             let key = ApiKey { permissions, ..administrator(tenant) };
-            let decided = permit(Caller::ApiKey(&key), action.rules().callers, "this caller")
-                .and_then(|caller| action.decide(&self.state, self.at, caller));
+            let decided = permit(
+                Caller::ApiKey(&key, Response::ShownOnce),
+                action.rules().callers,
+                "this caller",
+            )
+            .and_then(|caller| action.decide(&self.state, self.at, caller));
             matches!(decided, Err(Rejection::Forbidden(_)))
         };
         let without = |one| Permission::ALL.into_iter().filter(|it| *it != one).collect();
@@ -60,25 +69,38 @@ impl Draft {
         }
     }
 
-    fn run(&mut self, action: &Action, caller: Caller<'_>) -> Result<Vec<Event>, Rejection> {
+    pub(super) fn run(
+        &mut self,
+        action: &Action,
+        caller: Caller<'_>,
+    ) -> Result<Vec<Event>, Rejection> {
         let caller = permit(caller, action.rules().callers, "this caller")?;
         let Decision { mut events, reply, .. } = action.decide(&self.state, self.at, caller)?;
         reply?;
         sizes::check(&self.state, &events)?;
         events.extend(approval::canceled_by(&self.state, self.at, action.revoked_agent(), &[]));
-        for event in &events {
-            self.state.apply(event);
-            // A webhook's position depends on the length of its chain.
-            if event.fact.name().is_some() {
-                self.state.chain_mut(event.chain).head.push([0; 32]);
+        for event in &mut events {
+            if self.is_apply {
+                event.is_from_apply = true;
+                self.conflicts.extend(self.state.conflict_of(event));
             }
+
+            self.record(event);
         }
         Ok(events)
+    }
+
+    pub(super) fn record(&mut self, event: &Event) {
+        self.state.apply(event);
+        // A webhook's position depends on the length of its chain.
+        if event.fact.name().is_some() {
+            self.state.chain_mut(event.chain).head.push([0; 32]);
+        }
     }
 }
 
 /// Returns a key with all permissions that exists only for the duration of a decision.
-fn administrator(tenant: Tenant) -> ApiKey {
+pub(super) fn administrator(tenant: Tenant) -> ApiKey {
     ApiKey {
         id: ApiKeyId([0; 16]),
         tenant,
@@ -104,7 +126,7 @@ fn audit_bytes(events: &[Event]) -> usize {
     audited.map(|event| event.fact.data().get().len()).sum()
 }
 
-fn check_count(count: usize, most: usize) -> Result<(), Rejection> {
+pub(super) fn check_count(count: usize, most: usize) -> Result<(), Rejection> {
     if count <= most { Ok(()) } else { Err(invalid("changes", format!("must be at most {most}"))) }
 }
 
@@ -130,11 +152,14 @@ impl Decide for ApplyChanges {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
-        check_count(self.changes.len(), limits::CHANGES_MAX)?;
+        check_count(self.changes.len().max(self.overwrite.len()), limits::CHANGES_MAX)?;
         if self.precondition != Precondition::of(state, caller.tenant()?, &self.changes) {
             return Err(Rejection::ConfigurationChanged(()));
         }
-        let (mut draft, mut all, mut bytes) = (Draft::new(state, at), Vec::new(), 0);
+
+        let mut draft = Draft::for_apply(state, at);
+        let mut all = Vec::new();
+        let mut bytes = 0;
         for change in &self.changes {
             let events = draft.run(&change.to_action(), caller)?;
             // Someone else made the change first. Rejecting it also means that every change counts
@@ -148,24 +173,10 @@ impl Decide for ApplyChanges {
             }
             all.extend(events);
         }
-        Ok(Decision::of(all, ()))
-    }
-}
 
-impl Decide for Contain {
-    type Reply = ();
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
-        check_count(self.0.len(), limits::SUSPENSIONS_MAX)?;
-        let (org, mut draft, mut all) = (caller.tenant()?.org, Draft::new(state, at), Vec::new());
-        for &(suspension, environment) in &self.0 {
-            // The caller administers the organization, but acts only in the live environment.
-            let key = administrator(Tenant { org, environment });
-            match draft.run(&suspension.into(), Caller::ApiKey(&key)) {
-                Ok(events) => all.extend(events),
-                Err(Rejection::NotFound(_) | Rejection::AgentNotActive(_)) => {}
-                Err(rejection) => return Err(rejection),
-            }
+        // A plan reports its conflicts, so this access was withdrawn since then.
+        if draft.conflicts.iter().any(|conflict| !self.overwrite.contains(&conflict.object)) {
+            return Err(Rejection::ConfigurationChanged(()));
         }
         Ok(Decision::of(all, ()))
     }
@@ -191,33 +202,6 @@ impl Change {
             Self::DeleteTrustedIssuer(it) => it.into(),
             Self::AddIdentity(it) => it.into(),
             Self::RemoveIdentity(it) => it.into(),
-        }
-    }
-}
-
-impl From<Suspension> for Action {
-    fn from(suspension: Suspension) -> Self {
-        let enabled = Some(false);
-        match suspension {
-            Suspension::DisableApiKey(id) => UpdateApiKey { id, name: None, enabled }.into(),
-            Suspension::SignOut(id) => RevokePersonTokens(id).into(),
-            Suspension::RemoveScimSecret(id) => SetScimSecret { id, secret_hash: None }.into(),
-            Suspension::DisableIssuer(id) => {
-                UpdateTrustedIssuer { id, enabled, ..Default::default() }.into()
-            }
-            Suspension::RemoveIdentity((agent, id)) => RemoveIdentity { agent, id }.into(),
-            Suspension::PauseAgent(id) => {
-                UpdateAgent { paused: Some(true), ..UpdateAgent::nothing(id) }.into()
-            }
-            Suspension::DisableWebhook(id) => {
-                UpdateWebhook { id, enabled, ..Default::default() }.into()
-            }
-            Suspension::RevokeAgentTokens(id) => RevokeAgentTokens(id).into(),
-            Suspension::RevokeToken(id) => RevokeToken(TokenRef::Id(id)).into(),
-            Suspension::DisableProvider(id) => {
-                let changes = ProviderChanges { enabled, ..Default::default() };
-                UpdateIdentityProvider { id, changes }.into()
-            }
         }
     }
 }

@@ -4,6 +4,7 @@ mod commands;
 mod containment;
 mod draft;
 mod records;
+mod suspending;
 
 pub use commands::{ApplyChanges, Change};
 pub use containment::{Contain, Suspension};

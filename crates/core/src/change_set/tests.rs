@@ -21,7 +21,7 @@ use crate::{
 /// Returns the command that makes `changes` to Alice's tenant, planned against `world`.
 fn planned(world: &World, changes: Vec<Change>) -> Action {
     let precondition = Precondition::of(&world.state, ALICE_TENANT, &changes);
-    ApplyChanges { precondition, changes }.into()
+    ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
 }
 
 fn rename(n: u128, name: &str) -> UpdateAgent {
@@ -77,6 +77,10 @@ fn a_change_set_has_the_same_effect_as_its_commands_one_by_one() {
     let events: Vec<_> = commands.into_iter().flat_map(|it| apart.events(ALICE, it)).collect();
     let all = planned(&together, changes);
     assert_eq!(together.events(ALICE, all), events);
+
+    // Only changes by hand withdraw access.
+    assert_eq!(together.state.withdrawals, Default::default());
+    together.state.withdrawals = apart.state.withdrawals.clone();
     // Webhooks record where in the audit log they start and change.
     assert_eq!(together.state.webhooks, apart.state.webhooks);
     assert_eq!(together.state, apart.state);
@@ -257,8 +261,17 @@ fn exposed(world: &mut World, n: u8) -> Vec<Suspension> {
 fn leaked() -> (World, Vec<Suspension>, Vec<Suspension>) {
     let mut world = World::with_people();
     let (mut live, test) = (exposed(&mut world, 1), exposed(&mut world, 2));
+    world.events(ALICE, new_person(2, &[Role::Admin]).into());
+    world.accepts(&by_person(1, new_consent(1)));
+    ask(&mut world, ALICE, source());
+
     live.extend([
-        Suspension::SignOut(usr(1)),
+        Suspension::CancelApproval(apr(1)),
+        Suspension::RemoveSignInLink(usr(2)),
+        Suspension::EndSession((usr(1), ses(1))),
+        Suspension::EndGrant((usr(1), grt(1))),
+        Suspension::RemoveRole((usr(2), Role::Admin)),
+        Suspension::SuspendPerson(usr(1)),
         Suspension::RemoveScimSecret(idp(1)),
         Suspension::DisableProvider(idp(1)),
     ]);
@@ -269,7 +282,18 @@ fn is_in_effect(world: &World, suspension: Suspension) -> bool {
     let state = &world.state;
     match suspension {
         Suspension::DisableApiKey(id) => !state.api_keys[&id].enabled,
-        Suspension::SignOut(id) => !world.has_session(u128::from_be_bytes(id.0)),
+        Suspension::Quarantine(leak) => {
+            state.organizations[&org(1)].quarantines.contains_key(&leak)
+        }
+        Suspension::LiftQuarantine(leak) => !is_in_effect(world, Suspension::Quarantine(leak)),
+        Suspension::RemoveSignInLink(id) => state.people[&id].sign_in_link.is_none(),
+        Suspension::EndSession((_, id)) => !state.sessions.contains(&id),
+        Suspension::EndGrant((_, id)) => !state.grants.contains(&id),
+        Suspension::RemoveRole((id, role)) => !state.people[&id].roles.contains(&role),
+        Suspension::SuspendPerson(id) => {
+            state.people[&id].status == person::PersonStatus::Suspended
+        }
+        Suspension::CancelApproval(id) => state.approvals[&id].status == ApprovalStatus::Canceled,
         Suspension::RemoveScimSecret(id) => {
             state.identity_providers[&id].scim_secret_hash.is_none()
         }
@@ -286,7 +310,7 @@ fn is_in_effect(world: &World, suspension: Suspension) -> bool {
 #[test]
 fn a_live_administrator_contains_both_environments() {
     let (mut world, live, test) = leaked();
-    assert_eq!(live.len(), Suspension::VARIANTS.len());
+    assert_eq!(live.len() + 2, Suspension::VARIANTS.len(), "quarantines have their own test");
     let (live, test) = (live.into_iter(), test.into_iter());
     let all: Vec<_> =
         live.map(|it| (it, LIVE)).chain(test.map(|it| (it, Environment::Test))).collect();
@@ -343,7 +367,8 @@ fn a_root_key_is_recorded_for_containment_but_does_not_affect_independence() {
         [(1, 1, true), (8, 1, true), (8, 8, true), (1, 8, false), (8, 9, false)]
     {
         let holders = &world.state.agents[&agent(of)].secret_set_by;
-        assert_eq!(holders.includes(Party::ApiKey(key(by))), is_known, "agent {of}, key {by}");
+        let leak = Leak { party: Party::ApiKey(key(by)), since: 0 };
+        assert_eq!(leak.reaches(holders), is_known, "agent {of}, key {by}");
     }
     ask(&mut world, asks, source());
     assert!(world.rejection(&command(asks, Approve::new(apr(1)).into())).is_some());
@@ -351,14 +376,42 @@ fn a_root_key_is_recorded_for_containment_but_does_not_affect_independence() {
 }
 
 #[test]
-fn a_token_records_whether_the_key_of_its_agent_requested_it() {
-    for (client_auth, used_agent_key) in
-        [(ClientAuth::ApiKey, false), (ClientAuth::Secret, true), (ClientAuth::Key, true)]
-    {
-        let mut world = World::new();
-        let token = new_token(2, 1, S0, 300).with(|it| it.source.client_auth = client_auth);
-        world.events(ALICE, hashed(token).into());
-        let access = world.state.tokens.get(&tok(2)).and_then(|it| it.access.as_ref());
-        assert_eq!(access.map(|it| it.used_agent_key), Some(used_agent_key), "{client_auth:?}");
+fn a_quarantine_stops_derived_callers_until_it_is_lifted_or_expires() {
+    let mut world = World::new();
+    world.events(ALICE, new_key(8, 1, LIVE).into());
+    world.events(Actor::ApiKey(key(8)), new_key(9, 1, LIVE).into());
+    let leak = Leak { party: Party::ApiKey(key(8)), since: 0 };
+    let write = command(Actor::ApiKey(key(9)), new_agent(9).into());
+
+    world.events(BOB, contain(&[Suspension::Quarantine(leak)], LIVE));
+    assert_eq!(world.rejection(&write), None, "by another organization");
+
+    world.events(ALICE, contain(&[Suspension::Quarantine(leak)], LIVE));
+    assert!(matches!(world.rejection(&write), Some(Rejection::Forbidden(_))));
+    assert_eq!(world.clone().at(T0 + 60_000).rejection(&write), None);
+
+    world.events(ALICE, contain(&[Suspension::LiftQuarantine(leak)], LIVE));
+    assert_eq!(world.rejection(&write), None);
+}
+
+#[test]
+fn a_full_provenance_rejects_additions_but_not_revocations() {
+    let mut world = World::with_people();
+    let mut results = Vec::new();
+    for n in 10..=110 {
+        world.events(ALICE, new_key(n, 1, LIVE).into());
+        let widen = update_provider(1, |changes| changes.keys = Some(vec![named_key(n)]));
+        results.push(world.run_as(Actor::ApiKey(key(n.into())), widen).is_ok());
     }
+    assert_eq!(results.last(), Some(&false));
+
+    let holders = &world.state.identity_providers[&idp(1)].keys_set_by;
+    for (n, is_accepted) in (10..).zip(results) {
+        assert_eq!(Leak { party: Party::ApiKey(key(n)), since: 0 }.reaches(holders), is_accepted);
+    }
+
+    world.join(2, &["admin"]);
+    world.accepts(&by_person(2, new_agent(9)));
+    let narrow = update_provider(1, |changes| changes.role_mappings = Some(mappings(&[])));
+    world.accepts(&by_person(2, narrow));
 }

@@ -68,12 +68,14 @@ impl Decide for Consent {
         self.check(state, caller, resource)?;
         let (agent, created) = self.agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
+
+        let holders = state.provenance_of_person(session.person).and(&session.link_issuers);
         let grant = Arc::new(Grant {
             id: self.id,
             tenant,
             person: session.person,
             epoch: session.epoch,
-            link_issuers: session.link_issuers.clone(),
+            link_issuers: holders.exposed_until(at).bounded()?,
             sponsors: session.sponsors.clone(),
             agent: agent.id,
             agent_epoch: agent.token_epoch,

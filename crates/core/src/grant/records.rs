@@ -79,7 +79,8 @@ pub struct Grant {
     pub person: PersonId,
     /// The person's epoch at consent time.
     pub epoch: u64,
-    /// The parties who saw the sign-in link for the session in which the person consented.
+    /// The parties who saw the sign-in link for the session in which the person consented. Its
+    /// provenance also has whoever readmitted the person or assigned their roles.
     pub link_issuers: SecretHolders,
     /// That link's sponsors. Revoking any of them revokes the grant.
     pub sponsors: Vec<Sponsor>,

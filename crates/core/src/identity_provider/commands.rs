@@ -23,16 +23,6 @@ use crate::{
 
 const KIND: ResourceKind = ResourceKind::IdentityProvider(());
 
-/// Settings that would let an administrator admit a second account of their own.
-const ADMISSION_FIELDS: [&str; 6] = [
-    "client_id",
-    "groups_claim",
-    "groups_can_approve",
-    "required_claims",
-    "role_mappings",
-    "default_role",
-];
-
 /// Changes to a provider's settings. `None` leaves a field unchanged; `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderChanges {
@@ -189,8 +179,9 @@ impl Decide for CreateIdentityProvider {
             settings,
             scim_secret_hash: None,
             scim_secret_set_by: SecretHolders::default(),
-            keys_set_by: caller.holders_of_new_secret().bounded()?,
-            client_secret_set_by: caller.holders_of_new_secret(),
+            keys_set_by: caller.holders_of_change(state, at).bounded_for_sharing()?,
+            client_secret_set_by: caller.holders_of_change(state, at),
+            unblocked_by: SecretHolders::default(),
             revision: 0,
             since: GrantedSince::default().after(&self.settings, 0),
             created_at: at,
@@ -219,12 +210,16 @@ impl Decide for UpdateIdentityProvider {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         check(&new.settings)?;
-        let adds_key = new.settings.keys.iter().any(|key| !old.settings.keys.contains(key));
-        if adds_key || changed.iter().any(|field| ADMISSION_FIELDS.contains(field)) {
-            new.keys_set_by = caller.holders_of_new_secret().and(&old.keys_set_by).bounded()?;
+        if new.settings.admit_more_than(&old.settings) {
+            let author = caller.holders_of_change(state, at);
+            new.keys_set_by = new.keys_set_by.and(&author).bounded_for_sharing()?;
+            // Whoever enables the provider vouches for it, as an adopter does for a key.
+            if new.settings.enabled && !old.settings.enabled {
+                new.keys_set_by.expires_at = author.expires_at;
+            }
         }
         if changed.contains(&"client_secret") {
-            new.client_secret_set_by = caller.holders_of_new_secret().bounded()?;
+            new.client_secret_set_by = caller.holders_of_change(state, at).bounded()?;
         }
         new.revision = old.revision.saturating_add(1);
         new.since = old.since.after(&new.settings, new.revision);
@@ -250,16 +245,33 @@ impl Decide for SetScimSecret {
         if old.scim_secret_hash == self.secret_hash {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        let (scim_secret_hash, scim_secret_set_by) =
-            (self.secret_hash, caller.holders_of_new_secret());
+        let scim_secret_set_by = match self.secret_hash {
+            Some(_) => caller.holders_of_new_secret(state, at).bounded_for_sharing()?,
+            None => SecretHolders::default(),
+        };
         let new = IdentityProvider {
-            scim_secret_hash,
+            scim_secret_hash: self.secret_hash,
             scim_secret_set_by,
             updated_at: at,
             ..IdentityProvider::clone(old)
         };
         let event = |it| IdentityProviderEvent::Updated(it, Arc::clone(old), vec!["scim_secret"]);
         Ok(Decision::storing(Tenant::live(old.org), new, event))
+    }
+}
+
+impl IdentityProvider {
+    /// Returns the event that adds `author` to [`Self::unblocked_by`].
+    pub(crate) fn note_unblocking(
+        &self,
+        author: &SecretHolders,
+    ) -> Result<IdentityProviderEvent, Rejection> {
+        let mut unblocked_by =
+            self.unblocked_by.clone().and_provenance_of(author).bounded_for_sharing()?;
+        // Otherwise nobody who joins later could create a lasting key.
+        unblocked_by.expires_at = None;
+
+        Ok(IdentityProviderEvent::UnblockingNoted(Arc::new(Self { unblocked_by, ..self.clone() })))
     }
 }
 

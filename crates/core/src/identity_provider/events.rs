@@ -27,7 +27,10 @@ events! {
         /// The provider was deleted.
         Deleted(provider: Arc<IdentityProvider>) = "identity_provider.deleted", data(provider);
     }
-    bookkeeping {}
+    bookkeeping {
+        /// Someone lifted the block on one of the provider's accounts.
+        UnblockingNoted(Arc<IdentityProvider>);
+    }
 }
 
 fn data(provider: &IdentityProvider) -> Data {
@@ -69,13 +72,16 @@ impl IdentityProviderEvent {
             Self::Created(provider) | Self::Updated(provider, ..) => {
                 Size::changed("role_mappings", provider, state.identity_providers.get(&provider.id))
             }
+            Self::UnblockingNoted(provider) => Size::uncounted("role_mappings", provider),
             Self::Deleted(_) => None,
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(provider) | Self::Updated(provider, ..) => {
+            Self::Created(provider)
+            | Self::Updated(provider, ..)
+            | Self::UnblockingNoted(provider) => {
                 state.identity_providers.insert(Arc::clone(provider));
             }
             Self::Deleted(provider) => {

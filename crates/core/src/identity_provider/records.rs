@@ -76,6 +76,30 @@ impl ProviderSettings {
         !self.groups.is_empty() || !self.role_mappings.is_empty()
     }
 
+    /// Returns whether these settings could admit an account, or give it a role, that `old` would not.
+    pub(super) fn admit_more_than(&self, old: &Self) -> bool {
+        let adds_key = self.keys.iter().any(|key| !old.keys.contains(key));
+        let starts_fetching = self.keys.is_empty() && !old.keys.is_empty();
+        let adds_mapping = self.role_mappings.iter().any(|(group, roles)| {
+            old.role_mappings.get(group).is_none_or(|known| !roles.is_subset(known))
+        });
+        let relaxes_claim = old
+            .required_claims
+            .iter()
+            .any(|(name, value)| self.required_claims.get(name) != Some(value));
+
+        adds_key
+            || starts_fetching
+            || adds_mapping
+            || relaxes_claim
+            || self.client_id != old.client_id
+            || self.groups_claim != old.groups_claim
+            || self.default_role.is_some() && self.default_role != old.default_role
+            || self.groups_can_approve && !old.groups_can_approve
+            || self.accept_id_jag && !old.accept_id_jag
+            || self.enabled && !old.enabled
+    }
+
     /// Returns `role_mappings` as the API and the audit log show them.
     pub fn mappings_json(&self) -> Value {
         let mappings = self.role_mappings.iter().flat_map(|(group, roles)| {
@@ -104,10 +128,13 @@ pub struct IdentityProvider {
     pub scim_secret_hash: Option<Hash>,
     /// The parties who have seen the SCIM secret. SCIM can never reactivate them.
     pub scim_secret_set_by: SecretHolders,
-    /// The parties who chose the issuer, added keys or changed who the provider admits.
+    /// The parties who chose the issuer, added keys or made the provider admit more.
     pub keys_set_by: SecretHolders,
     /// The parties who have seen the client secret.
     pub client_secret_set_by: SecretHolders,
+    /// The parties who lifted a block on an account that has no person. Nothing identifies such an
+    /// account afterward, so everyone who joins later counts as readmitted by them.
+    pub unblocked_by: SecretHolders,
     /// Incremented on every settings change.
     pub revision: u64,
     /// The revision at which each setting last began granting access.

@@ -57,6 +57,7 @@ impl Decide for CreateOrganization {
             status: OrganizationStatus::Active,
             created_at: at,
             updated_at: at,
+            quarantines: Default::default(),
         };
         Ok(Decision::storing(Tenant::SYSTEM, org, OrganizationEvent::Created))
     }

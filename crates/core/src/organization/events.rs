@@ -34,6 +34,8 @@ events! {
         Removed(org: Arc<Organization>, heads: Arc<[Head; 2]>) = "organization.removed", removal(org, heads);
     }
     bookkeeping {
+        /// A containment started, made progress or finished.
+        QuarantinesChanged(Arc<Organization>);
         /// The purge is postponed until this time, waiting for expiring records or the archive.
         PurgePostponed(OrgId, Millis);
         /// Only the audit log remains, until this time or, if `None`, for the cluster's retention
@@ -89,6 +91,7 @@ impl OrganizationEvent {
             | Self::Activated(..)
             | Self::Deleted(..)
             | Self::Removed(..)
+            | Self::QuarantinesChanged(..)
             | Self::PurgePostponed(..)
             | Self::Purged(..) => None,
         }
@@ -99,6 +102,7 @@ impl OrganizationEvent {
             Self::Created(org)
             | Self::Updated(org, ..)
             | Self::Suspended(org)
+            | Self::QuarantinesChanged(org)
             | Self::Activated(org) => {
                 state.organizations.insert(Arc::clone(org));
             }

@@ -1,13 +1,16 @@
 //! Organization records.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Deletions;
 use crate::{
-    Millis, Rejection, ResourceKind,
+    Leak, Millis, Rejection, ResourceKind,
     codec::stored_tags,
     collections::{Counts, Record, Table, deref_to_table},
     id::{OrgId, Tenant},
@@ -59,6 +62,8 @@ pub struct Organization {
     pub created_at: Millis,
     /// When the organization was last updated.
     pub updated_at: Millis,
+    /// The leaks that are being contained. Callers that one reaches cannot write until its time.
+    pub quarantines: BTreeMap<Leak, Millis>,
 }
 
 /// Per-environment settings.

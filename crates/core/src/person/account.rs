@@ -92,7 +92,22 @@ pub(crate) fn admit<'a>(
     };
     let (name, email) = (name.clone(), email.clone());
     let (link, unknown_groups) = (Some(link), Some(UnknownGroups::NeverSignedIn));
-    Ok((None, Person { link, name, email, unknown_groups, ..Person::new(id, provider.org, at) }))
+
+    let mut readmitted_by = provider.unblocked_by.clone();
+    if let Some(former) = former {
+        readmitted_by = readmitted_by.and(&former.readmitted_by).bounded()?;
+    }
+    Ok((
+        None,
+        Person {
+            link,
+            name,
+            email,
+            unknown_groups,
+            readmitted_by,
+            ..Person::new(id, provider.org, at)
+        },
+    ))
 }
 
 /// Resolves the person in an assertion (ID-JAG) presented by an agent, creating them if the

@@ -1,6 +1,9 @@
 //! Administrative commands for people.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -32,9 +35,11 @@ pub(super) fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
     Rejection::check_room(state.people.count_all(org), most, "people in this organization")
 }
 
-/// Rejects assigning roles with permissions the caller does not hold.
+/// Rejects assigning roles with permissions the caller does not hold. An administrator can assign
+/// any role, as it could through an identity provider.
 fn check_can_assign(caller: Caller<'_>, roles: &Roles) -> Result<(), Rejection> {
-    if Environment::ALL.into_iter().all(|it| caller.holds(Permissions::of_roles(roles, it))) {
+    let granted = Environment::ALL.map(|environment| Permissions::of_roles(roles, environment));
+    if caller.is_administrator() || granted.into_iter().all(|granted| caller.holds(granted)) {
         return Ok(());
     }
     Err(Rejection::forbidden(
@@ -99,7 +104,7 @@ fn new_link(
     if state.people.by_secret(&secret_hash).is_some() {
         return Err(Rejection::IdTaken(KIND));
     }
-    let issuers = caller.holders_of_new_secret().into_link_issuers().bounded()?;
+    let issuers = caller.holders_of_new_secret(state, at).into_link_issuers().bounded()?;
     let (mut sponsors, mut renewals) = (Vec::from_iter(issuing_key(caller)), Vec::new());
     let others =
         issuers.people().filter(|id| *id != recipient).filter_map(|id| state.people.get(&id));
@@ -173,12 +178,22 @@ impl Decide for UpdatePerson {
         let mut facts: Vec<Fact> = Vec::new();
         if let Some(roles) = self.roles.clone().filter(|roles| *roles != person.roles) {
             check_can_assign(caller, &roles.difference(&person.roles).copied().collect())?;
-            person = Arc::new(Person { roles, updated_at: at, ..state.renewed(&person) });
+
+            let mut new = state.renewed(&person);
+            new.roles_set_by.retain(|role, _| roles.contains(role));
+            for role in roles.difference(&person.roles) {
+                new.roles_set_by
+                    .insert(*role, caller.holders_of_change(state, at).bounded_for_sharing()?);
+            }
+
+            person = Arc::new(Person { roles, updated_at: at, ..new });
             facts.push(PersonEvent::updated(state, &person).into());
         }
         if let Some(suspended) = self.suspended {
             if !suspended && person.status == PersonStatus::Suspended {
                 check_can_assign(caller, &state.roles_of(&person))?;
+                Arc::make_mut(&mut person).readmitted_by =
+                    caller.holders_of_change(state, at).bounded_for_sharing()?;
             }
             facts.extend(set_suspended(state, at, &mut person, suspended, false));
         }
@@ -264,6 +279,7 @@ impl Decide for ErasePerson {
             groups: BTreeSet::new(),
             unknown_groups: None,
             roles: Roles::new(),
+            roles_set_by: BTreeMap::new(),
             status: PersonStatus::Erased,
             is_suspended_by_scim: false,
             last_sign_in_at: None,
@@ -288,9 +304,18 @@ pub struct UnblockPerson(pub PersonId);
 impl Decide for UnblockPerson {
     type Reply = Deleted;
 
-    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
         let person = state.people.find((caller.tenant()?.org, PersonStatus::Erased), self.0);
         let person = person.ok_or(Rejection::NotFound(KIND))?;
-        Ok(Decision::one(person.chain(), PersonEvent::Unblocked(person.id), Deleted))
+
+        let author = caller.holders_of_change(state, at);
+        let mut facts: Vec<Fact> = vec![PersonEvent::Unblocked(person.id).into()];
+        for provider in state.identity_providers.list(&person.org) {
+            // If the person's provider was deleted, any other may be its successor.
+            if state.provider_of(person).is_none_or(|own| own.id == provider.id) {
+                facts.push(provider.note_unblocking(&author)?.into());
+            }
+        }
+        Ok(Decision::all(person.chain(), facts, Deleted))
     }
 }

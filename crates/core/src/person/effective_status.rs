@@ -12,7 +12,7 @@ use authrai_token::{PersonClaims, SubjectId};
 
 use super::{OnBehalfOf, Person, PersonFacts, PersonStatus, UnknownGroups};
 use crate::{
-    Party, Permissions, Roles, Sponsor, State,
+    Millis, Party, Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
     id::{Environment, PersonId, ProviderId, Tenant},
     identity_provider::IdentityProvider,
@@ -103,11 +103,14 @@ impl State {
 
     /// Returns whether all these sponsors still have the access they had when they were recorded.
     pub fn sponsors_hold(&self, sponsors: &[Sponsor]) -> bool {
+        self.sponsors_hold_at(sponsors, self.clock)
+    }
+
+    /// Like [`Self::sponsors_hold`], but notices a key that expired after the newest log entry.
+    pub(crate) fn sponsors_hold_at(&self, sponsors: &[Sponsor], at: Millis) -> bool {
         sponsors.iter().all(|it| match it.party {
             Party::Person(id) => self.person_at(id, it.epoch).is_some(),
-            Party::ApiKey(id) => {
-                self.api_keys.get(&id).is_some_and(|key| self.key_works(key, self.clock))
-            }
+            Party::ApiKey(id) => self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at)),
         })
     }
 

@@ -1,11 +1,14 @@
 //! Person records.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Millis, Party, Roles, SecretHolders, Sponsor,
+    Hash, Millis, Party, Role, Roles, SecretHolders, Sponsor,
     codec::{self, stored_tags},
     collections::{Record, Table},
     id::{GrantId, OrgId, PersonId, ProviderId, Tenant},
@@ -88,6 +91,11 @@ pub struct Person {
     pub unknown_groups: Option<UnknownGroups>,
     /// Directly assigned roles. [`crate::State::roles_of`] adds those from groups.
     pub roles: Roles,
+    /// Who assigned each of `roles`. A local person's first roles are not listed: they can only be used
+    /// through a sign-in link, which has its own provenance.
+    pub roles_set_by: BTreeMap<Role, SecretHolders>,
+    /// Who lifted the person's suspension, or a block on their account.
+    pub readmitted_by: SecretHolders,
     pub status: PersonStatus,
     /// Whether SCIM caused the suspension, and so can lift it.
     pub is_suspended_by_scim: bool,
@@ -108,7 +116,7 @@ pub struct Person {
 
 impl Person {
     /// Creates an active local person with no data or roles.
-    pub(super) const fn new(id: PersonId, org: OrgId, at: Millis) -> Self {
+    pub(super) fn new(id: PersonId, org: OrgId, at: Millis) -> Self {
         Self {
             id,
             org,
@@ -118,6 +126,8 @@ impl Person {
             groups: BTreeSet::new(),
             unknown_groups: None,
             roles: Roles::new(),
+            roles_set_by: BTreeMap::new(),
+            readmitted_by: SecretHolders::default(),
             status: PersonStatus::Active,
             is_suspended_by_scim: false,
             awaits_sign_in: false,
@@ -128,6 +138,11 @@ impl Person {
             created_at: at,
             updated_at: at,
         }
+    }
+
+    /// Describes an erased person, whose record may be gone.
+    pub fn erased(id: PersonId, org: OrgId, at: Millis) -> Self {
+        Self { status: PersonStatus::Erased, ..Self::new(id, org, at) }
     }
 
     /// Returns the audit chain for the person's events.

@@ -89,7 +89,7 @@ fn an_erased_person_cannot_sign_in_until_the_block_is_removed() {
     );
     let again = Command { actor: Actor::Person(usr(2)), ..world.sign_in(1, 2, &["member"]) };
     assert_eq!(world.rejection(&again), Some(refused(PersonRejection::Erased)));
-    assert_eq!(world.events(ALICE, UnblockPerson(usr(1)).into()), ["person.unblocked"]);
+    assert_eq!(world.events(ALICE, UnblockPerson(usr(1)).into()), ["person.unblocked", "-"]);
     assert_eq!(world.accepts(&again), ["person.created", "person.signed_in"]);
     assert_eq!(rights(&world), [false; 5]);
 }
@@ -273,7 +273,8 @@ fn the_state_knows_the_agents_whose_secret_a_person_has_seen() {
     world.events(Actor::ApiKey(key(10)), new_agent(9).into());
     let seen = |world: &World| {
         let agents = world.state.agents.values();
-        let seen = agents.filter(|it| it.secret_set_by.includes(crate::Party::Person(usr(2))));
+        let leak = crate::Leak { party: crate::Party::Person(usr(2)), since: 0 };
+        let seen = agents.filter(|agent| leak.reaches(&agent.secret_set_by));
         seen.map(|it| it.id).collect::<Vec<_>>()
     };
     assert_eq!(seen(&world), [agent(8), agent(9)]);

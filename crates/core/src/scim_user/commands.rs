@@ -1,19 +1,22 @@
 //! Commands an identity provider uses to manage its SCIM users.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 
 use super::{ScimStatus, ScimUser, ScimUserEvent};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Party, PersonRejection, Rejection, ResourceKind,
+    Decide, Decided, Decision, Fact, Hash, Millis, PersonRejection, Rejection, ResourceKind, Roles,
     State,
     authority::caller::{Caller, check_organization},
     cluster::TrustAnchor,
     id::{ProviderId, ScimUserId, Tenant},
     identity_provider::IdentityProvider,
     limits,
-    person::{PersonStatus, set_suspended},
+    person::{Person, PersonEvent, PersonStatus, UnknownGroups, set_suspended},
     reply::Deleted,
     text,
 };
@@ -80,7 +83,14 @@ impl Decide for PutScimUser {
             return Err(Rejection::PersonRejected(PersonRejection::Erased));
         }
         let mut facts: Vec<Fact> = make_room(state, &user)?.into_iter().collect();
-        let followed = follow(state, at, &user);
+        let mut person = person_of(state, &user);
+        if let Some(person) = &mut person
+            && old.is_none_or(|old| old.link != link)
+            && has_left(state, person)
+        {
+            facts.extend(start_over(state, at, person));
+        }
+        let followed = person.and_then(|person| sync_status(state, at, &user, person));
         user.has_reactivated |= self.active && followed.is_some();
         let is_changed = old.is_none_or(|old| **old != user);
         if is_changed {
@@ -93,6 +103,14 @@ impl Decide for PutScimUser {
         };
         facts.extend(is_changed.then(|| event.into()));
         facts.extend(followed);
+        let lifts_block = self.active
+            && link.is_some_and(|link| {
+                state.scim_users.blocks(provider.id, &link)
+                    && state.people.linked(provider.id, &link).is_none()
+            });
+        if lifts_block {
+            facts.push(provider.note_unblocking(&caller.holders_of_change(state, at))?.into());
+        }
         // When Okta reassigns an email address, it first reactivates the old user and only then
         // sends the new subject. Block the previous subject again.
         let moved = old.filter(|old| old.link != link);
@@ -127,14 +145,26 @@ fn find<'a>(
     state.scim_users.of(caller.provider()?.id, id).ok_or(Rejection::NotFound(KIND))
 }
 
-/// Checks that no other user has `user`'s keys or link. If the link belongs to a deleted user, or
-/// to a deleted provider's user, returns the event that removes it.
+/// Checks that no other user has `user`'s keys or link. If the link belongs to a deleted user, to a
+/// deleted provider's user, or to an inactive user that the new `user` replaces, returns the event that
+/// removes it.
 fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> {
     let users = &state.scim_users;
-    if user.keys().filter_map(|key| users.with(user.provider, key)).any(|it| it.id != user.id) {
+    let replaced = user.link.and_then(|link| users.linked(user.provider, &link));
+    let replaced =
+        replaced.filter(|old| old.status == ScimStatus::Inactive && !users.contains(&user.id));
+
+    let own_id = replaced.map_or(user.id, |old| old.id);
+    if user.keys().filter_map(|key| users.with(user.provider, key)).any(|other| other.id != own_id)
+    {
         return Err(Rejection::Exists(KIND));
     }
-    match user.link.and_then(|link| users.by_secret(&link)).filter(|it| it.id != user.id) {
+    if let Some(old) = replaced {
+        let removed = ScimUser { link: None, ..deleted(state, old) };
+        return Ok(Some(ScimUserEvent::Deleted(Arc::new(removed)).into()));
+    }
+
+    match user.link.and_then(|link| users.by_secret(&link)).filter(|other| other.id != user.id) {
         Some(other) if (other.provider, other.status) == (user.provider, ScimStatus::Deleted) => {
             Ok(Some(ScimUserEvent::Forgotten(other.id).into()))
         }
@@ -152,17 +182,75 @@ fn check_room(state: &State, provider: ProviderId) -> Result<(), Rejection> {
     Rejection::check_room(used, most, "SCIM users of this identity provider")
 }
 
+fn person_of(state: &State, user: &ScimUser) -> Option<Arc<Person>> {
+    state.people.linked(user.provider, &user.link?).cloned()
+}
+
+/// Returns whether the person is suspended, and their provider has deprovisioned them.
+fn has_left(state: &State, person: &Person) -> bool {
+    let is_blocked =
+        person.link.as_ref().is_some_and(|link| state.scim_users.blocks(link.provider, &link.mac));
+    person.status == PersonStatus::Suspended && (person.is_suspended_by_scim || is_blocked)
+}
+
+/// Permanently revokes what a rehired person's suspension only blocks: their API keys, assigned roles
+/// and groups.
+fn start_over(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    if person.offboarded_epoch != person.epoch {
+        *person = Arc::new(Person {
+            offboarded_epoch: person.epoch,
+            updated_at: at,
+            ..Person::clone(person)
+        });
+        facts.push(PersonEvent::Offboarded(Arc::clone(person)).into());
+    }
+
+    let unknown_groups = Some(UnknownGroups::NeverSignedIn);
+    if !person.roles.is_empty() || person.unknown_groups != unknown_groups {
+        *person = Arc::new(Person {
+            roles: Roles::new(),
+            roles_set_by: BTreeMap::new(),
+            groups: BTreeSet::new(),
+            unknown_groups,
+            updated_at: at,
+            ..Person::clone(person)
+        });
+        facts.push(PersonEvent::updated(state, person).into());
+    }
+    facts
+}
+
 /// Returns the event that syncs the linked person's status with `user`, if needed.
 fn follow(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
-    let mut person = Arc::clone(state.people.linked(user.provider, &user.link?)?);
+    sync_status(state, at, user, person_of(state, user)?)
+}
+
+fn sync_status(
+    state: &State,
+    at: Millis,
+    user: &ScimUser,
+    mut person: Arc<Person>,
+) -> Option<Fact> {
     let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
-    let knows_secret = set_by.includes(Party::Person(person.id));
+    let knows_secret = set_by.people().any(|holder| holder == person.id);
     match user.status {
         // Otherwise a former administrator could use the SCIM secret to reactivate themselves.
         ScimStatus::Active if knows_secret => None,
         // Without an `externalId`, the request may refer to a new owner of the email address.
         ScimStatus::Active if user.external_id.is_none() => None,
-        status => set_suspended(state, at, &mut person, status != ScimStatus::Active, true),
+        ScimStatus::Active => {
+            // Keep the earlier provenance, or suspending someone until the next sync would clear it.
+            let author = set_by.clone().exposed_until(at);
+            let mut holders = person.readmitted_by.clone().and_provenance_of(&author);
+            holders.expires_at = person.readmitted_by.expires_at;
+            Arc::make_mut(&mut person).readmitted_by = holders.bounded().ok()?;
+
+            set_suspended(state, at, &mut person, false, true)
+        }
+        ScimStatus::Inactive | ScimStatus::Deleted => {
+            set_suspended(state, at, &mut person, true, true)
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use crate::{
     testing::{client_samples::*, people_samples::*, samples::*, world::*},
     trust::{DeleteTrustedIssuer, IssuerKind, RemoveIdentity},
     webhook::DeleteWebhook,
+    withdrawal::{ObjectKey, ObjectKind},
     *,
 };
 
@@ -22,13 +23,14 @@ fn change_set_encodings_are_stable() {
         policy_epoch: 6,
     };
     let changes = vec![Change::RevokeAgent(RevokeAgent(agent(7)))];
+    let overwrite = vec![ObjectKey::new(ObjectKind::Agent, "a")];
     let contain = Contain(vec![(Suspension::PauseAgent(agent(1)), Environment::Test)]);
     check(&[
         (
-            Action::from(ApplyChanges { precondition, changes }),
-            "014a010101000000000000000000000000000000020301000000000000000000000000000000040506010500000000000000000000000000000007",
+            Action::from(ApplyChanges { precondition, changes, overwrite }),
+            "014a0101010000000000000000000000000000000203010000000000000000000000000000000405060105000000000000000000000000000000070102daac01eaa51e59dd",
         ),
-        (contain.into(), "014b01060000000000000000000000000000000102"),
+        (contain.into(), "014b010c0000000000000000000000000000000102"),
     ]);
     check(&[(Rejection::ConfigurationChanged(()), "0118")]);
     let client_address = Some([192, 0, 2, 1].into());
@@ -62,17 +64,25 @@ fn the_tags_of_changes_and_suspensions_are_stable() {
     for (tag, change) in (1u8..).zip(changes) {
         assert_eq!(codec::encode(&change)[1], tag, "{change:?}");
     }
+    let leak = Leak { party: Party::ApiKey(key(1)), since: 2 };
     let suspensions: [Suspension; Suspension::VARIANTS.len()] = [
+        Suspension::Quarantine(leak),
         Suspension::DisableApiKey(key(1)),
-        Suspension::SignOut(usr(1)),
+        Suspension::RemoveSignInLink(usr(1)),
+        Suspension::EndSession((usr(1), ses(1))),
+        Suspension::EndGrant((usr(1), grt(1))),
+        Suspension::RemoveRole((usr(1), Role::Admin)),
+        Suspension::SuspendPerson(usr(1)),
         Suspension::RemoveScimSecret(idp(1)),
+        Suspension::DisableProvider(idp(1)),
         Suspension::DisableIssuer(tis(1)),
         Suspension::RemoveIdentity((agent(1), idn(1))),
         Suspension::PauseAgent(agent(1)),
         Suspension::DisableWebhook(wh(1)),
+        Suspension::CancelApproval(apr(1)),
         Suspension::RevokeAgentTokens(agent(1)),
         Suspension::RevokeToken(tok(1)),
-        Suspension::DisableProvider(idp(1)),
+        Suspension::LiftQuarantine(leak),
     ];
     for (tag, suspension) in (1u8..).zip(suspensions) {
         assert_eq!(codec::encode(&suspension)[1], tag, "{suspension:?}");

@@ -92,6 +92,7 @@ impl TokenRequest {
             requesters: inherited
                 .fold(self.secret_holders(state, caller), SecretHolders::and)
                 .bounded()?,
+            is_replayable: caller.can_replay(),
             ..Provenance::new(source, delegation_chain)
         };
         Ok(Checked {
@@ -174,7 +175,11 @@ impl TokenRequest {
 
     /// Returns the parties who may know the credentials that authenticate this request.
     fn secret_holders(&self, state: &State, caller: Caller<'_>) -> SecretHolders {
-        let all = caller.secret_holders();
+        let mut all = caller.secret_holders(state);
+        if let Basis::Assertion(asserted) = &self.source.basis {
+            all = all.and_provenance_of(&state.provenance_of_person(asserted.person));
+        }
+
         let Caller::Agent(agent) = caller else { return all };
         let identity =
             self.source.workload.as_ref().and_then(|it| state.identities.get(&it.identity));

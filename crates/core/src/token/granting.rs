@@ -199,6 +199,14 @@ impl Granting<'_> {
             }
         }
         let mut provenance = Arc::clone(&checked.provenance);
+        if let Some(approval) = approval.as_ref().filter(|_| token.is_some()) {
+            // The token records its reviewers, because a flood of requests can evict the approval.
+            let mut holders = provenance.requesters.clone();
+            for review in &approval.reviews {
+                holders = holders.and_provenance_of(&review.secret_holders);
+            }
+            Arc::make_mut(&mut provenance).requesters = holders.bounded()?;
+        }
         if let Some(approval) = approval
             && let Some(call) = &mut Arc::make_mut(&mut provenance).call
         {

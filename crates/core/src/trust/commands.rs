@@ -74,7 +74,7 @@ impl Decide for CreateTrustedIssuer {
             updated_at: created_at,
             dedicated: self.dedicated,
             skipped_keys: self.skipped_keys.clone(),
-            set_by: caller.holders_of_new_secret().bounded()?,
+            set_by: caller.holders_of_change(state, created_at).bounded_for_sharing()?,
         };
         if let Some(known) = known {
             let is_same = known.tenant == tenant && (known.epoch > 0 || **known == issuer);
@@ -176,7 +176,8 @@ impl Decide for UpdateTrustedIssuer {
         }
         if let Some(field) = new.widened_field(old) {
             caller.check_can_vouch_for_agents(field)?;
-            new.set_by = caller.holders_of_new_secret().and(&old.set_by).bounded()?;
+            new.set_by =
+                caller.holders_of_change(state, at).and(&old.set_by).bounded_for_sharing()?;
         }
         check(&new)?;
         new.updated_at = at;
@@ -221,14 +222,15 @@ impl Decide for AddIdentity {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
         let known = state.identities.get(&self.id);
+        let created_at = known.map_or(at, |known| known.created_at);
         let identity = Identity {
             id: self.id,
             tenant,
             agent: self.agent,
             issuer: self.issuer,
             claims: self.claims.clone(),
-            set_by: caller.holders_of_new_secret().bounded()?,
-            created_at: known.map_or(at, |known| known.created_at),
+            set_by: caller.holders_of_change(state, created_at).bounded()?,
+            created_at,
         };
         if let Some(known) = known {
             return Decision::repeated(known, **known == identity, IDENTITY);

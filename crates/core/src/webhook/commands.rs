@@ -67,8 +67,8 @@ impl Decide for CreateWebhook {
             created_at,
             updated_at: created_at,
             missed: None,
-            url_set_by: caller.holders_of_new_secret().bounded()?,
-            secret_set_by: caller.holders_of_new_secret(),
+            url_set_by: caller.holders_of_change(state, created_at).bounded()?,
+            secret_set_by: caller.holders_of_new_secret(state, created_at),
         };
         check(&webhook)?;
         check_can_read_arguments(caller, &webhook)?;
@@ -225,7 +225,7 @@ impl Decide for UpdateWebhook {
             check_can_read_arguments(caller, &webhook)?;
         }
         if changed.contains(&"url") {
-            webhook.url_set_by = caller.holders_of_new_secret().bounded()?;
+            webhook.url_set_by = caller.holders_of_change(state, at).bounded()?;
         }
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
@@ -240,6 +240,7 @@ impl Decide for UpdateWebhook {
         let is_suspended = state.is_suspended(TrustAnchor::Webhook(webhook.id));
         match self.enabled {
             Some(true) if webhook.disabled.is_some() => {
+                webhook.url_set_by = caller.holders_of_revived(state, at, webhook.url_set_by)?;
                 // The endpoint does not receive the event that enables it.
                 let (through, pruned) = (end.saturating_add(1), state.chain(old.tenant).pruned.seq);
                 let (enabled, outbox) = webhook.enabled(outbox, at, through, pruned);
@@ -290,9 +291,15 @@ impl Decide for RotateWebhookSecret {
             secret: old.secret.clone(),
             works_until: at.saturating_add(self.grace_s * 1000),
         });
+
+        let mut set_by = caller.holders_of_new_secret(state, at);
+        if previous.is_some() {
+            set_by = set_by.and(&old.secret_set_by);
+        }
+
         let webhook = Webhook {
             secret: self.secret.clone(),
-            secret_set_by: caller.holders_of_new_secret().bounded()?,
+            secret_set_by: set_by.bounded()?,
             previous,
             updated_at: at,
             ..Webhook::clone(old)

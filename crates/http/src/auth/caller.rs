@@ -7,12 +7,13 @@
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use authrai_core::{
-    Action, Decide, Permission, Permissions, ResourceKind, SecretHolders, State,
+    Action, Decide, Permission, Permissions, ResourceKind, State,
     agent::Agent,
     cluster::ClusterOperation,
     collections::{Found, Span},
     id::{AgentId, Environment, OperatorKeyId, OrgId, Tenant},
     person::Person,
+    session::Session,
 };
 use authrai_node::actors::{Completed, RequestContext};
 use authrai_sys::clock;
@@ -30,6 +31,7 @@ use super::{
     principal::{Principal, SignedIn},
 };
 use crate::{
+    admission::cpu_pool::CallerKey,
     app::{App, views::LatestView},
     extract::{idempotency::IdempotencyKey, pagination::List, reply::PathId},
     freshness::{
@@ -134,6 +136,27 @@ impl<P, K> Caller<P, K> {
         waiter(&self.context)
     }
 
+    /// Returns whether the request revokes or restricts access.
+    pub fn is_urgent(&self) -> bool {
+        self.context.lane.is_urgent
+    }
+
+    /// Identifies the caller in queues where an organization's callers take turns.
+    pub fn queue_key(&self) -> CallerKey {
+        (self.client(), self.principal.id())
+    }
+
+    /// Runs `work`, which scans many records. It is queued like a list, unless the request is urgent.
+    pub async fn scan<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> ApiResult<T> {
+        if self.is_urgent() {
+            return self.app.cpu_pool.run_urgent(self.queue_key(), work).await;
+        }
+        self.app.pages.run(self.org(), work).await
+    }
+
     /// Runs `search` on this node's state, catching up and retrying if it finds nothing.
     pub async fn find<T>(
         &self,
@@ -228,14 +251,9 @@ impl<P> Caller<P> {
         self.principal.signed_in().map(|it| &it.person)
     }
 
-    /// Returns the caller, and everyone who may know its credential.
-    pub fn secret_holders(&self) -> SecretHolders {
-        let others = match &self.principal {
-            Principal::ApiKey(key) => key.secret_holders(),
-            Principal::Person(it, ..) => it.session.link_issuers.clone(),
-            Principal::Operator(_) => SecretHolders::default(),
-        };
-        self.reader().party.into_iter().fold(others, SecretHolders::with)
+    /// Returns the caller's session, if it is a person.
+    pub fn session(&self) -> Option<&Arc<Session>> {
+        self.principal.signed_in().map(|signed_in| &signed_in.session)
     }
 
     /// Looks up an agent in the caller's tenant.
@@ -335,7 +353,7 @@ fn require_permissions<P: Requires>(principal: &Principal) -> ApiResult<Tenant> 
     let (tenant, held) = (principal.tenant(), principal.permissions());
     let missing = P::permissions().find(|needed| !held.contains(*needed));
     if let Some(missing) = missing.filter(|_| !(P::ADMITS_ANY_PERSON && is_person)) {
-        let takes_all = P::permissions().collect::<Permissions>() == Permissions::all();
+        let takes_all = P::permissions().collect::<Permissions>() == Permissions::administrative();
         return Err(lacks(principal, missing, takes_all));
     }
     let takes_live = P::TAKES_LIVE || P::permissions().any(Permission::requires_live_key);
@@ -442,9 +460,9 @@ fn lacks(principal: &Principal, permission: Permission, takes_all: bool) -> Prob
             format!("This key does not have the permission {permission}. Use a key that has it.")
         }
         (None, true) => format!(
-            "This operation requires all permissions, and this key lacks {permission}. Use a live \
-             key with all permissions (an operator can create one), or sign in as an \
-             administrator."
+            "This operation requires all permissions except billing:*, and this key lacks \
+             {permission}. Use a live key that has them (an operator can create one), or sign in \
+             as an administrator."
         ),
         (Some(_), false) => format!(
             "Your roles do not give you the permission {permission} in the {} environment. Ask an \

@@ -407,10 +407,10 @@ mod tests {
             status: Default::default(),
             created_at: 0,
             updated_at: 0,
+            quarantines: Default::default(),
         };
         let chain_of = Tenant { org: organization.id, environment: Environment::Live };
-        let event =
-            Event { chain: chain_of, fact: OrganizationEvent::Created(organization.into()).into() };
+        let event = Event::new(chain_of, OrganizationEvent::Created(organization.into()));
         let actor = Actor::Setup(());
         let mut head = Head::START;
         let linked = chain::link(&mut head, 1, (&actor, None), "req-1", &event).unwrap();

@@ -4,6 +4,8 @@
 pub mod reports;
 pub mod seen_secrets;
 pub mod suspensions;
+#[cfg(test)]
+mod tests;
 mod traces;
 
 pub use traces::Footprint;

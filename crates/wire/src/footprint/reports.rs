@@ -49,8 +49,8 @@ pub struct Offboarding {
 request_body! {
     /// Parameters for containing a leaked key.
     pub struct ContainApiKey {
-        /// The earliest time at which the key may have leaked. Spares objects that have not changed
-        /// since, and older tokens. By default, nothing is spared.
+        /// The earliest time at which the key may have leaked. Spares what it did before then, except
+        /// secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
         optional since: Millis as schema::GivenTimestamp = timestamp,
     }
 }
@@ -59,8 +59,8 @@ request_body! {
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct LeakedSince {
-    /// The earliest time at which the key may have leaked. Spares objects that have not changed since,
-    /// and older tokens. By default, nothing is spared.
+    /// The earliest time at which the key may have leaked. Spares what it did before then, except secrets
+    /// that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
     #[param(value_type = Option<schema::Timestamp>, nullable = false)]
     pub since: Option<Millis>,
 }
@@ -108,10 +108,10 @@ impl RevokedAccess {
         let sessions =
             |id| state.sessions.list(&id).filter(move |it| state.person_of(it, at).is_some());
         let grants = |id| state.grants.of_person(id).filter(move |it| state.is_live(it, at));
-        let depends = |sponsors: &[Sponsor]| {
-            sponsors.iter().any(|it| footprint.backs(it.party)) && state.sponsors_hold(sponsors)
-        };
-        let others = footprint.local_people().filter(|other| {
+        let depends =
+            |sponsors: &[Sponsor]| footprint.backs_any(sponsors) && state.sponsors_hold(sponsors);
+        let local = footprint.other_people().filter(|other| other.link.is_none());
+        let others = local.filter(|other| {
             other.sign_in_link.iter().any(|link| at < link.expires_at && depends(&link.sponsors))
                 || sessions(other.id).any(|it| depends(&it.sponsors))
                 || grants(other.id).any(|it| depends(&it.sponsors))

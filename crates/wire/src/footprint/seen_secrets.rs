@@ -1,11 +1,13 @@
 //! The credentials that a person or an API key may know besides its own, each with its remedy.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 
 use authrai_core::{
+    Sponsor,
     agent::AgentStatus,
     change_set::Suspension,
     id::{Environment, Tenant},
+    person::{Person, PersonStatus},
 };
 use authrai_http::objects::Object;
 use serde::Serialize;
@@ -14,7 +16,7 @@ use utoipa::ToSchema;
 use super::Footprint;
 use crate::{limits::SEEN_SECRETS_MAX, schema};
 
-/// What to rotate or review when a person leaves or a key leaks. Includes what was done through other keys and sign-in links.
+/// What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct SeenSecrets {
     /// Keys that keep working on their own, such as adopted ones.
@@ -29,6 +31,8 @@ pub struct SeenSecrets {
     pub webhooks: Vec<SeenSecret>,
     /// People whose sign-in link it has seen, or who have a session or grant from such a link.
     pub sessions: Vec<SeenSecret>,
+    /// People whom it assigned a role, reactivated or may have unblocked.
+    pub people: Vec<SeenSecret>,
     /// Whether any list was truncated to 100 items. Rotate those, then request the list again.
     pub has_more: bool,
 }
@@ -97,9 +101,9 @@ impl<'a> Footprint<'a> {
     /// Lists what to rotate or review.
     pub fn secrets_seen(self) -> SeenSecrets {
         let mut has_more = false;
-        let [api_keys, agents, trusted_issuers, identity_providers, webhooks, sessions] =
+        let [api_keys, agents, trusted_issuers, identity_providers, webhooks, sessions, people] =
             self.exposures().map(|mut all| {
-                // An agent can have several such identities.
+                // An object can have several such identities, sessions or roles.
                 all.dedup_by_key(|it| (it.object.ulid(), it.remedy));
                 let described = all.into_iter().map(|it| SeenSecret {
                     object: AffectedObject::new(it.object, it.environment),
@@ -115,25 +119,35 @@ impl<'a> Footprint<'a> {
             identity_providers,
             webhooks,
             sessions,
+            people,
             has_more,
         }
     }
 
+    /// Returns whether any credential or live token derives from the party.
+    pub fn has_traces(self) -> bool {
+        let mut tokens =
+            self.tenants().flat_map(|tenant| self.state.live_tokens(tenant, self.at / 1000));
+        self.exposures().iter().any(|list| !list.is_empty())
+            || tokens.any(|token| self.reaches_token(token))
+    }
+
     /// Returns one list per field of [`SeenSecrets`].
-    pub(super) fn exposures(self) -> [Vec<Exposure<'a>>; 6] {
+    pub(super) fn exposures(self) -> [Vec<Exposure<'a>>; 7] {
         [
             self.api_keys().collect(),
             self.agents().collect(),
             self.trusted_issuers().collect(),
             self.identity_providers().collect(),
             self.webhooks().collect(),
-            self.sessions().collect(),
+            self.other_people().flat_map(|person| self.sign_ins(person)).collect(),
+            self.people(),
         ]
     }
 
     fn api_keys(self) -> impl Iterator<Item = Exposure<'a>> {
         self.usable_keys().flat_map(move |key| {
-            let outlives = self.is_among(&key.secret_set_by) && !self.sponsors(key);
+            let outlives = self.reaches(&key.secret_set_by) && !self.sponsors(key);
             let disable = Some(Suspension::DisableApiKey(key.id));
             let remedy = (outlives, "Rotate it without a grace period.", disable);
             exposures((Object::ApiKey(key), key.tenant, key.enabled), [remedy])
@@ -142,18 +156,21 @@ impl<'a> Footprint<'a> {
 
     fn agents(self) -> impl Iterator<Item = Exposure<'a>> {
         self.tenants().flat_map(move |it| self.state.agents.unrevoked(it)).flat_map(move |agent| {
-            let knows = |set_by| self.knows(set_by, agent.updated_at);
-            let set_jwks = knows(&agent.keys_set_by) && !agent.client.keys.is_empty();
+            let set_jwks = self.reaches(&agent.keys_set_by) && !agent.client.keys.is_empty();
             let pause = Some(Suspension::PauseAgent(agent.id));
             let remedies = [
-                (knows(&agent.secret_set_by), "Rotate its key, and revoke its tokens.", pause),
+                (
+                    self.reaches(&agent.secret_set_by),
+                    "Rotate its key, and revoke its tokens.",
+                    pause,
+                ),
                 (set_jwks, "Replace every key in its jwks, and revoke its tokens.", pause),
             ];
             let identities = self.state.identities.list(&agent.id).flat_map(move |it| {
                 let remedy = "Remove any workload identity that you do not recognize or control.";
                 let remove = Some(Suspension::RemoveIdentity((agent.id, it.id)));
-                let is_known = self.knows(&it.set_by, it.created_at)
-                    && self.state.trusted_issuers.contains(&it.issuer);
+                let is_known =
+                    self.reaches(&it.set_by) && self.state.trusted_issuers.contains(&it.issuer);
                 exposures((Object::Agent(agent), agent.tenant, true), [(is_known, remedy, remove)])
             });
             let works = agent.status == AgentStatus::Active;
@@ -166,7 +183,7 @@ impl<'a> Footprint<'a> {
         all.flat_map(move |it| {
             let remedy = "Check that only you control its URLs and keys.";
             let disable = Some(Suspension::DisableIssuer(it.id));
-            let is_known = self.knows(&it.set_by, it.updated_at);
+            let is_known = self.reaches(&it.set_by);
             exposures(
                 (Object::TrustedIssuer(it), it.tenant, it.enabled),
                 [(is_known, remedy, disable)],
@@ -176,23 +193,22 @@ impl<'a> Footprint<'a> {
 
     fn identity_providers(self) -> impl Iterator<Item = Exposure<'a>> {
         self.state.identity_providers.list(&self.org).flat_map(move |it| {
-            let knows = |set_by| self.knows(set_by, it.updated_at);
             let (object, tenant) = (Object::IdentityProvider(it), Tenant::live(it.org));
             let of_sign_in = [
                 (
-                    knows(&it.keys_set_by),
+                    self.reaches(&it.keys_set_by),
                     "Check that only you control its issuer, its keys and the accounts that it admits.",
                     Some(Suspension::DisableProvider(it.id)),
                 ),
                 (
-                    it.settings.sealed_client_secret.is_some() && knows(&it.client_secret_set_by),
+                    it.settings.sealed_client_secret.is_some() && self.reaches(&it.client_secret_set_by),
                     "Replace its client secret.",
                     None,
                 ),
             ];
             // SCIM works even while the provider is disabled.
             let of_scim = (
-                it.scim_secret_hash.is_some() && knows(&it.scim_secret_set_by),
+                it.scim_secret_hash.is_some() && self.reaches(&it.scim_secret_set_by),
                 "Replace its SCIM secret.",
                 Some(Suspension::RemoveScimSecret(it.id)),
             );
@@ -203,45 +219,120 @@ impl<'a> Footprint<'a> {
 
     fn webhooks(self) -> impl Iterator<Item = Exposure<'a>> {
         self.tenants().flat_map(move |it| self.state.webhooks.list(&it)).flat_map(move |it| {
-            let knows = |set_by| self.knows(set_by, it.updated_at);
             let (object, is_chat) = (Object::Webhook(it), it.format.is_chat());
             let remedy = match is_chat {
                 true => "Replace its URL, and remove the old one in the chat service.",
                 false => "Check that only you control its URL.",
             };
-            let of_url = (knows(&it.url_set_by), remedy, Some(Suspension::DisableWebhook(it.id)));
+            let of_url =
+                (self.reaches(&it.url_set_by), remedy, Some(Suspension::DisableWebhook(it.id)));
             // Disabling the webhook would not stop anyone from forging its messages.
             let remedy = "Rotate its signing secret without a grace period.";
-            let of_secret = (!is_chat && knows(&it.secret_set_by), remedy, None);
+            let of_secret = (!is_chat && self.reaches(&it.secret_set_by), remedy, None);
             let url = exposures((object, it.tenant, it.disabled.is_none()), [of_url]);
             url.chain(exposures((object, it.tenant, true), [of_secret]))
         })
     }
 
-    fn sessions(self) -> impl Iterator<Item = Exposure<'a>> {
+    /// Lists a person's link, sessions and grants that derive from the party.
+    fn sign_ins(self, person: &'a Arc<Person>) -> Vec<Exposure<'a>> {
         let Self { state, at, .. } = self;
-        self.local_people().flat_map(move |other| {
-            let sessions = state.sessions.list(&other.id).filter(|it| self.is_among(&it.link_issuers));
-            let sessions = sessions.map(|it| (&it.sponsors, state.person_of(it, at).is_some()));
-            let grants = state.grants.of_person(other.id).filter(|it| self.is_among(&it.link_issuers));
-            let link = other.sign_in_link.iter().filter(|it| {
-                self.is_among(&it.issuers) && at < it.expires_at && state.sponsors_hold(&it.sponsors)
+
+        let mut found = Vec::new();
+        if let Some(link) = &person.sign_in_link
+            && self.reaches(&link.issuers)
+            && at < link.expires_at
+            && (state.sponsors_hold(&link.sponsors) || !self.backs_any(&link.sponsors))
+        {
+            found.push(SignIn {
+                sponsors: &link.sponsors,
+                is_current: true,
+                environment: Environment::Live,
+                end: Suspension::RemoveSignInLink(person.id),
             });
-            let all = Vec::from_iter(
-                link.map(|it| (&it.sponsors, true))
-                    .chain(sessions)
-                    .chain(grants.map(|it| (&it.sponsors, state.is_live(it, at)))),
-            );
-            let outlives = all.iter().any(|(sponsors, works)| {
-                *works && !sponsors.iter().any(|it| self.backs(it.party))
+        }
+        for session in state.sessions.list(&person.id) {
+            if self.reaches(&session.link_issuers) {
+                found.push(SignIn {
+                    sponsors: &session.sponsors,
+                    is_current: session.epoch == person.epoch && at < session.expires_at,
+                    environment: Environment::Live,
+                    end: Suspension::EndSession((person.id, session.id)),
+                });
+            }
+        }
+        for grant in state.grants.of_person(person.id) {
+            if self.reaches(&grant.link_issuers) {
+                found.push(SignIn {
+                    sponsors: &grant.sponsors,
+                    is_current: grant.epoch == person.epoch && at < grant.expires_at,
+                    environment: grant.tenant.environment,
+                    end: Suspension::EndGrant((person.id, grant.id)),
+                });
+            }
+        }
+
+        // This includes sign-ins whose sponsoring key is disabled, since enabling it revives them.
+        let lasting =
+            found.iter().filter(|sign_in| sign_in.is_current && !self.backs_any(sign_in.sponsors));
+        let mut exposures: Vec<_> = lasting
+            .map(|sign_in| Exposure {
+                object: Object::Person(person),
+                environment: sign_in.environment,
+                remedy: "Revoke their tokens: their link or role came from an exposed credential.",
+                is_contained: false,
+                suspension: Some(sign_in.end),
+            })
+            .collect();
+
+        if exposures.is_empty() && !found.is_empty() {
+            let works = found
+                .iter()
+                .any(|sign_in| sign_in.is_current && state.sponsors_hold(sign_in.sponsors));
+            exposures.push(Exposure {
+                object: Object::Person(person),
+                environment: Environment::Live,
+                remedy: "Their session ends with whoever issued the link. Send a new one if you know them.",
+                is_contained: !works,
+                suspension: None,
             });
-            let remedy = match outlives {
-                true => "Revoke their tokens: their link came from a key whose secret is exposed.",
-                false => "Their session ends with whoever issued the link. Send a new one if you know them.",
-            };
-            let sign_out = outlives.then_some(Suspension::SignOut(other.id));
-            let works = all.iter().any(|(_, works)| *works);
-            exposures((Object::Person(other), Tenant::live(other.org), works), [(!all.is_empty(), remedy, sign_out)])
-        })
+        }
+        exposures
     }
+
+    fn people(self) -> Vec<Exposure<'a>> {
+        let tenant = Tenant::live(self.org);
+        let statuses = [PersonStatus::Active, PersonStatus::Suspended];
+        let people =
+            statuses.into_iter().flat_map(|status| self.state.people.list(&(self.org, status)));
+
+        let mut found = Vec::new();
+        for person in people {
+            let object = Object::Person(person);
+            for (role, set_by) in &person.roles_set_by {
+                let remove = Some(Suspension::RemoveRole((person.id, *role)));
+                let remedy = (self.reaches(set_by), "Review their assigned roles.", remove);
+                found.extend(exposures((object, tenant, true), [remedy]));
+            }
+
+            // The next sync could lift a suspension by SCIM.
+            let works = person.status == PersonStatus::Active || person.is_suspended_by_scim;
+            let remedy = (
+                self.reaches(&person.readmitted_by),
+                "Check that they should have access: they may have been suspended or blocked before.",
+                Some(Suspension::SuspendPerson(person.id)),
+            );
+            found.extend(exposures((object, tenant, works), [remedy]));
+        }
+        found
+    }
+}
+
+/// A sign-in link, session or grant.
+struct SignIn<'a> {
+    sponsors: &'a [Sponsor],
+    /// Whether it has neither expired nor been revoked with its person.
+    is_current: bool,
+    environment: Environment,
+    end: Suspension,
 }

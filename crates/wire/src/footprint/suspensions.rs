@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 
 use authrai_core::{
-    change_set::Suspension,
+    Leak,
+    approval::ApprovalStatus,
+    change_set::{Contain, Suspension},
     id::{AgentId, Environment, Tenant},
+    limits,
     token::TokenRecord,
 };
 use authrai_http::objects::Object;
@@ -31,13 +34,18 @@ pub struct Contained {
     pub identity_providers: usize,
     /// Webhooks that are disabled.
     pub webhooks: usize,
-    /// People who are signed out.
+    /// People who lose a session, grant or sign-in link, or are suspended again.
     pub people: usize,
+    /// Assigned roles that are removed.
+    pub roles: usize,
+    /// Unused approvals that are canceled.
+    pub approvals: usize,
 }
 
 /// The suspensions that contain a footprint, in the order in which to apply them.
 pub struct Suspensions {
-    pub all: Vec<(Suspension, Environment)>,
+    leak: Leak,
+    all: Vec<(Suspension, Environment)>,
     /// Whether any of them disables a credential, which may have been used in the meantime.
     pub has_credentials: bool,
     tokens: usize,
@@ -47,10 +55,16 @@ impl Contained {
     /// Counts `suspensions` too.
     pub fn and(mut self, suspensions: &Suspensions) -> Self {
         let mut providers = BTreeSet::new();
+        let mut people = BTreeSet::new();
         for (suspension, _) in &suspensions.all {
             match suspension {
                 Suspension::DisableApiKey(_) => self.api_keys += 1,
-                Suspension::SignOut(_) => self.people += 1,
+                Suspension::RemoveSignInLink(id)
+                | Suspension::EndSession((id, _))
+                | Suspension::EndGrant((id, _))
+                | Suspension::SuspendPerson(id) => self.people += usize::from(people.insert(id)),
+                Suspension::RemoveRole(_) => self.roles += 1,
+                Suspension::CancelApproval(_) => self.approvals += 1,
                 Suspension::DisableIssuer(_) => self.trusted_issuers += 1,
                 Suspension::RemoveIdentity(_) => self.identities += 1,
                 Suspension::PauseAgent(_) => self.agents += 1,
@@ -58,7 +72,10 @@ impl Contained {
                 Suspension::RemoveScimSecret(id) | Suspension::DisableProvider(id) => {
                     self.identity_providers += usize::from(providers.insert(id));
                 }
-                Suspension::RevokeAgentTokens(_) | Suspension::RevokeToken(_) => {}
+                Suspension::RevokeAgentTokens(_)
+                | Suspension::RevokeToken(_)
+                | Suspension::Quarantine(_)
+                | Suspension::LiftQuarantine(_) => {}
             }
         }
         Self { tokens: self.tokens + suspensions.tokens, ..self }
@@ -78,6 +95,8 @@ impl Suspensions {
                 agents.insert((agent.id, it.environment));
             }
         }
+        all.extend(footprint.approvals());
+
         let has_credentials = !all.is_empty();
         let tokens = || footprint.tenants().flat_map(|it| footprint.tokens(it, &agents));
         let is_flood = tokens().nth(CONTAINED_TOKENS_MAX).is_some();
@@ -99,12 +118,34 @@ impl Suspensions {
                 .iter()
                 .map(|(id, environment)| (Suspension::RevokeAgentTokens(*id), *environment)),
         );
-        Self { all: all.into_iter().collect(), has_credentials, tokens: count }
+        Self {
+            leak: footprint.leak(),
+            all: all.into_iter().collect(),
+            has_credentials,
+            tokens: count,
+        }
+    }
+
+    /// Splits the suspensions into log entries, and returns the last one separately. It exists even if
+    /// nothing is left to suspend, because an earlier request may not have reached every node yet.
+    pub fn commands(&self) -> (Vec<Contain>, Contain) {
+        let step = if self.has_credentials {
+            Suspension::Quarantine(self.leak)
+        } else {
+            Suspension::LiftQuarantine(self.leak)
+        };
+        let command = |part: &[(Suspension, Environment)]| {
+            Contain([&[(step, Environment::Live)], part].concat())
+        };
+
+        let mut parts = self.all.chunks(limits::SUSPENSIONS_MAX - 1);
+        let last = command(parts.next_back().unwrap_or_default());
+        (parts.map(command).collect(), last)
     }
 }
 
 impl Footprint<'_> {
-    /// Returns the live tokens of `agents`, and those that the party may have requested.
+    /// Returns the live tokens of `agents`, and those that derive from the party.
     fn tokens(
         &self,
         tenant: Tenant,
@@ -113,17 +154,22 @@ impl Footprint<'_> {
         let all =
             self.state.live_tokens(tenant, self.at / 1000).map(move |it| (it, tenant.environment));
         all.filter(|(it, environment)| {
-            agents.contains(&(it.live.agent, *environment)) || self.requested(it)
+            agents.contains(&(it.live.agent, *environment)) || self.reaches_token(it)
         })
     }
 
-    fn requested(&self, token: &TokenRecord) -> bool {
-        let Some(access) = &token.access else { return false };
-        let agent = self.state.agents.get(&token.live.agent);
-        let has_older_key =
-            access.used_agent_key && agent.is_some_and(|it| it.updated_at < self.since);
-        self.is_among(&access.requesters)
-            && u64::from(token.issued_at) >= self.since / 1000
-            && !has_older_key
+    /// Returns the cancellations of the open approvals with a review that derives from the party.
+    fn approvals(&self) -> Vec<(Suspension, Environment)> {
+        let mut found = Vec::new();
+        for tenant in self.tenants() {
+            for status in [ApprovalStatus::Pending, ApprovalStatus::Approved] {
+                for approval in self.state.approvals.list(&(tenant, status)) {
+                    if approval.reviews.iter().any(|review| self.reaches(&review.secret_holders)) {
+                        found.push((Suspension::CancelApproval(approval.id), tenant.environment));
+                    }
+                }
+            }
+        }
+        found
     }
 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Millis, Party, SecretHolders, State,
+    Leak, Millis, Party, SecretHolders, Sponsor, State,
     api_key::{ApiKey, ApiKeyStatus},
     id::{OrgId, Tenant},
     person::{Person, PersonStatus},
+    session::Session,
+    token::TokenRecord,
 };
 
 /// A party's traces in an organization as of `at`. Finding them scans the organization, so it must
@@ -16,29 +18,50 @@ pub struct Footprint<'a> {
     pub state: &'a State,
     pub org: OrgId,
     pub party: Party,
-    /// Ignore objects that have not changed since this time, and tokens issued before it.
+    /// Ignore what derives only from what the party did before this time.
     pub since: Millis,
     pub at: Millis,
 }
 
 impl<'a> Footprint<'a> {
-    /// Returns whether the party set a secret on an object that last changed at `updated_at`.
-    pub(super) fn knows(self, set_by: &SecretHolders, updated_at: Millis) -> bool {
-        updated_at >= self.since && self.is_among(set_by)
+    pub(super) const fn leak(self) -> Leak {
+        Leak { party: self.party, since: self.since }
     }
 
-    /// Returns whether the party is one of `holders`. A leaked key also counts as anyone it could sign
-    /// in as. A person does not, or whoever set up single sign-on would know every secret.
-    pub(super) fn is_among(self, holders: &SecretHolders) -> bool {
-        holders.includes(self.party)
-            || matches!(self.party, Party::ApiKey(_)) && self.controls_provider_of(holders)
+    /// Returns whether a credential with these holders derives from the party.
+    pub(super) fn reaches(self, holders: &SecretHolders) -> bool {
+        self.leak().reaches(holders)
     }
 
-    /// Returns whether containment would disable the identity provider of one of `holders`.
-    pub fn controls_provider_of(self, holders: &SecretHolders) -> bool {
-        let mut providers =
-            holders.people().filter_map(|id| self.state.provider_of(self.state.people.get(&id)?));
-        providers.any(|it| it.updated_at >= self.since && it.keys_set_by.includes(self.party))
+    /// Returns whether the party could have requested, approved or replayed the token.
+    pub(super) fn reaches_token(self, token: &TokenRecord) -> bool {
+        // Tokens share their holders, so those do not say when each was issued.
+        let is_recent = u64::from(token.issued_at) >= self.since / 1000;
+        token.access.as_ref().is_some_and(|access| {
+            (is_recent || access.is_replayable) && self.reaches(&access.requesters)
+        })
+    }
+
+    /// Returns whether the key derives from the party, or depends on something that does.
+    pub fn cuts_off_key(self, key: &ApiKey) -> bool {
+        let keys = &self.state.api_keys;
+        let mut ancestors = keys.ancestors(key.id).filter_map(|id| keys.get(&id));
+
+        self.reaches(&self.state.holders_of_key(key))
+            || self.sponsors(key)
+            || ancestors.any(|ancestor| self.reaches(&ancestor.secret_set_by))
+    }
+
+    /// Returns whether the session derives from the party, or depends on something that does.
+    pub fn cuts_off_session(self, session: &Session) -> bool {
+        let mut keys = session.sponsors.iter().filter_map(|sponsor| match sponsor.party {
+            Party::ApiKey(id) => self.state.api_keys.get(&id),
+            Party::Person(_) => None,
+        });
+
+        self.reaches(&self.state.holders_of_session(session))
+            || self.backs_any(&session.sponsors)
+            || keys.any(|key| self.cuts_off_key(key))
     }
 
     /// Returns the organization's other keys that work, or could work again.
@@ -59,16 +82,19 @@ impl<'a> Footprint<'a> {
         }
     }
 
-    /// Returns whether `sponsor` stops working when the party does.
-    pub(super) fn backs(self, sponsor: Party) -> bool {
+    /// Returns whether one of `sponsors` stops working when the party does.
+    pub(super) fn backs_any(self, sponsors: &[Sponsor]) -> bool {
         let is_dependent = |id| self.state.api_keys.get(&id).is_some_and(|key| self.sponsors(key));
-        sponsor == self.party || matches!(sponsor, Party::ApiKey(id) if is_dependent(id))
+        sponsors.iter().any(|sponsor| {
+            sponsor.party == self.party
+                || matches!(sponsor.party, Party::ApiKey(id) if is_dependent(id))
+        })
     }
 
-    /// Returns the other active people who sign in with links.
-    pub(super) fn local_people(self) -> impl Iterator<Item = &'a Arc<Person>> {
+    /// Returns the other active people.
+    pub(super) fn other_people(self) -> impl Iterator<Item = &'a Arc<Person>> {
         let active = self.state.people.list(&(self.org, PersonStatus::Active));
-        active.filter(move |it| it.link.is_none() && Party::Person(it.id) != self.party)
+        active.filter(move |person| Party::Person(person.id) != self.party)
     }
 
     pub(super) fn tenants(self) -> impl Iterator<Item = Tenant> {

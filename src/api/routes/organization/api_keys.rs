@@ -176,8 +176,10 @@ async fn rotate(
 /// after they leave. The person still knows the secret, so rotate the key when they do. Requires
 /// all permissions in the live environment.
 ///
-/// Fails with 403 `forbidden` if the key does not depend on a person, or is the calling key or one
-/// of its descendants.
+/// If the key inherited its expiry, it now expires when your own access does, if ever.
+///
+/// Fails with 403 `forbidden` if the key has expired, if it neither depends on a person nor has an
+/// expiry that you can extend, or if it is the calling key or one of its descendants.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/adopt", tag = "API Keys", operation_id = "adoptApiKey",
     params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),

@@ -7,7 +7,7 @@ pub mod session;
 use std::sync::Arc;
 
 use authrai_core::{
-    Party, Permission,
+    Party, Permissions, Rejection,
     collections::Span,
     id::PersonId,
     person::{self, PersonStatus},
@@ -17,11 +17,14 @@ use authrai_http::{
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
-    problem::ApiResult,
+    problem::{ApiResult, error::not_found},
     request::client::Client,
     schema,
 };
-use authrai_node::{actors::Completed, requests::WithSecret};
+use authrai_node::{
+    actors::{CommandError, Completed},
+    requests::WithSecret,
+};
 use authrai_wire::{
     Deleted,
     footprint::{
@@ -165,9 +168,7 @@ async fn preview_offboarding(
     caller: Caller<perm::PeopleWrite>,
     Id(id): Id<PersonId>,
 ) -> ApiResult<Json<Offboarding>> {
-    catch_up(&caller.app, Client::Organization(caller.org())).await?;
-    let person =
-        caller.find(PersonId::KIND, |state| state.people.of(caller.org(), id).cloned()).await?;
+    let person = find_even_if_erased(&caller, id).await?;
     let report = scope_of(id).inspect(&caller, move |now| Offboarding {
         person: Person::new(now.state, &person),
         revokes: RevokedAccess::of(now),
@@ -184,7 +185,7 @@ async fn preview_offboarding(
 /// cannot reactivate the person. An administrator can, but that restores nothing.
 ///
 /// Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
-/// With `contain`, they are suspended meanwhile, as for a leaked key.
+/// With `contain`, they are suspended meanwhile, as for a leaked key. That also works after the person was erased.
 #[utoipa::path(
     post, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "offboardPerson",
     params(("id" = schema::PersonId, Path, description = "The person's ID.")),
@@ -199,16 +200,22 @@ async fn offboard(
 ) -> WriteResult<Offboarding> {
     let (scope, contain) = (scope_of(id), contain.unwrap_or(false));
     if contain {
-        caller.require(Permission::ALL)?;
+        caller.require(Permissions::administrative().iter())?;
         scope.check_independent(&caller)?;
     }
     let before = caller.view();
-    let completed = caller.propose(person::OffboardPerson(id)).await?;
-    let person = Arc::clone(&completed.value);
-    let Completed { index, value: contains, replayed } = match contain {
-        true => scope.contain(&caller).await?,
-        false => completed.map(|_| Contained::default()),
+    let offboarded =
+        caller.app.requests.propose(caller.context(), person::OffboardPerson(id)).await;
+    let (person, completed) = match offboarded {
+        Ok(completed) if contain => (completed.value, scope.contain(&caller).await?),
+        Ok(completed) => (Arc::clone(&completed.value), completed.map(|_| Contained::default())),
+        Err(CommandError::Refused(Rejection::NotFound(_))) if contain => {
+            (find_even_if_erased(&caller, id).await?, scope.contain(&caller).await?)
+        }
+        Err(error) => return Err(error.into()),
     };
+
+    let Completed { index, value: contains, replayed } = completed;
     let report = scope.inspect(&caller, move |after| Offboarding {
         person: Person::new(after.state, &person),
         revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
@@ -216,6 +223,23 @@ async fn offboard(
         contains,
     });
     Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
+}
+
+/// Finds a person. An erased one counts while credentials derive from them, so that erasure cannot
+/// prevent containment.
+async fn find_even_if_erased<P>(
+    caller: &Caller<P>,
+    id: PersonId,
+) -> ApiResult<Arc<person::Person>> {
+    catch_up(&caller.app, Client::Urgent(caller.org())).await?;
+    if let Some(person) = caller.view().state.people.of(caller.org(), id) {
+        return Ok(Arc::clone(person));
+    }
+
+    let erased = scope_of(id).inspect(caller, move |now| {
+        now.has_traces().then(|| Arc::new(person::Person::erased(id, now.org, now.at)))
+    });
+    erased.await?.ok_or_else(|| not_found(PersonId::KIND))
 }
 
 const fn scope_of(person: PersonId) -> Scope {

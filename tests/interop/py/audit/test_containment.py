@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
 import pytest
+import requests
 
 import thief as tricks
 from cluster import Cluster
@@ -15,9 +16,8 @@ from session import Provider, Session
 from thief import TRICKS, by_secret, caller, enabled, issued, new_key, new_person, new_webhook, root_keys
 from webhook_receiver import serving
 
-NOTHING = dict.fromkeys(
-    ("tokens", "agents", "api_keys", "identities", "trusted_issuers", "identity_providers", "webhooks", "people"), 0
-)
+NOTHING = dict.fromkeys(("tokens", "agents", "api_keys", "identities", "trusted_issuers", "identity_providers"), 0)
+NOTHING |= dict.fromkeys(("webhooks", "people", "roles", "approvals"), 0)
 
 
 @pytest.fixture
@@ -32,6 +32,14 @@ def leaked(owner):
 
 def contain(owner, key, **body):
     return owner.post(f"{key.path}/contain", body, 200)
+
+
+def next_second(owner):
+    """Waits for the second after the newest event, and returns it. Tokens record whole seconds."""
+    last = datetime.datetime.fromisoformat(owner.get("/v1/audit", order="desc")["data"][0]["at"])
+    since = last.replace(microsecond=0) + datetime.timedelta(seconds=1)
+    eventually(lambda: datetime.datetime.now(datetime.UTC) > since, lambda: "the clock stopped")
+    return since
 
 
 def working(probes, urls):
@@ -130,10 +138,7 @@ def test_since_spares_what_the_key_did_before_the_leak(owner, leaked):
     old, changed, shared = leaked.agent(), leaked.agent(), owner.agent()
     spared = [by_secret(owner, old), enabled(owner, new_webhook(leaked)), issued(leaked, shared)]
     redirected = new_webhook(leaked)
-    last = datetime.datetime.fromisoformat(owner.get("/v1/audit", order="desc")["data"][0]["at"])
-    # Tokens and some objects record whole seconds.
-    since = last.replace(microsecond=0) + datetime.timedelta(seconds=1)
-    eventually(lambda: datetime.datetime.now(datetime.UTC) > since, lambda: "the clock stopped")
+    since = next_second(owner)
     stolen = [by_secret(owner, leaked.agent()), issued(leaked, shared), issued(leaked, old), caller(leaked)]
     stolen += [by_secret(owner, leaked.post(f"/v1/agents/{changed['id']}/rotate-key", {}, 200))]
     leaked.patch(redirected, url="http://127.0.0.1:2/thief")
@@ -177,20 +182,73 @@ def test_a_signing_secret_that_the_thief_has_seen_is_left_to_rotate(owner, leake
     assert owner.get(f"{leaked.path}/contain")["secrets_seen"]["webhooks"] == []
 
 
-def test_offboarding_contains_a_person_whose_provider_the_thief_deleted(owner, leaked):
-    provider = Provider(leaked)
-    person = Session(owner, provider)
-    path, login = f"/v1/people/{person.get('/v1/me')['id']}/offboard", by_secret(owner, person.agent())
-    leaked.delete(f"/v1/identity-providers/{provider.settings['id']}")
+def test_a_token_that_the_key_approved_is_revoked(owner, leaked):
+    owner.post("/v1/policies", {"name": "Ask", "rules": [{"effect": "require_approval"}]}, 201)
+    asker = new_key(owner)
+    probes = []
+    for reviewer in (leaked, new_key(owner)):
+        request = {"agent_id": owner.agent()["id"], "scope": ["a"]}
+        approval = asker.post("/v1/tokens", request, 202)["approval_id"]
+        reviewer.post(f"/v1/approvals/{approval}/approve", None, 200)
+        probes.append(tricks.token(asker.post("/v1/tokens", request | {"approval_id": approval}, 201)["token"]))
+
     contain(owner, leaked)
-    assert login(owner.url)
-    owner.post(path, {"contain": True}, 200)
-    assert not login(owner.url)
+    assert [probe(owner.url) for probe in probes] == [False, True]
+
+
+def test_since_does_not_spare_secrets_that_can_be_replayed(owner, leaked):
+    def replayable(path, body):
+        headers = {"Authorization": f"Bearer {leaked.api_key}", "Idempotency-Key": "nightly"}
+        return requests.post(owner.url + path, json=body, headers=headers, timeout=TIMEOUT_S).json()
+
+    spared = by_secret(owner, leaked.agent())
+    login = by_secret(owner, replayable("/v1/agents", {"name": "old", "owner": "it", "allowed_scope": ["a"]}))
+    token = tricks.token(replayable("/v1/tokens", {"agent_id": owner.agent()["id"], "scope": ["a"]})["token"])
+    assert login(owner.url) and token(owner.url)
+
+    contain(owner, leaked, since=next_second(owner).isoformat())
+    assert not login(owner.url) and not token(owner.url)
+    assert spared(owner.url)
+
+
+def test_offboarding_follows_a_deleted_provider_even_after_erasure(owner):
+    ada = new_person(owner)
+    path = f"/v1/people/{ada['id']}"
+    session = Session(owner, ada["sign_in_url"])
+    probes = tricks.deletes_the_provider_that_it_used(session, owner)
+    session.delete(path)
+
+    seen = owner.get(f"{path}/offboard")["secrets_seen"]
+    assert len(seen["api_keys"]) == len(seen["agents"]) == 1
+    assert all(probe(owner.url) for probe in probes)
+    assert owner.post(f"{path}/offboard", {"contain": True}, 200)["status"] == "erased"
+    assert not any(probe(owner.url) for probe in probes)
+
+
+def test_only_an_independent_administrator_lifts_an_inherited_expiry(owner):
+    in_an_hour = datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=1)
+    temporary = new_key(owner, expires_at=in_an_hour.isoformat())
+    expiry = owner.get(temporary.path)["expires_at"]
+    provider = Provider(temporary)
+
+    for proof in (new_person(temporary)["sign_in_url"], provider):
+        session = Session(owner, proof)
+        key = new_key(session)
+        assert session.post(f"{key.path}/adopt", None, 200)["expires_at"] == expiry
+        assert owner.post(f"{key.path}/adopt", None, 200)["expires_at"] is None
+        assert session.call("POST", f"{key.path}/rotate", json={}).status_code == 403
+
+    administrator = Session(owner, new_person(owner)["sign_in_url"])
+    assert administrator.post(f"{new_key(temporary).path}/adopt", None, 200)["expires_at"] is None
+
+    for is_enabled in (False, True):
+        owner.patch(f"/v1/identity-providers/{provider.settings['id']}", enabled=is_enabled)
+    assert owner.get(new_key(Session(owner, provider)).path)["expires_at"] is None
 
 
 def test_only_an_independent_administrator_contains_a_key(node, owner, leaked):
     permissions = owner.get(owner.path)["permissions"]
-    almost = new_key(owner, permissions=[it for it in permissions if it != "billing:write"])
+    almost = new_key(owner, permissions=[it for it in permissions if it != "domains:read"])
     callers = {
         "lacks a permission": (almost, 200, 403),
         "only reads keys": (new_key(owner, permissions=["api_keys:read"]), 403, 403),

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The fields of `contains`, each with its verb in the present and the past, and its noun.
-const SUSPENDED: [(&str, [&str; 2], &str); 8] = [
+const SUSPENDED: [(&str, [&str; 2], &str); 10] = [
     ("tokens", ["revoke", "revoked"], "token"),
     ("agents", ["pause", "paused"], "agent"),
     ("api_keys", ["disable", "disabled"], "other API key"),
@@ -24,16 +24,19 @@ const SUSPENDED: [(&str, [&str; 2], &str); 8] = [
     ("identity_providers", ["disable", "disabled"], "identity provider"),
     ("webhooks", ["disable", "disabled"], "webhook"),
     ("people", ["sign out", "signed out"], "person"),
+    ("roles", ["remove", "removed"], "assigned role"),
+    ("approvals", ["cancel", "canceled"], "approval"),
 ];
 
 /// The fields of `secrets_seen`, and what each lists.
-const SEEN: [(&str, &str); 6] = [
+const SEEN: [(&str, &str); 7] = [
     ("api_keys", "API key"),
     ("agents", "agent"),
     ("trusted_issuers", "trusted issuer"),
     ("identity_providers", "identity provider"),
     ("webhooks", "webhook"),
     ("sessions", "person"),
+    ("people", "person"),
 ];
 
 /// Formats the preview or the result in `report`.

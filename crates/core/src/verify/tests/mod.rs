@@ -136,7 +136,15 @@ fn change_token(state: &mut State, token: &str, change: impl FnOnce(&mut LiveTok
 fn restrict(state: &mut State, status: OrganizationStatus, verify_requires_target: bool) {
     let tenant = agent_of(state).tenant;
     let (name, plan) = (String::new(), String::new());
-    let org = Organization { id: tenant.org, name, plan, status, created_at: 0, updated_at: 0 };
+    let org = Organization {
+        id: tenant.org,
+        name,
+        plan,
+        status,
+        created_at: 0,
+        updated_at: 0,
+        quarantines: Default::default(),
+    };
     state.organizations.insert(Arc::new(org));
     state
         .organizations

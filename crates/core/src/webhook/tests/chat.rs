@@ -113,5 +113,6 @@ fn sending_arguments_anywhere_needs_the_permission_to_read_approvals() {
     world.rejects("another URL", weak, new_url(2, 9).into(), missing());
     world.events(weak, show_arguments(1, false));
     world.events(weak, new_url(2, 9).into());
-    assert!(world.state.webhooks[&wh(1)].url_set_by.includes(Party::ApiKey(key(9))));
+    let leak = crate::Leak { party: Party::ApiKey(key(9)), since: 0 };
+    assert!(leak.reaches(&world.state.webhooks[&wh(1)].url_set_by));
 }

@@ -46,16 +46,24 @@ pub(super) fn change_sets() -> impl Strategy<Value = Action> {
     (vec(action, 1..5), proptest::bool::weighted(0.1)).prop_map(|(actions, is_outdated)| {
         let precondition = Precondition { policy_epoch: is_outdated.into(), ..Default::default() };
         let changes = actions.into_iter().filter_map(change_of).collect();
-        ApplyChanges { precondition, changes }.into()
+        ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
     })
 }
 
 pub(super) fn containments() -> impl Strategy<Value = Action> {
     let suspension = (1u128..5).prop_flat_map(|n| {
+        let leak = Leak { party: Party::ApiKey(key(n + 3)), since: 0 };
         select(vec![
             // Spares the keys that send most commands.
             Suspension::DisableApiKey(key(n + 3)),
-            Suspension::SignOut(usr(n)),
+            Suspension::Quarantine(leak),
+            Suspension::LiftQuarantine(leak),
+            Suspension::CancelApproval(apr(n)),
+            Suspension::RemoveSignInLink(usr(n)),
+            Suspension::EndSession((usr(n), ses(n))),
+            Suspension::EndGrant((usr(n), grt(n))),
+            Suspension::RemoveRole((usr(n), Role::Admin)),
+            Suspension::SuspendPerson(usr(n)),
             Suspension::RemoveScimSecret(idp(n)),
             Suspension::DisableIssuer(tis(n)),
             Suspension::RemoveIdentity((agent(n), idn(n))),

@@ -1,0 +1,120 @@
+//! Works out where a caller's access came from, for the credentials that it makes to record.
+
+use super::{
+    caller::Caller,
+    secret_holders::{Party, SecretHolders},
+};
+use crate::{
+    Millis, Rejection, Role, State, api_key::ApiKey, id::PersonId, limits, session::Session,
+};
+
+impl State {
+    /// Returns the key, and everyone through whom it has its access.
+    pub fn holders_of_key(&self, key: &ApiKey) -> SecretHolders {
+        self.holders_behind_key(key).with(Party::ApiKey(key.id))
+    }
+
+    /// Returns the session's person, and everyone through whom they have their access.
+    pub fn holders_of_session(&self, session: &Session) -> SecretHolders {
+        let holders = session.link_issuers.clone().with(Party::Person(session.person));
+        holders.and_provenance_of(&self.provenance_of_access(session.person))
+    }
+
+    fn holders_behind_key(&self, key: &ApiKey) -> SecretHolders {
+        let mut holders = key.secret_set_by.clone().and_parties_of(&key.creators);
+        if let Some(owner) = self.api_keys.owner(key.id) {
+            holders = holders.and_provenance_of(&self.provenance_of_access(owner));
+        }
+
+        holders.expires_at = self.api_keys.expiry(key);
+        holders
+    }
+
+    /// Returns who gave a person their current access. A session does not store this, because a new
+    /// role or role mapping also applies to older sessions and keys.
+    pub(crate) fn provenance_of_access(&self, id: PersonId) -> SecretHolders {
+        let own = self.provenance_of_person(id);
+        match self.people.get(&id).and_then(|person| self.provider_of(person)) {
+            Some(provider) => own.and_provenance_of(&provider.keys_set_by),
+            None => own,
+        }
+    }
+
+    /// Returns who readmitted a person or assigned their roles.
+    pub(crate) fn provenance_of_person(&self, id: PersonId) -> SecretHolders {
+        let Some(person) = self.people.get(&id) else { return SecretHolders::default() };
+
+        let mut holders = SecretHolders::default().and_provenance_of(&person.readmitted_by);
+        for (role, assigners) in &person.roles_set_by {
+            // An administrator gains nothing from another role.
+            if *role == Role::Admin || !self.roles_of(person).contains(&Role::Admin) {
+                holders = holders.and_provenance_of(assigners);
+            }
+        }
+        holders
+    }
+}
+
+impl Caller<'_> {
+    /// Returns the caller and its secret holders. They do not depend on the current time, so a caller's
+    /// tokens can share one copy.
+    pub(crate) fn secret_holders(self, state: &State) -> SecretHolders {
+        match self {
+            Self::ApiKey(key, _) => state.holders_of_key(key),
+            Self::Person(session, ..) => state.holders_of_session(session),
+            Self::Provider(provider) => provider.scim_secret_set_by.clone(),
+            Self::SigningIn(_) | Self::Agent(_) | Self::Operator | Self::Node(_) | Self::Setup => {
+                SecretHolders::default()
+            }
+        }
+    }
+
+    /// Returns the holders of a key, URL or permission that the caller supplies at `at`.
+    pub(crate) fn holders_of_change(self, state: &State, at: Millis) -> SecretHolders {
+        let holders = match self.api_key().filter(|key| key.created_by.is_none()) {
+            Some(root) => state.holders_behind_key(root).with_source(Party::ApiKey(root.id)),
+            None => self.secret_holders(state),
+        };
+        holders.exposed_until(at)
+    }
+
+    /// Returns the holders of a secret that the caller receives at `at`. Whoever steals the caller's
+    /// credential can read that secret for as long as the response can be replayed.
+    pub(crate) fn holders_of_new_secret(self, state: &State, at: Millis) -> SecretHolders {
+        let replay_ms = if self.can_replay() { limits::IDEMPOTENCY_MEMORY_S * 1000 } else { 0 };
+        self.holders_of_change(state, at.saturating_add(replay_ms))
+    }
+
+    /// Returns a credential's holders after the caller turns it back on at `at`. It may have been off
+    /// because it leaked, so containing the caller must turn it off again. Its expiry is unchanged.
+    pub(crate) fn holders_of_revived(
+        self,
+        state: &State,
+        at: Millis,
+        holders: SecretHolders,
+    ) -> Result<SecretHolders, Rejection> {
+        let mut reviver = self.holders_of_change(state, at);
+        reviver.expires_at = None;
+        holders.and_provenance_of(&reviver).bounded()
+    }
+
+    /// Rejects a key or person that a running containment is about to cut off. Otherwise a thief could
+    /// replace credentials as fast as they are found.
+    pub(crate) fn check_quarantine(self, state: &State, at: Millis) -> Result<(), Rejection> {
+        let tenant = self.party().and_then(|_| self.tenant().ok());
+        let Some(org) = tenant.and_then(|tenant| state.organizations.get(&tenant.org)) else {
+            return Ok(());
+        };
+
+        for (leak, ends_at) in &org.quarantines {
+            if at < *ends_at && leak.reaches(&self.secret_holders(state)) {
+                return Err(Rejection::forbidden(format!(
+                    "your access came from {}, which is being contained; use an unrelated key or \
+                     administrator",
+                    leak.party
+                )));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,159 @@
+//! Decides the steps of a containment.
+
+use std::sync::Arc;
+
+use super::{
+    Contain, Draft, Suspension,
+    draft::{administrator, check_count},
+};
+use crate::{
+    Action, Decide, Decided, Decision, Event, Leak, Millis, Rejection, State,
+    agent::{RevokeAgentTokens, UpdateAgent},
+    api_key::UpdateApiKey,
+    approval,
+    authority::caller::{Caller, Response},
+    grant::EndGrant,
+    id::{OrgId, Tenant},
+    identity_provider::{ProviderChanges, SetScimSecret, UpdateIdentityProvider},
+    limits,
+    organization::{Organization, OrganizationEvent},
+    person::{Person, PersonEvent, UpdatePerson},
+    session::SessionEvent,
+    token::{RevokeToken, TokenRef},
+    trust::{RemoveIdentity, UpdateTrustedIssuer},
+    webhook::UpdateWebhook,
+};
+
+/// How long a quarantine outlasts a containment that was interrupted.
+const QUARANTINE_MS: Millis = 60_000;
+/// Maximum quarantines per organization. A new one replaces the least recently renewed.
+const QUARANTINES_MAX: usize = 16;
+
+impl Decide for Contain {
+    type Reply = ();
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
+        check_count(self.0.len(), limits::SUSPENSIONS_MAX)?;
+        let org = caller.tenant()?.org;
+
+        let mut draft = Draft::new(state, at);
+        let mut all = Vec::new();
+        for &(suspension, environment) in &self.0 {
+            let tenant = Tenant { org, environment };
+            match effect(&draft.state, at, tenant, suspension) {
+                Some(Effect::Command(action)) => {
+                    // The caller administers the organization, but acts only in the live environment.
+                    let key = administrator(tenant);
+                    match draft.run(&action, Caller::ApiKey(&key, Response::ShownOnce)) {
+                        Ok(events) => all.extend(events),
+                        Err(Rejection::NotFound(_) | Rejection::AgentNotActive(_)) => {}
+                        Err(rejection) => return Err(rejection),
+                    }
+                }
+                Some(Effect::Event(event)) => {
+                    draft.record(&event);
+                    all.push(*event);
+                }
+                None => {}
+            }
+        }
+        Ok(Decision::of(all, ()))
+    }
+}
+
+enum Effect {
+    Command(Box<Action>),
+    /// A change that no other command lets an administrator make.
+    Event(Box<Event>),
+}
+
+impl Effect {
+    fn command(action: impl Into<Action>) -> Self {
+        Self::Command(Box::new(action.into()))
+    }
+
+    fn event(event: Event) -> Self {
+        Self::Event(Box::new(event))
+    }
+}
+
+/// Returns how to carry out `suspension`, or `None` if there is nothing to do.
+fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> Option<Effect> {
+    let org = tenant.org;
+    let enabled = Some(false);
+
+    Some(match suspension {
+        Suspension::Quarantine(leak) => {
+            set_quarantine(state, at, org, leak, at.saturating_add(QUARANTINE_MS))?
+        }
+        Suspension::LiftQuarantine(leak) => set_quarantine(state, at, org, leak, at)?,
+        Suspension::DisableApiKey(id) => Effect::command(UpdateApiKey { id, name: None, enabled }),
+        Suspension::RemoveSignInLink(id) => {
+            let old = state.people.of(org, id).filter(|person| person.sign_in_link.is_some())?;
+            let new = Person { sign_in_link: None, ..state.renewed(old) };
+            Effect::event(Event::new(old.chain(), PersonEvent::Renewed(Arc::new(new))))
+        }
+        Suspension::EndSession((person, id)) => {
+            let session = state.sessions.find(person, id).filter(|session| session.org == org)?;
+            Effect::event(Event::new(Tenant::live(org), SessionEvent::Ended(Arc::clone(session))))
+        }
+        Suspension::EndGrant((_, id)) => Effect::command(EndGrant(id)),
+        Suspension::RemoveRole((id, role)) => {
+            let mut roles = state.people.of(org, id)?.roles.clone();
+            roles.remove(&role);
+            Effect::command(UpdatePerson { id, roles: Some(roles), suspended: None })
+        }
+        Suspension::SuspendPerson(id) => {
+            Effect::command(UpdatePerson { id, roles: None, suspended: Some(true) })
+        }
+        Suspension::RemoveScimSecret(id) => {
+            Effect::command(SetScimSecret { id, secret_hash: None })
+        }
+        Suspension::DisableProvider(id) => {
+            let changes = ProviderChanges { enabled, ..Default::default() };
+            Effect::command(UpdateIdentityProvider { id, changes })
+        }
+        Suspension::DisableIssuer(id) => {
+            Effect::command(UpdateTrustedIssuer { id, enabled, ..Default::default() })
+        }
+        Suspension::RemoveIdentity((agent, id)) => Effect::command(RemoveIdentity { agent, id }),
+        Suspension::PauseAgent(id) => {
+            Effect::command(UpdateAgent { paused: Some(true), ..UpdateAgent::nothing(id) })
+        }
+        Suspension::DisableWebhook(id) => {
+            Effect::command(UpdateWebhook { id, enabled, ..Default::default() })
+        }
+        Suspension::CancelApproval(id) => {
+            let open = state.approvals.find(tenant, id).filter(|found| found.status.is_open())?;
+            Effect::event(approval::cancel(open))
+        }
+        Suspension::RevokeAgentTokens(id) => Effect::command(RevokeAgentTokens(id)),
+        Suspension::RevokeToken(id) => Effect::command(RevokeToken(TokenRef::Id(id))),
+    })
+}
+
+/// Makes the quarantine of `leak` end at `ends_at`, and drops those that have ended.
+fn set_quarantine(
+    state: &State,
+    at: Millis,
+    org: OrgId,
+    leak: Leak,
+    ends_at: Millis,
+) -> Option<Effect> {
+    let old = state.organizations.get(&org)?;
+
+    let mut quarantines = old.quarantines.clone();
+    quarantines.insert(leak, ends_at);
+    quarantines.retain(|_, end| at < *end);
+    if quarantines.len() > QUARANTINES_MAX {
+        let (&oldest, _) =
+            quarantines.iter().min_by_key(|(other, end)| (**end, **other == leak))?;
+        quarantines.remove(&oldest);
+    }
+    if quarantines == old.quarantines {
+        return None;
+    }
+
+    let new = Arc::new(Organization { quarantines, ..Organization::clone(old) });
+    Some(Effect::event(Event::new(Tenant::live(org), OrganizationEvent::QuarantinesChanged(new))))
+}
