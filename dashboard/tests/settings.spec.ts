@@ -170,6 +170,8 @@ test("an operator creates an organization and a key that can change the plan", a
   await page.getByRole("textbox", { name: "Name" }).fill("Customer");
   await page.getByRole("dialog").getByLabel("Plan").fill("free");
   await page.keyboard.press("Enter");
+  await expect(page.getByRole("dialog").getByText("This key can invite people")).toBeVisible();
+  await button(page, "Read only").click();
   await expect(page.getByRole("dialog").getByText("This key cannot invite people")).toBeVisible();
   await button(page, "Select all permissions").click();
   await expect(page.getByRole("dialog").getByText("This key can invite people")).toBeVisible();

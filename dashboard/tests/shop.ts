@@ -36,7 +36,6 @@ export const BANK = {
 
 /** Creates an organization with a resource, an agent that has a token for it, and a policy if there are `rules`. */
 export async function shop(root: Api, ...rules: object[]) {
-  // Only a key with every permission can invite people.
   const key = await root.newOrganization(`Shop ${randomUUID()}`, (await root.get("/session")).permissions);
   const api = root.as(key);
   const definition = { name: "Payments", identifier: TARGET, scopes: [{ name: SCOPE }], tools: TOOLS };

@@ -58,7 +58,8 @@ async fn an_agent_can_neither_forge_the_prompt_nor_push_the_facts_away_from_it()
 async fn userinfo_in_a_url_cannot_pass_for_the_resource() {
     let node = TestNode::start().await;
     let target = "https://docs.example:secret@bank.example/pay?secret";
-    let resource = json!({"identifier": target, "name": "Docs", "scopes": [{"name": "a"}]});
+    let identifier = "https://bank.example/pay?secret";
+    let resource = json!({"identifier": identifier, "name": "Docs", "scopes": [{"name": "a"}]});
     node.api.post("/v1/resources", &resource).await.expect(201);
     let details = json!([{"type": "pay", "arguments": {"to": "\u{202e}9\n"}}]);
     node.api

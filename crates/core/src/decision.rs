@@ -43,7 +43,7 @@ impl<R> Decision<R> {
 
     /// Creates a decision whose events all belong to `chain`.
     pub(super) fn all(chain: Tenant, facts: impl IntoIterator<Item = Fact>, reply: R) -> Self {
-        let events = facts.into_iter().map(|fact| Event { chain, fact }).collect();
+        let events = facts.into_iter().map(|fact| Event::new(chain, fact)).collect();
         Self::of(events, reply)
     }
 

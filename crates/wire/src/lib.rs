@@ -105,3 +105,12 @@ fn target_of(state: &State, tenant: Tenant, resource: &str) -> String {
 fn environment(value: Value) -> Checked<Environment> {
     rules::one_of(Environment::ALL, Environment::as_str)(value)
 }
+
+/// Rejects a URL with a user name or password, for fields that tokens, metadata or exports show.
+fn without_userinfo(text: String) -> Checked<String> {
+    let url = url::Url::parse(&text);
+    if url.is_ok_and(|url| !url.username().is_empty() || url.password().is_some()) {
+        return Err("must not contain a user name or password".into());
+    }
+    Ok(text)
+}

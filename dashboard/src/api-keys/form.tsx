@@ -5,7 +5,7 @@ import { Alert, Button, Code, Select, SimpleGrid, TextInput } from "@mantine/cor
 import { useForm } from "@mantine/form";
 import { useNavigate } from "@tanstack/react-router";
 import type { Schema } from "../api/client";
-import { type Permission, useIdentity } from "../api/session";
+import { ADMINISTRATIVE, type Permission, useIdentity } from "../api/session";
 import { showSecret } from "../ui/actions";
 import { Untrusted } from "../ui/untrusted";
 import { ApiForm, openDialog } from "../ui/form";
@@ -50,16 +50,13 @@ export function showKey({ name, key }: ApiKey) {
   );
 }
 
-/**
- * Tells an operator whether the key can set up sign-in. That requires every permission, because admins have them all
- * and a key cannot grant more than it holds.
- */
+/** Tells an operator whether the key can set up sign-in. */
 function AdminHint({ isPossible, onAllow }: { isPossible: boolean; onAllow: () => void }) {
   return (
     <Alert color={isPossible ? "gray" : "yellow"} role="status">
       {isPossible
-        ? "This key can invite people and set up single sign-on. The key and all admins can also switch between self-service plans."
-        : "This key cannot invite people or set up single sign-on. That requires a live key with every permission, including the one to switch between self-service plans."}
+        ? "This key can invite people and set up single sign-on. The admins that it adds can switch between self-service plans."
+        : "This key cannot invite people or set up single sign-on. That requires a live key with every permission except billing."}
       {!isPossible && (
         <Button display="block" mt="xs" size="xs" variant="default" onClick={onAllow}>
           Select all permissions
@@ -127,7 +124,9 @@ function KeyForm({ organization }: { organization?: string }) {
       </SimpleGrid>
       {organization && (
         <AdminHint
-          isPossible={form.values.environment === "live" && form.values.permissions.length === PERMISSIONS.length}
+          isPossible={
+            form.values.environment === "live" && ADMINISTRATIVE.every((name) => form.values.permissions.includes(name))
+          }
           onAllow={() => form.setValues({ environment: "live", permissions: PERMISSIONS })}
         />
       )}

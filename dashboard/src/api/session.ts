@@ -45,6 +45,9 @@ export const PERMISSIONS: Record<Permission, "both" | "live"> = {
   "grants:write": "both",
 };
 
+/** The permissions that make a caller an administrator. */
+export const ADMINISTRATIVE = (Object.keys(PERMISSIONS) as Permission[]).filter((name) => !name.startsWith("billing:"));
+
 /** What a page or action requires: one permission, all permissions, a caller type or an environment. */
 export type Need = Permission | "everything" | Identity["kind"] | Schema<"Environment">;
 
@@ -54,6 +57,6 @@ export function useCan(): (need: Need) => boolean {
   const usable = permissions.filter((it) => environment === "live" || PERMISSIONS[it] !== "live");
   const all: (Need | null)[] = [kind, environment, ...usable];
   if (kind === "operator_key") all.push("audit:read");
-  if (usable.length >= Object.keys(PERMISSIONS).length) all.push("everything");
+  if (ADMINISTRATIVE.every((name) => usable.includes(name))) all.push("everything");
   return (need) => all.includes(need);
 }

@@ -58,11 +58,12 @@ function useExport() {
 }
 
 /** Plans `text` on the server. Never returns the plan or the errors of an earlier text. */
-function usePlan(text: string | undefined, prune: boolean) {
+function usePlan(text: string | undefined, prune: boolean, overwrite: string[]) {
   const [settled] = useDebouncedValue(text, PAUSE_MS);
   const current = settled === text ? text : undefined;
   const parsed = useMemo(() => (current === undefined ? undefined : parseYaml(current)), [current]);
-  const body = parsed?.marks.length === 0 ? { configuration: (parsed.value ?? {}) as Configuration, prune } : undefined;
+  const body =
+    parsed?.marks.length === 0 ? { configuration: (parsed.value ?? {}) as Configuration, prune, overwrite } : undefined;
   const query = useDebouncedQuery("plan", body, 0, (request) => (api) => api.POST("/v1/configuration/plan", request));
   const errors = below(fieldErrorsOf(query.error), "configuration.");
   const marks = parsed ? [...parsed.marks, ...errors.map(parsed.markOf)] : [];
@@ -91,21 +92,26 @@ export function ConfigurationPage() {
   const { section, sections, setSection, ...exported } = useExport();
   const [edited, setEdited] = useState<string>();
   const [prune, setPrune] = useState(false);
-  const { body, query, marks, locate, plan } = usePlan(edited, prune);
+  // Accepting a conflict holds only for the text that had it.
+  const [accepted, setAccepted] = useState<{ text?: string; names: string[] }>({ names: [] });
+  const overwrite = accepted.text === edited ? accepted.names : [];
+  const onOverwrite = (name: string) => setAccepted({ text: edited, names: [...overwrite, name] });
+  const { body, query, marks, locate, plan } = usePlan(edited, prune, overwrite);
   const isEdited = edited !== undefined;
   const text = edited ?? exported.text;
   useUnsaved(() => isEdited && plan?.changes.length !== 0);
   const editor = useRef<CodeHandle>(null);
   const reveal = (offset: number) => editor.current?.reveal(offset);
 
-  const mayApply = body && plan && plan.changes.length > 0 && plan.missing_permissions.length === 0;
+  const mayApply =
+    body && plan && plan.changes.length > 0 && plan.missing_permissions.length === 0 && plan.conflicts.length === 0;
   const actions = (
     <>
       <OpenButton onOpen={setEdited} />
       <Button variant="default" disabled={!text} onClick={() => download(`${section ?? "authrai"}.yaml`, text ?? "")}>
         Download
       </Button>
-      <Button disabled={!mayApply} onClick={() => mayApply && apply(body, plan)}>
+      <Button disabled={!mayApply} onClick={() => mayApply && apply(body, plan, () => setAccepted({ names: [] }))}>
         Apply…
       </Button>
     </>
@@ -137,7 +143,7 @@ export function ConfigurationPage() {
     <Errors marks={marks} reveal={reveal} />
   ) : (
     <Loaded query={query} what="the plan">
-      {() => plan && locate && <PlanDetails plan={plan} locate={locate} reveal={reveal} />}
+      {() => plan && locate && <PlanDetails plan={plan} locate={locate} reveal={reveal} onOverwrite={onOverwrite} />}
     </Loaded>
   );
   return (

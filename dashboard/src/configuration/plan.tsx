@@ -138,20 +138,40 @@ function Diff({ fields }: Pick<Change, "fields">) {
   );
 }
 
-type Props = { plan: Plan; locate: (path: string) => Place; reveal: Reveal };
+type Props = { plan: Plan; locate: (path: string) => Place; reveal: Reveal; onOverwrite: (name: string) => void };
 
-export function PlanDetails({ plan: { changes, warnings, unlisted, missing_permissions }, locate, reveal }: Props) {
+export function PlanDetails({ plan, locate, reveal, onOverwrite }: Props) {
+  const { changes, warnings, conflicts, unlisted, uncompared, missing_permissions } = plan;
+  const unchanged = uncompared ? `Up to date, but ${count(uncompared, "URL")} could not be compared` : "No changes";
   const lineOf = (path?: string | null) => path && <LineLink place={locate(path)} reveal={reveal} />;
   return (
     <Stack gap="sm">
       <Text role="status">
-        <b>{summaryOf(changes, (action) => `to ${action}`) || "No changes"}.</b>{" "}
+        <b>{summaryOf(changes, (action) => `to ${action}`) || unchanged}.</b>{" "}
         {unlisted > 0 && `Pruning would delete ${count(unlisted, "object")} that the document does not list.`}
       </Text>
       {missing_permissions.length > 0 && (
         <Alert color="yellow" role="note" title="You cannot apply this plan">
           It requires <Scopes scopes={missing_permissions} />, which an admin can give you.
         </Alert>
+      )}
+      {conflicts.length > 0 && (
+        <Some
+          of={conflicts}
+          row={({ name, message }, index) => (
+            <Row
+              key={index}
+              before={<Status status="conflict" tone="bad" />}
+              after={
+                <Button size="compact-sm" variant="default" onClick={() => onOverwrite(name)}>
+                  Overwrite
+                </Button>
+              }
+            >
+              <Message text={message} />
+            </Row>
+          )}
+        />
       )}
       {warnings.length > 0 && (
         <Some
@@ -201,7 +221,11 @@ function Applied({ changes }: Pick<Plan, "changes">) {
 const isDestructive = (change: Change) => change.action === "delete" || revokesAccess(change);
 
 /** The digest makes the server reject the request if it would do anything but what `plan` shows. */
-export function apply(body: { configuration: Schema<"Configuration">; prune: boolean }, { changes, digest }: Plan) {
+export function apply(
+  body: { configuration: Schema<"Configuration">; prune: boolean; overwrite: string[] },
+  { changes, digest }: Plan,
+  onSent: () => void,
+) {
   const destructive = changes.filter(isDestructive);
   confirm({
     title: `Apply ${count(changes.length, "change")}?`,
@@ -216,7 +240,7 @@ export function apply(body: { configuration: Schema<"Configuration">; prune: boo
     ),
     label: "Apply changes",
     isNonDestructive: !destructive.length,
-    action: (api) => api.POST("/v1/configuration/apply", { body: { ...body, digest } }),
+    action: (api) => api.POST("/v1/configuration/apply", { body: { ...body, digest } }).finally(onSent),
     report: (applied) => <Applied changes={applied.changes} />,
   });
 }

@@ -1,17 +1,17 @@
-// Explains why the caller cannot set up sign-in. Even an organization's first key may lack a permission.
+// Explains why the caller cannot set up sign-in.
 
 import { Text } from "@mantine/core";
-import { PERMISSIONS, type Permission, useCan } from "../api/session";
+import { ADMINISTRATIVE, useCan } from "../api/session";
 import { Scopes } from "../ui/status";
 
 export function MissingPermissions() {
   const can = useCan();
-  const missing = (Object.keys(PERMISSIONS) as Permission[]).filter((it) => !can(it));
+  const missing = ADMINISTRATIVE.filter((it) => !can(it));
   if (can("test")) return <Text c="dimmed">Sign-in can only be set up in the live environment.</Text>;
   return (
     <Text c="dimmed" maw={560}>
-      Setting up sign-in requires every permission, and you are missing <Scopes scopes={missing} most={2} />. Ask an
-      admin to do it, or ask an operator for a key with all permissions.
+      Setting up sign-in requires every permission except billing, and you are missing{" "}
+      <Scopes scopes={missing} most={2} />. Ask an admin to do it, or ask an operator for a key with all permissions.
     </Text>
   );
 }

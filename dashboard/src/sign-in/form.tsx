@@ -200,7 +200,7 @@ function AdvancedFields({ form, isNew }: { form: UseFormReturnType<Values>; isNe
         label="Subject claim"
         {...fixed(!isNew)}
         placeholder="sub (oid for Entra)"
-        description="It cannot be changed later."
+        description="Either sub or oid. It cannot be changed later."
         {...form.getInputProps("subject_claim")}
       />
       <TagsInput label="Sign-in scopes" description="Okta also needs groups." {...form.getInputProps("scopes")} />

@@ -1,9 +1,10 @@
 //! Authorization server metadata (RFC 8414), for endpoint discovery.
 //!
 //! The document needs no lease and never returns a 5xx, which would abort discovery in the MCP
-//! Python SDK.
+//! Python SDK. Anyone can read it, so it omits `protected_resources` (RFC 9728), which would reveal
+//! internal URLs.
 
-use authrai_core::{limits, token::GrantType};
+use authrai_core::token::GrantType;
 use authrai_http::{
     app::App,
     freshness::last_known::Stale,
@@ -37,8 +38,6 @@ pub async fn document(
     let methods_or_none = [methods.as_slice(), &["none"]].concat();
     let methods_or_key = [methods.as_slice(), &["Bearer"]].concat();
     let algorithms = [Algorithm::ALL.map(Algorithm::as_str).as_slice(), &["Ed25519"]].concat();
-    let resources = state.resources.list(&tenant).take(limits::RESOURCES_PER_TENANT_MAX);
-    let resources: Vec<&str> = resources.map(|resource| &*resource.identifier).collect();
     let mut body = json!({
         "issuer": issuer,
         "authorization_endpoint": format!("{issuer}/oauth/authorize"),
@@ -59,7 +58,6 @@ pub async fn document(
         "introspection_endpoint_auth_signing_alg_values_supported": algorithms,
         "revocation_endpoint_auth_methods_supported": ([methods_or_none.as_slice(), &["Bearer"]].concat()),
         "revocation_endpoint_auth_signing_alg_values_supported": algorithms,
-        "protected_resources": resources,
         "service_documentation": format!("{public_url}/docs/"),
     });
     // Discovery requires these. Verifiers take them to describe the access tokens, since there are

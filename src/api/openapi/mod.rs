@@ -10,7 +10,7 @@ mod lists;
 mod repetition;
 pub mod rule_schema;
 
-use authrai_core::{Permission, limits};
+use authrai_core::{Permission, Permissions, limits};
 use authrai_http::{
     admission::budget::Shared,
     app::App,
@@ -410,10 +410,10 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
     }
 }
 
-/// Expands `*` in a route's security requirement to all permissions.
+/// Expands `*` in a route's security requirement to all permissions but `billing:*`.
 fn spell_out_all(operation: &mut Value) {
     if let Some(needed) = operation.pointer_mut("/security/0/api_key").filter(|it| it[0] == "*") {
-        *needed = json!(Permission::ALL.map(Permission::as_str));
+        *needed = Permissions::administrative().iter().map(Permission::as_str).collect();
     }
 }
 

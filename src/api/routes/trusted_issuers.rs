@@ -66,6 +66,10 @@ pub(super) fn check_issuer(
         let message = "must be spiffe:// followed by a trust domain, as in spiffe://example.org";
         return Err(Problem::invalid_field("issuer", message));
     }
+    if body.issuer.contains('?') {
+        let message = "must not contain a query (?…); if its keys need one, set jwks_uri";
+        return Err(Problem::invalid_field("issuer", message));
+    }
     let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
     check_source_of_keys(allowed, body.kind, &body.issuer, has_keys, jwks_uri)?;
     if body.dedicated == Some(true) {

@@ -112,7 +112,7 @@ pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
 
     reject_existing(&client, &config, name).await?;
     let drafts = [tools_file, Draft { path: path.clone(), old: existing, new }];
-    let plan = write_and_apply(&client, &config, &files, &drafts).await?;
+    let plan = write_and_apply(&client, &config, name, &files, &drafts).await?;
 
     print(&add.review(&config, &upstream))?;
     findings::show(&files, plan.warnings())?;
@@ -142,10 +142,16 @@ async fn reject_existing(client: &Client, config: &Config, name: &str) -> Result
 async fn write_and_apply(
     client: &Client,
     config: &Config,
+    name: &str,
     files: &Files,
     drafts: &[Draft],
 ) -> Result<Plan, Failure> {
-    let plan = Plan::fetch(client, files, false).await?;
+    let mut plan = Plan::fetch(client, files, false, Vec::new()).await?;
+    if !items(&plan.response["conflicts"]).is_empty() {
+        // A resource with this name was deleted, and the command asks for it again.
+        plan = Plan::fetch(client, files, false, vec![name.to_owned()]).await?;
+    }
+
     if !matches!(plan.changes(), [only] if only["action"] == "create") {
         let message = "someone else has just registered this resource. Nothing was changed";
         return Err(Failure::new(Exit::TryAgain, message));

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use authrai_cli::{Failure, output::replace};
+use authrai_cli::{Exit, Failure, output::replace};
 use authrai_core::State;
 use authrai_sys::{
     clock,
@@ -43,6 +43,22 @@ pub(super) fn load(data_dir: &Path, state: &State) -> Result<DevKeys, Failure> {
     }
     let works = is_new || state.operator_keys.by_secret(&operator_key.hash()).is_some();
     Ok(DevKeys { api_key: Some(api_key), operator_key: works.then_some(operator_key) })
+}
+
+/// Rejects a data directory that `authrai dev` created.
+pub(super) fn check_absent(data_dir: &Path) -> Result<(), Failure> {
+    if !data_dir.join(FILE).exists() {
+        return Ok(());
+    }
+
+    let message = format!(
+        "the data directory {} belongs to a development node, whose keys were printed, and are \
+         stored as plain text in {FILE}. Start it with `authrai dev`. For production, run `authrai \
+         cluster init` with an empty directory, and copy your configuration with `authrai export` \
+         and `authrai apply`",
+        data_dir.display()
+    );
+    Err(Failure::new(Exit::Config, message))
 }
 
 /// Whether the API key works, or can still be created.

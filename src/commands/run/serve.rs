@@ -8,7 +8,7 @@ use authrai_node::config::{Config, Profile};
 use clap::Args;
 
 use super::{
-    logging,
+    dev_keys, logging,
     node::{self, StopSignals},
 };
 use crate::{
@@ -52,6 +52,7 @@ pub struct SkipEntries {
 pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
     let mut signals = StopSignals::catch()?;
     let (config, skip) = serve.resolve()?;
+    dev_keys::check_absent(&config.data_dir)?;
     let _log = logging::start(&config)?;
     let mode = match (mode, founding::join_targets(&config)) {
         (BootstrapMode::Refused, Some(listed)) => BootstrapMode::Joining(listed),

@@ -94,6 +94,43 @@ async fn an_organization_can_require_that_verifications_name_their_target() {
 }
 
 #[tokio::test]
+async fn a_tenants_first_key_can_set_up_sign_in_and_contain_any_key() {
+    let node = TestNode::start().await;
+    let (organization, first) = node.tenant("Acme", "live").await;
+
+    let provider = json!({"name": "n", "issuer": "https://id.acme.example"});
+    first.post("/v1/identity-providers", &provider).await.expect(201);
+    let admin = json!({"name": "Ada", "roles": ["admin"]});
+    let admin = text(&first.post("/v1/people", &admin).await.expect(201), "id");
+    first
+        .post(&format!("/v1/people/{admin}/offboard"), &json!({"contain": true}))
+        .await
+        .expect(200);
+
+    let billing = json!({"name": "n", "environment": "live", "permissions": ["billing:write"]});
+    first.post("/v1/api-keys", &billing).await.expect(403);
+    let keys = format!("/v1/organizations/{organization}/api-keys");
+    let leaked = text(&node.operator.post(&keys, &billing).await.expect(201), "id");
+    first.post(&format!("/v1/api-keys/{leaked}/contain"), &json!({})).await.expect(200);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_resources_url_has_no_password_and_is_not_discoverable() {
+    let node = TestNode::start().await;
+    for (url, status) in [("https://u:p@hidden.example", 422), ("https://hidden.example", 201)] {
+        let resource = json!({"name": "n", "identifier": url, "scopes": [{"name": "a"}]});
+        node.api.post("/v1/resources", &resource).await.expect(status);
+    }
+
+    for name in ["oauth-authorization-server", "openid-configuration"] {
+        let document = node.api.get(&format!("/.well-known/{name}")).await.expect(200);
+        assert!(!document.to_string().contains("hidden.example"), "{document}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_tenants_first_key_can_change_the_plan_only_if_the_operator_allows_it() {
     let node = TestNode::start().await;
     let (organization, tenant) = node.tenant("Acme", "live").await;

@@ -18,11 +18,11 @@ async fn no_provider_admits_everybody_and_none_shows_its_secret() {
     for issuer in ["https://accounts.google.com", "https://login.microsoftonline.com/common/v2.0"] {
         api.post(PATH, &new(issuer)).await.expect_problem(422, "identity_too_wide");
     }
-    for claim in ["email", "upn"] {
-        let by_address = changed(new("https://id.acme.example"), &json!({"subject_claim": claim}));
-        assert!(
-            api.post(PATH, &by_address).await.expect(422).to_string().contains("subject_claim")
-        );
+    for claim in ["email", "upn", "mail", "/emails/0", "nickname", "https://team.example/email"] {
+        for field in ["subject_claim", "groups_claim"] {
+            let body = changed(new("https://id.acme.example"), &json!({field: claim}));
+            assert_eq!(api.post(PATH, &body).await.expect(422)["errors"][0]["field"], field);
+        }
     }
     let entra = new("https://login.microsoftonline.com/72f988bf-86f1-41af-91ab-2d7cd011db47/v2.0");
     assert_eq!(api.post(PATH, &entra).await.expect(201)["subject_claim"], "oid");

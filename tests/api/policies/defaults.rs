@@ -139,7 +139,9 @@ async fn no_spelling_of_a_url_evades_a_rule_on_any_path() {
     .await;
     for url in SPELLINGS {
         let names = scopes.map(|name| json!({"name": name}));
-        let resource = json!({"identifier": url, "name": "r", "scopes": names});
+        // Only requests can contain a user name.
+        let identifier = url.replace("good.example@", "");
+        let resource = json!({"identifier": identifier, "name": "r", "scopes": names});
         let resource = text(&api.post("/v1/resources", &resource).await.expect(201), "id");
         for scope in scopes {
             let body = json!({"agent_id": agent["id"], "scope": [scope], "target_service": url});

@@ -3,6 +3,7 @@
 mod calls;
 mod changes;
 mod checker;
+mod conflicts;
 mod defaults;
 mod evaluation;
 mod replay;

@@ -112,6 +112,12 @@ impl Permissions {
         Permission::ALL.into_iter().collect()
     }
 
+    /// Returns the permissions that make a caller an administrator: all but `billing:*`, which gives
+    /// access to nothing but the plan.
+    pub fn administrative() -> Self {
+        Self(Self::all().0 & !Permission::BillingRead.bit() & !Permission::BillingWrite.bit())
+    }
+
     /// Returns whether `permission` is in the set.
     pub fn contains(self, permission: Permission) -> bool {
         self.0 & permission.bit() != 0

@@ -13,6 +13,7 @@ use crate::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
     webhook::{CreateWebhook, DeleteWebhook, UpdateWebhook},
+    withdrawal::ObjectKey,
 };
 
 stored_enum! {
@@ -47,4 +48,6 @@ pub struct ApplyChanges {
     pub precondition: Precondition,
     /// Up to 1,000 changes, none of which may be a no-op.
     pub changes: Vec<Change>,
+    /// Up to 1,000 objects whose withdrawn access the changes may restore.
+    pub overwrite: Vec<ObjectKey>,
 }

@@ -185,7 +185,7 @@ impl IssueToken {
             decision.events.extend(used.map(|used| Event::new(tenant, used)));
             decision.events.extend(checked.nonces.into_iter().map(|(nonce, until)| {
                 let used = TokenEvent::NonceUsed(self.request.agent, nonce, until);
-                Event { chain: tenant, fact: used.into() }
+                Event::new(tenant, used)
             }));
         }
         Ok(decision)
@@ -294,7 +294,7 @@ impl Decide for UseAssertion {
         let id = caller.agent().ok_or_else(|| Rejection::forbidden("only an agent can do this"))?;
         let agent = agent::find(state, caller, id)?;
         let used = signatures::admit(state, at, agent, Some(&self.0))?;
-        let used = used.map(|used| Event { chain: agent.tenant, fact: used.into() });
+        let used = used.map(|used| Event::new(agent.tenant, used));
         Ok(Decision::of(used.into_iter().collect(), ()))
     }
 }

@@ -26,7 +26,7 @@ impl<A: Requires, B: Requires> Requires for (A, B) {
 
 impl Requires for perm::All {
     fn permissions() -> impl Iterator<Item = Permission> {
-        Permission::ALL.into_iter()
+        authrai_core::Permissions::administrative().iter()
     }
 }
 
@@ -64,7 +64,7 @@ macro_rules! permissions {
     ($($name:ident),+ $(,)?) => {
         /// Marker types for the `Caller` extractor.
         pub mod perm {
-            /// Every permission, in the live environment.
+            /// Every permission but `billing:*`, in the live environment.
             pub enum All {}
 
             /// Any person's session, regardless of permissions.

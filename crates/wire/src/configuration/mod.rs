@@ -63,6 +63,10 @@ request_body! {
     }
 }
 
+fn overwrite(value: Value) -> Checked<BTreeSet<String>> {
+    Ok(rules::array(0..=limits::CHANGES_MAX, name)(value)?.into_iter().collect())
+}
+
 fn entries<T: FromFields>(most: usize) -> impl Fn(Value) -> Checked<Vec<T>> {
     rules::array(0..=most, fields::object)
 }
@@ -123,6 +127,9 @@ request_body! {
 request_body! {
     /// A trusted issuer in a configuration.
     pub struct ConfiguredIssuer {
+        /// The environment variable from which the CLI reads `jwks_uri`, so that files hold no secret.
+        /// While it is unset, an existing issuer keeps its URL.
+        optional jwks_uri_env: String as schema::VariableName = rules::text(1..=2 * limits::NAME_MAX_CHARS),
         /// The workloads that can get tokens as an agent.
         #[schema(max_items = 10000)]
         optional identities: Vec<ConfiguredIdentity> as Vec<ConfiguredIdentity> =
@@ -231,6 +238,10 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
+        /// The names or IDs of objects whose `conflicts` to accept. This restores access that was
+        /// withdrawn by hand.
+        #[schema(max_items = 1000)]
+        optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
     }
 }
 
@@ -242,6 +253,10 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
+        /// The names or IDs of objects whose `conflicts` to accept. This restores access that was
+        /// withdrawn by hand.
+        #[schema(max_items = 1000)]
+        optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
         /// The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
         optional digest: String as schema::PlanDigest = rules::text(64..=64),
     }

@@ -13,6 +13,11 @@ pub struct ConfigurationPlan {
     pub changes: Vec<PlannedChange>,
     /// Up to 100 things that are valid, but probably not intended.
     pub warnings: Vec<PlanWarning>,
+    /// Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+    /// unless this is empty.
+    pub conflicts: Vec<PlanConflict>,
+    /// The number of secret URLs that the configuration does not supply, and that may differ.
+    pub uncompared: usize,
     /// The number of objects that `prune` would delete. 0 if it is set.
     pub unlisted: usize,
     /// The permissions that applying the changes requires and the caller lacks.
@@ -22,6 +27,18 @@ pub struct ConfigurationPlan {
     pub policy_changes: Vec<Value>,
     /// Identifies the changes. Send it with the apply request.
     pub digest: schema::PlanDigest,
+}
+
+/// A change that would restore access that was withdrawn by hand.
+#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct PlanConflict {
+    /// The object's name. To make the change anyway, add it to `overwrite`.
+    pub name: String,
+    /// The object's entry in the configuration, or its section if it has none.
+    #[schema(examples("agents[3]"))]
+    pub path: String,
+    /// The object, and what the change would undo.
+    pub message: String,
 }
 
 /// A change to one object.

@@ -74,6 +74,39 @@ fn role_mappings(value: Value) -> Checked<BTreeMap<String, Roles>> {
     Ok(roles)
 }
 
+/// The claims that a provider assigns itself, and never reassigns.
+const SUBJECT_CLAIMS: [&str; 2] = ["sub", "oid"];
+
+/// Providers prefix and nest their group claims, so one of these must be part of the name. `wids`
+/// holds Entra's directory roles.
+const GROUPS_CLAIM_WORDS: [&str; 6] = ["group", "role", "team", "member", "entitlement", "wids"];
+
+fn subject_claim(value: Value) -> Checked<String> {
+    let claim = short_text(value)?;
+    if SUBJECT_CLAIMS.contains(&claim.as_str()) {
+        return Ok(claim);
+    }
+
+    Err("must be sub, or oid for Entra, because a second account could get the same value in any \
+         other claim"
+        .into())
+}
+
+fn groups_claim(value: Value) -> Checked<String> {
+    let claim = short_text(value)?;
+    let name = claim.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
+    if GROUPS_CLAIM_WORDS.iter().any(|word| name.contains(word)) {
+        return Ok(claim);
+    }
+
+    Err(format!(
+        "must list groups, because people can often edit other claims; use one whose name contains \
+         one of: {}",
+        GROUPS_CLAIM_WORDS.join(", ")
+    )
+    .into())
+}
+
 request_body! {
     /// An entry in `role_mappings`.
     pub struct Mapping {
@@ -92,9 +125,9 @@ request_body! {
         /// The `iss` of the provider's tokens, and the base URL for discovery. Cannot be changed
         /// later.
         required issuer: String as schema::IssuerUrl = rules::text(1..=limits::ISSUER_MAX_CHARS),
-        /// The claim that identifies a person. Defaults to `sub`, or `oid` for Entra. Cannot be
-        /// changed later.
-        optional subject_claim: String as schema::ClaimName = short_text,
+        /// The claim that identifies a person: `sub`, or `oid`, which is the default for Entra.
+        /// Cannot be changed later.
+        optional subject_claim: String as schema::ClaimName = subject_claim,
         /// This server's client ID at the provider. Without one, nobody can sign in with the
         /// provider.
         optional client_id: String as schema::ProviderClientId = short_text,
@@ -103,7 +136,7 @@ request_body! {
         /// The scopes to request at sign-in. Defaults to `openid`, `email` and `profile`.
         optional scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`.
-        optional groups_claim: String as schema::ClaimName = short_text,
+        optional groups_claim: String as schema::ClaimName = groups_claim,
         /// Groups that rules can refer to without a warning before any member has signed in.
         optional groups: BTreeSet<String> as schema::ProviderGroups = groups,
         /// Whether a missing groups claim means that the person has no groups. If false, their
@@ -167,7 +200,7 @@ request_body! {
         /// The scopes to request at sign-in.
         changeable scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim that holds a person's groups.
-        changeable groups_claim: String as schema::ClaimName = short_text,
+        changeable groups_claim: String as schema::ClaimName = groups_claim,
         /// Groups that rules can refer to without a warning before any member has signed in.
         clearable groups: BTreeSet<String> as schema::ProviderGroups = groups,
         /// Whether a missing groups claim means that the person has no groups. If false, their

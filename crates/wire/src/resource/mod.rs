@@ -59,7 +59,7 @@ fn resource_scopes(value: Value) -> Checked<Vec<authrai_core::protected_resource
 fn identifier(value: Value) -> Checked<String> {
     let text = rules::string(value)?;
     match resource_key(&text) {
-        Some(_) => Ok(text),
+        Some(_) => crate::without_userinfo(text),
         None => {
             let most = limits::TARGET_SERVICE_MAX_CHARS;
             Err(format!("must be an absolute URL without a fragment, of at most {most} characters")
@@ -80,7 +80,7 @@ fn person_claims(value: Value) -> Checked<BTreeSet<PersonClaim>> {
 fn page_url(value: Value) -> Checked<String> {
     let text = rules::text(1..=limits::DOCUMENTATION_URL_MAX_CHARS)(value)?;
     match url::Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
-        true => Ok(text),
+        true => crate::without_userinfo(text),
         false => Err("must be an http or https URL".into()),
     }
 }

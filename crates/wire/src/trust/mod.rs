@@ -22,7 +22,7 @@ fn kind(value: Value) -> Checked<IssuerKind> {
 
 /// Validates an issuer URL, JWKS URL or audience.
 fn url(value: Value) -> Checked<String> {
-    rules::text(1..=limits::ISSUER_MAX_CHARS)(value)
+    rules::text(1..=limits::ISSUER_MAX_CHARS)(value).and_then(crate::without_userinfo)
 }
 
 fn audiences(value: Value) -> Checked<Vec<String>> {

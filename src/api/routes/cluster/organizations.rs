@@ -160,8 +160,8 @@ async fn delete(operator: Operator, Id(id): Id<OrgId>) -> WriteResult<Deleted> {
 /// Creates an organization's first API key, or a new one if it has lost all its keys. The key
 /// appears only in this response.
 ///
-/// By default, the key has all permissions except `billing:write`, so the organization cannot
-/// change its own plan. To allow that, list the key's `permissions` explicitly.
+/// By default, the key has all permissions except `billing:write`, so it cannot change the plan.
+/// It can add administrators, who can switch between self-service plans.
 #[utoipa::path(
     post, path = "/v1/organizations/{id}/api-keys", tag = "Organizations",
     operation_id = "createOrganizationApiKey",

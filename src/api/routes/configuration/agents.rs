@@ -45,7 +45,7 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredA
             match found.map_err(invalid)?.and_then(|id| before.agents.get(&id)) {
                 Some(old) => update(planner, path, old, new, paused),
                 None => {
-                    if revoked.contains(&new.name) {
+                    if revoked.contains(&new.name) && !planner.overwrite.contains(&new.name) {
                         let message =
                             "An agent with this name was revoked. Applying creates a new one.";
                         planner.warn(path.to_owned(), message.to_owned());

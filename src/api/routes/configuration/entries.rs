@@ -4,11 +4,14 @@
 //! the old access or of the new: removals only take away, one entry switches from old to new, and
 //! additions only complete the new.
 
+use std::collections::BTreeSet;
+
 use authrai_core::{
     change_set::{ApplyChanges, Change, Draft, Precondition},
     codec,
     id::Tenant,
     limits,
+    withdrawal::ObjectKey,
 };
 use authrai_http::problem::{ApiResult, Problem};
 
@@ -46,6 +49,7 @@ pub(super) fn pack(
     mut draft: Draft,
     tenant: Tenant,
     steps: Vec<Step>,
+    overwrite: &BTreeSet<ObjectKey>,
 ) -> ApiResult<Vec<ApplyChanges>> {
     let mut entries: Vec<ApplyChanges> = Vec::new();
     for changes in split(steps)? {
@@ -55,6 +59,7 @@ pub(super) fn pack(
         entries.push(ApplyChanges {
             precondition: Precondition::of(&draft.state, tenant, &changes),
             changes,
+            overwrite: overwrite.iter().copied().collect(),
         });
     }
     Ok(entries)

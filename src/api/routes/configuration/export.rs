@@ -12,6 +12,7 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     trust::{Identity, TrustedIssuer},
     webhook::Webhook,
+    without_secrets,
 };
 use authrai_http::{
     extract::pagination::written_bytes,
@@ -118,6 +119,14 @@ pub(super) fn issuer(it: &TrustedIssuer, audience: &str) -> Entry {
         "max_age_seconds": limits::FOREIGN_TOKEN_AGE_DEFAULT_S, "single_use": false, "enabled": true, "dedicated": false,
     });
     Entry::new(authrai_wire::trust::TrustedIssuer::from(it), &["skipped_keys"], defaults)
+        .with("jwks_uri", masked_jwks_uri(it).or_else(|| it.jwks_uri.clone()))
+}
+
+/// Returns the `jwks_uri` without its query, if it has one. A query may hold a token.
+fn masked_jwks_uri(issuer: &TrustedIssuer) -> Option<String> {
+    let url = issuer.jwks_uri.as_ref()?;
+    let public = without_secrets(url);
+    (public != *url).then(|| public + "?…")
 }
 
 pub(super) fn identity(state: &State, agents: &Index<AgentId>, it: &Identity) -> Entry {
@@ -174,16 +183,33 @@ pub(super) fn document(
             Section::TrustedIssuers => list(&mut state.trusted_issuers.list(&tenant).map(|it| {
                 let identities =
                     identities_at(state, it).map(|it| identity(state, &agents, it).short());
-                issuer(it, audience).with("identities", Vec::from_iter(identities))
+                exported_issuer(state, it, audience).with("identities", Vec::from_iter(identities))
             }))?,
         };
     }
     Ok(document)
 }
 
+/// Converts a name to a part of an environment variable's name.
+fn variable(name: &str) -> String {
+    name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
+fn exported_issuer(state: &State, trusted: &TrustedIssuer, audience: &str) -> Entry {
+    let entry = issuer(trusted, audience);
+    if masked_jwks_uri(trusted).is_none() {
+        return entry;
+    }
+
+    let mut name = variable(&trusted.name);
+    let mut issuers = state.trusted_issuers.list(&trusted.tenant);
+    if issuers.any(|other| other.id != trusted.id && variable(&other.name) == name) {
+        name = variable(&trusted.id.to_string());
+    }
+    entry.with("jwks_uri", ()).with("jwks_uri_env", format!("ISSUER_{name}_JWKS_URI"))
+}
+
 fn exported_webhook(state: &State, it: &Webhook) -> Entry {
-    let variable =
-        |name: &str| name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
     let others = || {
         state.webhooks.list(&it.tenant).filter(|other| other.id != it.id).flat_map(|it| &it.name)
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use authrai_core::{
-    State,
+    Permission, State,
     change_set::Change,
     id::{AgentId, IdentityId, TrustedIssuerId},
     trust::{
@@ -47,15 +47,41 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateTrustedIssuer, Con
     planner.each(
         SECTION,
         entries.into_iter().zip(matches),
-        |planner, path, ((entry, extra), found)| {
+        |planner, path, ((mut entry, extra), found)| {
             let old = found.map_err(invalid)?.and_then(|id| before.trusted_issuers.get(&id));
-            let id = issuer(planner, path, entry, old.map(AsRef::as_ref))?;
+            let old = old.map(AsRef::as_ref);
+            if let Some(variable) = extra.jwks_uri_env.filter(|_| entry.jwks_uri.is_none()) {
+                entry.jwks_uri = Some(kept_jwks_uri(planner, path, &variable, old)?);
+            }
+
+            let id = issuer(planner, path, entry, old)?;
             if let Some(issuer) = planner.state().trusted_issuers.get(&id).cloned() {
                 identities(planner, path, &agents, &issuer, extra.identities.unwrap_or_default());
             }
             Ok(())
         },
     );
+}
+
+/// Returns the URL for an entry whose `jwks_uri_env` names a `variable` that is not set.
+fn kept_jwks_uri(
+    planner: &mut Planner,
+    path: &str,
+    variable: &str,
+    old: Option<&TrustedIssuer>,
+) -> ApiResult<String> {
+    // An offline check has no secrets, and fetches no keys.
+    if planner.is_offline() {
+        return Ok("https://keys.example".to_owned());
+    }
+
+    let Some(url) = old.and_then(|old| old.jwks_uri.clone()) else {
+        let message =
+            format!("names {variable}, which is not set, and there is no jwks_uri to keep");
+        return Err(Problem::invalid_field("jwks_uri_env", message));
+    };
+    planner.skip_url(path, Some(variable), Permission::TrustedIssuersWrite);
+    Ok(url)
 }
 
 fn issuer(
@@ -72,6 +98,7 @@ fn issuer(
     let audience = planner.issuer.clone();
     let new = entry.into_command(id, audience.clone());
     let subject = Subject::new(ConfiguredKind::TrustedIssuer, &new.name, id, path);
+    let is_moved = old.is_some_and(|old| old.jwks_uri != new.jwks_uri);
     let change = match old {
         Some(old) => {
             check_unchanged("kind", old.kind, new.kind, "issuer")?;
@@ -83,6 +110,9 @@ fn issuer(
     // An unchanged issuer stays valid even if this node's settings would now reject it.
     if planner.make(subject, (Phase::Switch, change), describe)? {
         checked?;
+        if is_moved {
+            planner.record_hidden("jwks_uri");
+        }
     }
     Ok(id)
 }

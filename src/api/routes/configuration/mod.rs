@@ -5,12 +5,14 @@
 //! log entries.
 
 mod agents;
+mod conflicts;
 mod entries;
 mod export;
 mod findings;
 mod issuers;
 mod leftovers;
 pub mod matching;
+mod metered;
 pub mod offline;
 mod planner;
 mod policies;
@@ -19,8 +21,11 @@ mod revocations;
 mod sections;
 mod webhooks;
 
+use std::collections::BTreeSet;
+
 use authrai_core::{Rejection, change_set::ApplyChanges};
 use authrai_http::{
+    admission::{budget::ChangesNothing, planning::PlanTurn},
     app::App,
     auth::{Caller, perm},
     extract::{Json, Query, Reply, WriteResult},
@@ -36,7 +41,10 @@ use authrai_wire::{
     },
     policy::references::ResourceNames,
 };
-use axum::response::Response;
+use axum::{
+    extract::Request,
+    response::{IntoResponse, Response},
+};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::{
@@ -76,21 +84,23 @@ async fn get(
 /// Changes nothing, and requires only the permissions that exporting its sections does. The body can be
 /// up to 4 MiB.
 ///
-/// Fails with 422 `validation_failed` if applying it would.
+/// Fails with 422 `validation_failed` if it is invalid, or with 429 `rate_limited` if the
+/// environment has used its share of the node's CPU time for plans.
 #[utoipa::path(
     post, path = "/v1/configuration/plan", tag = "Configuration", operation_id = "planConfiguration",
+    request_body = PlanConfiguration,
     responses((status = 200, description = "The changes.", body = ConfigurationPlan)),
     security(("api_key" = [])),
 )]
-async fn plan(
-    caller: Caller<perm::PerSection>,
-    Json(body): Json<PlanConfiguration>,
-) -> ApiResult<Response> {
-    let (Planned { mut plan, .. }, _) = prepare(&caller, body.configuration, body.prune).await?;
+async fn plan(caller: Caller<perm::PerSection>, request: Request) -> ApiResult<Response> {
+    let (turn, body): (_, PlanConfiguration) =
+        metered::admit(&caller, &caller.app.plan_queue, request).await?;
+    let (Planned { mut plan, .. }, _) =
+        prepare(&caller, turn.clone(), body.configuration, body.prune, body.overwrite).await?;
     // An apply generates its own IDs.
     let created = plan.changes.iter_mut().filter(|it| it.action == PlannedAction::Create);
     created.for_each(|it| it.id = None);
-    caller.app.pages.render(caller.org(), move || plan).await
+    turn.run(move || ChangesNothing::mark(Json(plan).into_response())).await
 }
 
 /// Apply a configuration
@@ -104,19 +114,24 @@ async fn plan(
 /// than the old or the new configuration does, and repeating it finishes it.
 ///
 /// Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
-/// request interferes.
+/// request interferes. Fails with 422 `validation_failed` if the plan has `conflicts`.
 #[utoipa::path(
     post, path = "/v1/configuration/apply", tag = "Configuration", operation_id = "applyConfiguration",
+    request_body = ApplyConfiguration,
     responses((status = 200, description = "The changes that were made.", body = ConfigurationPlan)),
     security(("api_key" = [])),
 )]
 async fn apply(
     caller: Caller<perm::PerSection>,
-    Json(body): Json<ApplyConfiguration>,
+    request: Request,
 ) -> WriteResult<ConfigurationPlan> {
-    let (planned, mut index) = prepare(&caller, body.configuration, body.prune).await?;
+    let (turn, body): (_, ApplyConfiguration) =
+        metered::admit(&caller, metered::apply_queue(&caller), request).await?;
+    let (planned, mut index) =
+        prepare(&caller, turn, body.configuration, body.prune, body.overwrite).await?;
     let Planned { plan, entries, missing } = planned;
     caller.require(missing)?;
+    conflicts::check(&plan.conflicts)?;
     if !entries.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
         return Err(Rejection::ConfigurationChanged(()).into());
     }
@@ -130,29 +145,33 @@ async fn apply(
 /// Plans `configuration` against the latest state. Also returns that state's log index.
 async fn prepare(
     caller: &Caller<perm::PerSection>,
+    turn: PlanTurn,
     mut configuration: Configuration,
     prune: Option<bool>,
+    overwrite: Option<BTreeSet<String>>,
 ) -> ApiResult<(Planned, u64)> {
     let prune = prune.unwrap_or(false);
     caller.require(configuration.sections().flat_map(Section::permissions))?;
-    caller.check_unread_responses()?;
-    let client = Client::Organization(caller.org());
-    catch_up(&caller.app, client).await?;
+    catch_up(&caller.app, caller.client()).await?;
+
     let view = caller.view();
-    let resources = configuration.resources.take();
-    let resources = resources.map(|entries| Matched::new(&view.state, caller.tenant(), entries));
-    let names = match &resources {
-        Some(resources) => resources.names(),
-        None => ResourceNames::registered(&view.state, caller.tenant()),
-    };
-    let policies = policies::check(caller, &mut configuration, &names).await?;
-    let mut planner = Box::new(Planner::new(caller, &view.state, prune));
+    let mut planner =
+        Box::new(Planner::new(caller, &view.state, prune, overwrite.unwrap_or_default()));
     let work = move || {
+        let resources = configuration.resources.take();
+        let resources =
+            resources.map(|entries| Matched::new(&planner.before, planner.tenant, entries));
+        let names = match &resources {
+            Some(resources) => resources.names(),
+            None => ResourceNames::registered(&planner.before, planner.tenant),
+        };
+        let policies = policies::check(&mut configuration, &names)?;
+
         sections::plan(&mut planner, configuration, resources, policies);
         findings::check(&mut planner);
         planner.finish()
     };
-    Ok((caller.app.cpu_pool.run_unmetered(client.into(), work).await??, view.index))
+    Ok((turn.run(work).await??, view.index))
 }
 
 async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiResult<u64> {

@@ -20,6 +20,7 @@ use authrai_http::{
     problem::{ApiResult, FieldError, Problem},
     schema,
 };
+use authrai_sys::untrusted::quoted;
 use authrai_wire::configuration::plan::{
     ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel, PlannedAction,
     PlannedChange,
@@ -28,6 +29,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{
+    conflicts::Conflicts,
     entries::{self, Phase, Step},
     export::{self, Entry},
     matching::{Index, Match},
@@ -47,6 +49,8 @@ pub(super) struct Planner {
     draft: Draft,
     at: Millis,
     prune: bool,
+    /// The names and IDs of the objects whose withdrawn access may be restored.
+    pub(super) overwrite: BTreeSet<String>,
     /// The caller's permissions, plus those in `missing`.
     permissions: Permissions,
     missing: Vec<Permission>,
@@ -61,6 +65,7 @@ pub(super) struct Planner {
     warnings: Vec<PlanWarning>,
     errors: Vec<FieldError>,
     unlisted: usize,
+    uncompared: usize,
 }
 
 /// A valid plan, and the log entries that carry it out.
@@ -92,13 +97,19 @@ impl<'a> Subject<'a> {
 }
 
 impl Planner {
-    pub(super) fn new<P>(caller: &Caller<P>, state: &State, prune: bool) -> Self {
+    pub(super) fn new<P>(
+        caller: &Caller<P>,
+        state: &State,
+        prune: bool,
+        overwrite: BTreeSet<String>,
+    ) -> Self {
         let at = now_ms(&caller.app, state).max(state.clock);
         Self {
             app: Some(caller.app.clone()),
-            draft: Draft::new(state, at),
+            draft: Draft::for_apply(state, at),
             at,
             prune,
+            overwrite,
             permissions: caller.permissions(),
             ..Self::offline(state, caller.tenant(), caller.issuer())
         }
@@ -115,6 +126,7 @@ impl Planner {
             draft: Draft::new(state, state.clock),
             at: state.clock,
             prune: false,
+            overwrite: BTreeSet::new(),
             permissions: Permissions::all(),
             missing: Vec::new(),
             steps: Vec::new(),
@@ -126,6 +138,7 @@ impl Planner {
             warnings: Vec::new(),
             errors: Vec::new(),
             unlisted: 0,
+            uncompared: 0,
         }
     }
 
@@ -238,6 +251,19 @@ impl Planner {
         self.changes.push(PlannedChange { action, kind, name, id, path, fields, revokes: None });
     }
 
+    /// Adds a URL to the last change. Both values look the same if only their secret parts differ.
+    pub(super) fn record_hidden(&mut self, field: &str) {
+        if let Some(change) = self.changes.last_mut()
+            && change.fields.iter().all(|shown| shown.field != field)
+        {
+            change.fields.push(FieldChange {
+                field: field.into(),
+                old: "(hidden)".into(),
+                new: "(hidden, changed)".into(),
+            });
+        }
+    }
+
     /// Moves an agent's creation into the switch, which refers to it.
     pub(super) fn create_early(&mut self, agent: AgentId) {
         let creates = |step: &&mut Step| {
@@ -284,6 +310,25 @@ impl Planner {
 
     pub(super) fn warn(&mut self, path: String, message: String) {
         self.remark(PlanWarningLevel::Warning, path, message);
+    }
+
+    /// Reports a secret URL that the entry at `path` does not supply. A caller who lacks `write` is
+    /// not expected to know it.
+    pub(super) fn skip_url(&mut self, path: &str, variable: Option<&str>, write: Permission) {
+        let can_write = self.permissions.contains(write) && !self.missing.contains(&write);
+        let level = if can_write && variable.is_some() {
+            PlanWarningLevel::Warning
+        } else {
+            PlanWarningLevel::Note
+        };
+
+        let cause = match variable {
+            Some(variable) => format!("{} is not set", quoted(variable)),
+            None => "The entry has neither url nor url_env".to_owned(),
+        };
+        let message = format!("{cause}, so the URL was not compared, and stays as it is.");
+        self.remark(level, path.to_owned(), message);
+        self.uncompared += 1;
     }
 
     /// Each level has its own limit, so that notes cannot hide a warning.
@@ -351,6 +396,11 @@ impl Planner {
                 "changes too much at once; apply it in parts",
             ));
         }
+
+        let conflicts = Conflicts::new(&self.draft.conflicts, &self.overwrite, &self.paths);
+        for name in &conflicts.unused_names {
+            self.warn("overwrite".into(), format!("{} has no conflict. Remove it.", quoted(name)));
+        }
         let warnings = self.conclude()?;
 
         let states = [&self.before, &self.draft.state];
@@ -361,11 +411,14 @@ impl Planner {
             digest: schema::PlanDigest(digest(&self.changes)),
             changes: self.changes,
             warnings,
+            conflicts: conflicts.open,
             unlisted: self.unlisted,
+            uncompared: self.uncompared,
             missing_permissions: names.into_iter().map(schema::Permission).collect(),
             policy_changes: self.policy_changes,
         };
-        let entries = entries::pack(Draft::new(&self.before, self.at), self.tenant, self.steps)?;
+        let draft = Draft::for_apply(&self.before, self.at);
+        let entries = entries::pack(draft, self.tenant, self.steps, &conflicts.overwritten)?;
         Ok(Planned { plan, entries, missing: self.missing })
     }
 }

@@ -1,7 +1,7 @@
 //! Plans the `webhooks` section. Webhooks grant no access, so their order does not matter.
 
 use authrai_core::{
-    State,
+    Permission, State,
     change_set::Change,
     id::WebhookId,
     webhook::{DeleteWebhook, UpdateWebhook, Webhook},
@@ -14,10 +14,7 @@ use authrai_http::{
 use authrai_net::outbound::{self, PrivateHosts};
 use authrai_protocol::webhook::format_of;
 use authrai_wire::{
-    configuration::{
-        ConfiguredWebhook,
-        plan::{ConfiguredKind, FieldChange},
-    },
+    configuration::{ConfiguredWebhook, plan::ConfiguredKind},
     webhook::{CreateWebhook, events_or_default},
 };
 
@@ -92,6 +89,7 @@ fn create(planner: &mut Planner, app: &App, path: &str, entry: ConfiguredWebhook
         CreateWebhook { url, events, description, name, format, include_arguments }.into_new()?;
     let (create, _) = app.requests.webhook_creation(planner.tenant, new)?;
     let id = create.id;
+    planner.locate(&id, path);
     planner.rehearse(Phase::Addition, Change::CreateWebhook(create))?;
     planner.rehearse(
         Phase::Addition,
@@ -111,6 +109,10 @@ fn update(
     entry: ConfiguredWebhook,
 ) -> ApiResult<()> {
     check_unchanged("format", old.format, entry.format.unwrap_or(old.format), "webhook")?;
+    if entry.url.is_none() {
+        planner.skip_url(path, entry.url_env.as_deref(), Permission::WebhooksWrite);
+    }
+
     let url = entry.url.filter(|url| old.format.is_chat() || *url != old.url);
     url.iter().try_for_each(|url| check_url(app, url))?;
     let moved = url.map(|url| app.requests.webhook_move(old, url)).transpose()?.unwrap_or_default();
@@ -125,17 +127,8 @@ fn update(
         ..moved
     };
     let change = (Phase::Addition, Change::UpdateWebhook(update));
-    // Both URLs look the same if only their hidden parts differ.
-    if planner.make(subject(old, path), change, |state| describe(state, old.id))?
-        && let Some(change) = planner.changes.last_mut()
-        && is_moved
-        && change.fields.iter().all(|it| it.field != "url")
-    {
-        change.fields.push(FieldChange {
-            field: "url".into(),
-            old: "(hidden)".into(),
-            new: "(hidden, changed)".into(),
-        });
+    if planner.make(subject(old, path), change, |state| describe(state, old.id))? && is_moved {
+        planner.record_hidden("url");
     }
     Ok(())
 }

@@ -33,9 +33,6 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::providers::{self, client::seal_secret};
 
-/// Claims that people can change, or that a provider can later reassign to someone else.
-const ADDRESS_CLAIMS: [&str; 4] = ["email", "preferred_username", "upn", "unique_name"];
-
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(create, list))
@@ -65,11 +62,6 @@ async fn create(
     let (app, id, issuer) = (&caller.app, ProviderId::from_ulid(mint::ulid()), body.issuer.clone());
     let subject_claim = body.subject_claim.clone();
     let subject_claim = subject_claim.unwrap_or_else(|| default_subject_claim(&issuer).into());
-    if ADDRESS_CLAIMS.contains(&subject_claim.trim_start_matches('/')) {
-        let message = "must never be reassigned to someone else, as an email address or user name \
-                       can be; use sub, or oid for Entra";
-        return Err(Problem::invalid_field("subject_claim", message));
-    }
     let key = app.key_file.active()?;
     let groups_can_approve_if_first = body.groups_can_approve.is_none();
     let settings = body.into_settings(|secret| seal_secret(&key, id, secret));

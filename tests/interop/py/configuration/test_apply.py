@@ -94,7 +94,7 @@ def test_a_workload_from_a_file_gets_tokens_until_its_claims_change(repo):
 def test_an_edit_updates_objects_in_place_and_an_omitted_field_gets_its_default(repo):
     document = company()
     repo.set_up(document)
-    repo.patch("agents", "mailer", metadata={"edited": "by hand"}, max_delegation_depth=1)
+    repo.patch("agents", "mailer", metadata={"edited": "by hand"}, max_delegation_depth=4)
     repo.patch("policies", "Mail needs a person", is_active=False)
     kinds = ("agents", "resources", "policies", "webhooks", "trusted-issuers")
     ids = [[it["id"] for it in repo.all(kind)] for kind in kinds]
@@ -140,7 +140,7 @@ def test_rules_follow_a_resource_to_its_new_identifier(repo):
     assert repo.decision(repo.one("agents", "mailer"), "mail.send", f"{MAIL}/v2") == 202
 
 
-def test_only_a_file_that_says_so_resumes_what_someone_has_paused(repo):
+def test_only_an_apply_that_names_it_resumes_what_someone_has_paused(repo):
     document = company()
     repo.set_up(document)
     repo.patch("agents", "mailer", status="paused")
@@ -150,7 +150,8 @@ def test_only_a_file_that_says_so_resumes_what_someone_has_paused(repo):
         repo.apply()
     document["agents"][0]["status"] = "active"
     document["webhooks"][0]["enabled"] = document["trusted_issuers"][0]["enabled"] = True
-    repo.write(document).apply()
+    assert repo.write(document).rejects().count("made by hand") == 3
+    repo.apply("--overwrite", "mailer", "--overwrite", "approvals", "--overwrite", "GitHub")
     assert repo.one("agents", "mailer")["status"] == "active"
     assert repo.one("webhooks", "approvals")["enabled"] and repo.one("trusted-issuers", "GitHub")["enabled"]
 
@@ -188,10 +189,13 @@ def test_an_identity_that_the_files_lack_is_removed_only_by_prune(repo):
 
 
 @pytest.mark.nightly
-def test_a_plan_warns_before_it_replaces_a_revoked_agent(repo):
+def test_a_revoked_agent_returns_only_if_it_is_named(repo):
     repo.set_up(company())
     repo.node.delete(f"/v1/agents/{repo.one('agents', 'mailer')['id']}")
-    assert "An agent with this name was revoked" in repo.plan(code=1)
+    assert "--overwrite" in repo.plan(code=65)
+    assert 'agent "mailer"' in repo.rejects("--prune", "--yes")
+    repo.apply("--overwrite", "mailer", "--strict")
+    assert "has no conflict" in repo.rejects("--overwrite", "mailer", "--strict")
 
 
 @pytest.mark.nightly
@@ -282,7 +286,9 @@ def test_a_webhook_keeps_its_url_unless_the_variable_has_another(repo):
     repo.set_up(company())
     del repo.env["SLACK_URL"]
     with repo.unchanged():
-        repo.apply()
+        assert "No changes" not in repo.apply()
+    assert "SLACK_URL" in repo.plan("--strict", code=65)
+    assert "1 URL could not be compared" in repo.with_key(READ).plan("--strict")
     repo.env["SLACK_URL"] = SLACK_URL + "-2"
     with repo.recording() as events:
         shown = repo.apply()

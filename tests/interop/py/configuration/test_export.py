@@ -15,6 +15,7 @@ from raw_server import response, serve
 from repository import GITHUB, MAIL, READ, SCHEMA, SLACK_URL, Repository, company, load, schema_errors
 
 PUBLIC_KEY = "XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc"
+JWKS_URI = "https://k8s.example/k?token=hush"
 HOOK_URL = "https://siem.example.com/in/hush?token=hush"
 # Strings that YAML 1.1 or 1.2 reads as something else unless they are quoted.
 MISREAD = ["no", "On", "y", "null", "~", "1e3", "0777", "0o17", "0x1F", "1_000", "12:30", ".inf", "2026-01-01", "<<"]
@@ -91,7 +92,7 @@ def add_every_field(repo):
     issuer = {"name": "null", "kind": "spiffe", "issuer": "spiffe://example.org", "algorithms": ["ES256"]}
     issuer |= {"jwks": Platform().answer("/keys", {}), "audiences": ["1"], "max_age_seconds": 60, "enabled": False}
     post("/v1/trusted-issuers", issuer, 201)
-    issuer = {"name": "k8s", "kind": "workload", "issuer": "https://k8s.example", "jwks_uri": "https://k8s.example/k"}
+    issuer = {"name": "k8s", "kind": "workload", "issuer": "https://k8s.example", "jwks_uri": JWKS_URI}
     issuer = post("/v1/trusted-issuers", issuer | {"dedicated": True, "single_use": True}, 201)
     for claims in ({"sub": "1", "run": 1, "ok": True, "/a/b": "true"}, {"sub": "0777"}):
         post(f"/v1/agents/{agent['id']}/identities", {"trusted_issuer_id": issuer["id"], "claims": claims}, 201)
@@ -142,7 +143,9 @@ def test_an_export_reproduces_its_environment_in_an_empty_one(node, repo):
     webhooks = files["webhooks"]["webhooks"]
     other.env = {it["url_env"]: HOOK_URL if it["name"] == "siem" else SLACK_URL for it in webhooks}
     assert len(other.env) == len(webhooks)
-    other.apply()
+    assert "ISSUER_K8S_JWKS_URI" in other.rejects()
+    other.env["ISSUER_K8S_JWKS_URI"] = JWKS_URI
+    assert "hush" not in other.apply()
     assert other.state() == repo.state()
 
 

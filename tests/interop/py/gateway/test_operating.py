@@ -119,7 +119,7 @@ def test_a_gateway_whose_resource_is_not_registered_says_to_apply(gateway, upstr
         assert failure(rejected) == (503, "resource_not_registered") and "authrai apply" in rejected.text
         assert "authrai apply" in tool_text(both.mcp.call("echo"), is_error=True)
         assert upstream.requests == []
-        gateway.apply()
+        gateway.cli("apply", "-f", "gateway.yaml", "--overwrite", "api", "--overwrite", "tools")
         both.token = gateway.token(both.url)
         assert both.get().status_code == 202
 

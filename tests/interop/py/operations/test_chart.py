@@ -73,6 +73,7 @@ def test_the_chart_is_valid_for_the_oldest_supported_kubernetes():
         ("image.repository=", "Set image.repository"),
         ("image.tag=latest", "Name a version"),
         ("backup.claim=", "Set backup.claim"),
+        ("networkPolicy.enabled=false,config.server.trusted_proxies=10.244.0.0/16", "forge client addresses"),
         ("gateway.ingress.host=", "gateway.ingress needs"),
     ],
 )

@@ -151,8 +151,30 @@ impl Files {
         self.configuration.as_object_mut()?.remove(section)
     }
 
-    /// Sets each webhook's `url` from the variable in its `url_env`, and rejects a chat's URL in a file.
+    /// Sets each trusted issuer's `jwks_uri` from the variable in its `jwks_uri_env`.
+    fn resolve_jwks_uris(
+        &mut self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<(), Failure> {
+        let issuers = self.configuration.get_mut("trusted_issuers").and_then(Value::as_array_mut);
+        for (index, issuer) in issuers.into_iter().flatten().enumerate() {
+            let Some(name) = issuer["jwks_uri_env"].as_str() else { continue };
+            if !issuer["jwks_uri"].is_null() {
+                let (place, _) = self.locate(&format!("trusted_issuers[{index}].jwks_uri"));
+                return Err(invalid(&format!(
+                    "{place}jwks_uri and jwks_uri_env are mutually exclusive"
+                )));
+            }
+
+            issuer["jwks_uri"] = variable(name).filter(|url| !url.is_empty()).into();
+        }
+        Ok(())
+    }
+
+    /// Reads secret URLs from the variables that entries name, and rejects a chat's URL in a file.
     fn resolve_urls(&mut self, variable: impl Fn(&str) -> Option<String>) -> Result<(), Failure> {
+        self.resolve_jwks_uris(&variable)?;
+
         let mut fault = None;
         let webhooks = self.configuration.get_mut("webhooks").and_then(Value::as_array_mut);
         for (index, webhook) in webhooks.into_iter().flatten().enumerate() {

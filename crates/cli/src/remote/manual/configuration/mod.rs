@@ -57,14 +57,14 @@ tests. `authrai export` prints the current ones. A gateway.yaml and its tools fi
 /// `authrai plan`
 pub fn plan_command() -> Command {
     let about = "Show what applying files would change; exits with 1 if anything would";
-    let command = with_files(Command::new("plan")).about(about).arg(prune_flag());
+    let command = with_files(Command::new("plan")).about(about).args(plan_flags());
     with_flags(command.args(replay::flags()))
 }
 
 /// `authrai apply`
 pub fn apply_command() -> Command {
     let about = "Make agents, resources, policies and more match files";
-    let command = with_files(Command::new("apply")).about(about).arg(prune_flag());
+    let command = with_files(Command::new("apply")).about(about).args(plan_flags());
     with_flags(Confirm::add_to(command))
 }
 
@@ -76,8 +76,18 @@ pub fn with_files(command: Command) -> Command {
     command.after_help(FILE_FORMAT).arg(file.required(true)).arg(strict)
 }
 
-fn prune_flag() -> clap::Arg {
-    flag::switch("prune", "Delete the objects that a section does not list. Agents are revoked")
+fn plan_flags() -> [clap::Arg; 2] {
+    let prune = "Delete the objects that a section does not list. Agents are revoked";
+    let overwrite = "Restore access that was withdrawn from this object by hand. Can be repeated";
+    [
+        flag::switch("prune", prune),
+        flag::with_value("overwrite", "NAME", overwrite).action(ArgAction::Append),
+    ]
+}
+
+async fn fetch(client: &Client, files: &Files, flags: &ArgMatches) -> Result<Plan, Failure> {
+    let overwrite = flags.get_many::<String>("overwrite").into_iter().flatten().cloned().collect();
+    Plan::fetch(client, files, flags.get_flag("prune"), overwrite).await
 }
 
 /// Runs `authrai plan`.
@@ -85,7 +95,7 @@ fn prune_flag() -> clap::Arg {
 /// # Errors
 /// With [`Exit::Negative`] if there are changes, and only then.
 pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<(), Failure> {
-    let plan = Plan::fetch(client, files, flags.get_flag("prune")).await?;
+    let plan = fetch(client, files, flags).await?;
     let format = Format::of(flags);
     show(&plan, files, format)?;
 
@@ -96,6 +106,7 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
         styled::show(&replay::show(client, flags, &plan.response).await)?;
     }
 
+    plan.check_conflicts(files)?;
     findings::enforce_strict(plan.warnings(), flags)?;
     if plan.changes().is_empty() {
         return Ok(());
@@ -111,9 +122,10 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
 /// # Errors
 /// If the files are invalid or the key lacks a permission, in which case nothing changes.
 pub async fn apply(client: &Client, files: &Files, flags: &ArgMatches) -> Result<(), Failure> {
-    let mut plan = Plan::fetch(client, files, flags.get_flag("prune")).await?;
+    let mut plan = fetch(client, files, flags).await?;
     let format = Format::of(flags);
     show(&plan, files, format)?;
+    plan.check_conflicts(files)?;
     findings::enforce_strict(plan.warnings(), flags)?;
 
     if !plan.changes().is_empty() {
@@ -132,7 +144,14 @@ pub async fn apply(client: &Client, files: &Files, flags: &ArgMatches) -> Result
 /// Shows a plan's changes and warnings. Other formats than tables reserve standard output for data.
 fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
     if format == Format::Table {
-        styled::show(&changes::lines(plan.changes(), styled::columns()))?;
+        let uncompared = count(&plan.response["uncompared"]);
+        if plan.changes().is_empty() && uncompared > 0 {
+            let urls = counted(uncompared, "URL");
+            let summary = format!("{urls} could not be compared. Everything else is up to date.");
+            styled::show(&styled::Text::from(summary).wrapped(styled::columns()))?;
+        } else {
+            styled::show(&changes::lines(plan.changes(), styled::columns()))?;
+        }
         findings::show(files, plan.warnings())?;
     } else {
         for line in findings::lines(files, plan.warnings()) {

@@ -1,5 +1,6 @@
 //! A node's plan for a configuration, and the request that applies it.
 
+use authrai_sys::untrusted;
 use serde_json::{Value, json};
 
 use super::{files::Files, findings};
@@ -26,16 +27,24 @@ pub struct Plan {
     /// The node's `ConfigurationPlan`.
     pub response: Value,
     prune: bool,
+    overwrite: Vec<String>,
 }
 
 impl Plan {
-    /// Has a node compare `files` with the environment.
+    /// Has a node compare `files` with the environment. `overwrite` names the objects whose
+    /// conflicts to accept.
     ///
     /// # Errors
     /// If the files are invalid, or the request fails.
-    pub async fn fetch(client: &Client, files: &Files, prune: bool) -> Result<Self, Failure> {
-        let response = send(client, files, "plan", json!({"prune": prune})).await?;
-        Ok(Self { response, prune })
+    pub async fn fetch(
+        client: &Client,
+        files: &Files,
+        prune: bool,
+        overwrite: Vec<String>,
+    ) -> Result<Self, Failure> {
+        let body = json!({"prune": prune, "overwrite": overwrite});
+        let response = send(client, files, "plan", body).await?;
+        Ok(Self { response, prune, overwrite })
     }
 
     /// Makes exactly the planned changes, and returns them.
@@ -43,9 +52,10 @@ impl Plan {
     /// # Errors
     /// If the environment has changed since the plan, or the request fails.
     pub async fn apply(&self, client: &Client, files: &Files) -> Result<Self, Failure> {
-        let body = json!({"prune": self.prune, "digest": self.response["digest"]});
+        let digest = &self.response["digest"];
+        let body = json!({"prune": self.prune, "overwrite": self.overwrite, "digest": digest});
         let response = send(client, files, "apply", body).await?;
-        Ok(Self { response, prune: self.prune })
+        Ok(Self { response, prune: self.prune, overwrite: self.overwrite.clone() })
     }
 
     /// Returns the changes, each with an `action`, a `kind`, a `name` and `fields`.
@@ -74,6 +84,28 @@ impl Plan {
             missing.join(", ")
         );
         Err(Failure::new(Exit::Denied, message))
+    }
+
+    /// Fails if a change would restore access that was withdrawn by hand.
+    pub(super) fn check_conflicts(&self, files: &Files) -> Result<(), Failure> {
+        let conflicts = items(&self.response["conflicts"]);
+        if conflicts.is_empty() {
+            return Ok(());
+        }
+
+        let mut report =
+            "the files would restore access that was withdrawn by hand, so nothing was changed:"
+                .to_owned();
+        for conflict in conflicts {
+            let (place, _) = files.locate(conflict["path"].as_str().unwrap_or_default());
+            let message = conflict["message"].as_str().unwrap_or_default();
+            report += "\n  ";
+            report += &untrusted::line(&format!("{place}{message}"));
+        }
+
+        report += "\nUpdate the files to match `authrai export`. To restore the access instead, add \
+                   --overwrite NAME for each object";
+        Err(Failure::new(Exit::Data, report))
     }
 
     /// Asks before deleting objects or moving resources.

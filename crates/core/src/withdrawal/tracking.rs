@@ -1,0 +1,261 @@
+//! Compares an object's terms before and after an event.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use super::{
+    records::{Fingerprint, ObjectKey, TERMS_MAX, Withdrawal},
+    terms::{self, EXISTENCE, IS_ACTIVE, Terms},
+};
+use crate::{
+    Event, Fact, State,
+    agent::AgentEvent,
+    id::Tenant,
+    organization::OrganizationEvent,
+    policy::PolicyEvent,
+    protected_resource::ProtectedResourceEvent,
+    trust::{Identity, TrustEvent},
+    webhook::WebhookEvent,
+};
+
+/// A change that would restore access that was withdrawn by hand.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Conflict {
+    pub object: ObjectKey,
+    /// The object's display name.
+    pub name: String,
+    /// The object's ID. The settings have none.
+    pub id: Option<String>,
+    /// What the change would do, as a clause that follows "would".
+    pub effect: String,
+}
+
+/// An object before and after an event. A side is `None` if the object does not exist there.
+struct Transition {
+    old: Option<Terms>,
+    new: Option<Terms>,
+}
+
+impl Transition {
+    fn between<T>(
+        old: Option<&Arc<T>>,
+        new: Option<&Arc<T>>,
+        terms: impl Fn(&T, Option<&T>) -> Terms,
+    ) -> Self {
+        let old = old.map(AsRef::as_ref);
+        let new = new.map(AsRef::as_ref);
+        Self { old: old.map(|old| terms(old, new)), new: new.map(|new| terms(new, old)) }
+    }
+
+    /// Returns `None` unless `fact` changes an object that files can describe.
+    fn of(state: &State, fact: &Fact) -> Option<Self> {
+        if let Fact::Agent(event) = fact {
+            Self::of_agent(state, event)
+        } else if let Fact::Trust(event) = fact {
+            Self::of_trust(state, event)
+        } else if let Fact::Policy(event) = fact {
+            Self::of_policy(state, event)
+        } else if let Fact::Resource(event) = fact {
+            Self::of_resource(event)
+        } else if let Fact::Webhook(event) = fact {
+            Self::of_webhook(state, event)
+        } else if let Fact::Organization(OrganizationEvent::Configured(_, new, old, _)) = fact {
+            Some(Self { old: Some(terms::settings(old)), new: Some(terms::settings(new)) })
+        } else {
+            None
+        }
+    }
+
+    fn of_agent(state: &State, event: &AgentEvent) -> Option<Self> {
+        let (agent, remains) = match event {
+            AgentEvent::Created(agent)
+            | AgentEvent::Updated(agent, ..)
+            | AgentEvent::Paused(agent)
+            | AgentEvent::Activated(agent)
+            | AgentEvent::KeyRotated(agent, _) => (agent, true),
+            AgentEvent::Revoked(agent, _) => (agent, false),
+            AgentEvent::TokensRevoked(..)
+            | AgentEvent::SuspensionLifted(_)
+            | AgentEvent::Forgotten(_)
+            | AgentEvent::RedirectsNoted(_) => return None,
+        };
+        if agent.is_host {
+            return None;
+        }
+
+        let old = state.agents.get(&agent.id);
+        let new = remains.then_some(agent);
+        Some(Self::between(old, new, |agent, other| terms::agent(state, agent, other)))
+    }
+
+    fn of_trust(state: &State, event: &TrustEvent) -> Option<Self> {
+        let (old, new) = match event {
+            TrustEvent::Created(new) => (None, Some(new)),
+            TrustEvent::Updated(new, old, _) => (Some(old), Some(new)),
+            TrustEvent::Deleted(old) => (Some(old), None),
+            TrustEvent::IdentityAdded(identity) => return Self::of_new_identity(state, identity),
+            TrustEvent::IdentityRemoved(identity) => {
+                let added = Self::of_new_identity(state, identity)?;
+                return Some(Self { old: added.new, new: added.old });
+            }
+            TrustEvent::Forgotten(_) => return None,
+        };
+        Some(Self::between(old, new, terms::issuer))
+    }
+
+    fn of_new_identity(state: &State, identity: &Identity) -> Option<Self> {
+        let agent = state.agents.get(&identity.agent).filter(|agent| agent.revoked_at.is_none())?;
+        let mut new = terms::bare_agent(agent);
+        new.permit_identity(state, identity);
+        Some(Self { old: Some(terms::bare_agent(agent)), new: Some(new) })
+    }
+
+    fn of_policy(state: &State, event: &PolicyEvent) -> Option<Self> {
+        let (old, new) = match event {
+            PolicyEvent::Created(new)
+            | PolicyEvent::Updated(new, ..)
+            | PolicyEvent::Activated(new)
+            | PolicyEvent::Deactivated(new) => (state.policies.get(&new.id), Some(new)),
+            PolicyEvent::Deleted(old) => (Some(old), None),
+            PolicyEvent::ThrottleCounted(..)
+            | PolicyEvent::ThrottleForgotten(_)
+            | PolicyEvent::Forgotten(_) => return None,
+        };
+        Some(Self::between(old, new, terms::policy))
+    }
+
+    fn of_resource(event: &ProtectedResourceEvent) -> Option<Self> {
+        let (old, new) = match event {
+            ProtectedResourceEvent::Created(new) => (None, Some(new)),
+            ProtectedResourceEvent::Updated(new, old, _) => (Some(old), Some(new)),
+            ProtectedResourceEvent::Deleted(old) => (Some(old), None),
+            ProtectedResourceEvent::Forgotten(_)
+            | ProtectedResourceEvent::RevocationForgotten(..) => return None,
+        };
+        Some(Self::between(old, new, terms::resource))
+    }
+
+    fn of_webhook(state: &State, event: &WebhookEvent) -> Option<Self> {
+        let (old, new) = match event {
+            WebhookEvent::Created(new, _)
+            | WebhookEvent::Updated(new, ..)
+            | WebhookEvent::Enabled(new, _)
+            | WebhookEvent::Disabled(new) => (state.webhooks.get(&new.id), Some(new)),
+            WebhookEvent::Deleted(old, _) => (Some(old), None),
+            WebhookEvent::SecretRotated(_)
+            | WebhookEvent::DeliveriesRecorded(..)
+            | WebhookEvent::PreviousSecretForgotten(_) => return None,
+        };
+        Some(Self::between(old, new, terms::webhook))
+    }
+}
+
+/// Returns the permits that are gained and the restrictions that are lost between two sides.
+fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &'static str> {
+    let gained = to
+        .into_iter()
+        .flat_map(|to| &to.permits)
+        .filter(|(term, _)| from.is_none_or(|from| !from.permits.contains_key(*term)));
+    let lost = from
+        .into_iter()
+        .flat_map(|from| &from.restrictions)
+        .filter(|(term, _)| to.is_none_or(|to| !to.restrictions.contains_key(*term)));
+    gained.chain(lost).map(|(term, field)| (*term, *field)).collect()
+}
+
+impl State {
+    /// Returns what `event` would undo. Call this before applying it.
+    pub(crate) fn conflict_of(&self, event: &Event) -> Option<Conflict> {
+        let Transition { old, new } = Transition::of(self, &event.fact)?;
+        let loosened = loosened(old.as_ref(), new.as_ref());
+        let fields: BTreeSet<&str> = old
+            .iter()
+            .chain(&new)
+            .flat_map(|side| self.withdrawn(event.chain, side.object))
+            .filter_map(|term| loosened.get(term).copied())
+            .filter(|field| new.as_ref().is_none_or(|new| !new.no_wider.contains(field)))
+            .collect();
+        if fields.is_empty() {
+            return None;
+        }
+
+        // A policy is deactivated before it is deleted.
+        let restricts = |side: &Terms| side.restrictions.values().any(|field| *field == IS_ACTIVE);
+        let is_lifted = old.as_ref().is_some_and(restricts) && !new.as_ref().is_some_and(restricts);
+        let effect = if new.is_none() || is_lifted {
+            "remove restrictions that no apply wrote".to_owned()
+        } else if fields.contains(EXISTENCE) {
+            "create it again, although it was revoked, deleted or renamed by hand".to_owned()
+        } else {
+            let fields: Vec<_> = fields.into_iter().collect();
+            format!("undo a change to its {} that was made by hand", fields.join(" and "))
+        };
+        let Terms { object, name, id, .. } = new.or(old)?;
+        Some(Conflict { object, name, id, effect })
+    }
+
+    /// Updates the records of withdrawn access. Call this before applying `event`.
+    pub(crate) fn track_withdrawals(&mut self, event: &Event) {
+        let Some(Transition { old, new }) = Transition::of(self, &event.fact) else { return };
+
+        if let (Some(old), Some(new)) = (&old, &new)
+            && old.object != new.object
+        {
+            // The record follows the object, and files may still have the old name.
+            let inherited = self.withdrawn(event.chain, old.object).iter().copied().collect();
+            self.revise(event.chain, new.object, false, &new.permits, inherited);
+            self.track(event, Some(old), None);
+        }
+        self.track(event, old.as_ref(), new.as_ref());
+    }
+
+    fn track(&mut self, event: &Event, old: Option<&Terms>, new: Option<&Terms>) {
+        let Some(object) = new.or(old).map(|side| side.object) else { return };
+        let mut settled = loosened(old, new);
+        let mut withdrawn = BTreeMap::new();
+
+        if event.is_from_apply {
+            // The files contain these restrictions, so they may also remove them.
+            settled.extend(new.into_iter().flat_map(|new| &new.restrictions));
+        } else {
+            withdrawn = loosened(new, old);
+
+            // Files may adopt a new policy and edit its rules, unless it replaces one of theirs.
+            let record = self.withdrawals.get(event.chain, object);
+            if old.is_none() && !record.is_some_and(|record| record.is_gone) {
+                withdrawn.retain(|_, field| *field == IS_ACTIVE);
+            }
+        }
+
+        self.revise(event.chain, object, new.is_none(), &settled, withdrawn.into_keys().collect());
+    }
+
+    /// Removes the `settled` terms from an object's record, and appends the `added` ones.
+    fn revise(
+        &mut self,
+        tenant: Tenant,
+        object: ObjectKey,
+        is_gone: bool,
+        settled: &BTreeMap<Fingerprint, &str>,
+        added: BTreeSet<Fingerprint>,
+    ) {
+        let mut terms = self.withdrawn(tenant, object).to_vec();
+        if terms.is_empty() && added.is_empty() {
+            return;
+        }
+
+        terms.retain(|term| !settled.contains_key(term) && !added.contains(term));
+        terms.extend(added);
+        terms.drain(..terms.len().saturating_sub(TERMS_MAX));
+        terms.shrink_to_fit();
+
+        let record = Withdrawal { object, terms, is_gone, updated_at: self.clock };
+        self.withdrawals.insert(tenant, Arc::new(record));
+    }
+
+    fn withdrawn(&self, tenant: Tenant, object: ObjectKey) -> &[Fingerprint] {
+        self.withdrawals.get(tenant, object).map_or(&[], |record| &record.terms)
+    }
+}
