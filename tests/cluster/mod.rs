@@ -5,6 +5,7 @@ pub mod backup_pruned;
 mod calls;
 mod cascading_revocation;
 mod checked_rules;
+mod evidence;
 mod failover;
 mod hanging_disk;
 mod key_file;

@@ -36,6 +36,9 @@ capacities! {
     /// In-flight urgent requests forwarded by a non-voter, keyed by API key, person or subnet.
     /// Excess requests wait.
     URGENT_FORWARDED { total: 256, per_key: 64 }
+    /// Small unauthenticated requests that a non-voter forwards beyond [`FORWARDED`]. Excess requests
+    /// wait.
+    OVERFLOW_FORWARDED { total: 64, per_key: 32 }
     /// Rejections held in the tarpit. At most a quarter of a subnet's connections are delayed.
     /// Excess rejections are sent immediately.
     DELAYED_REJECTIONS { total: 2_048, per_key: 2_048 }
@@ -52,6 +55,12 @@ capacities! {
     CPU_TURNS { total: CPU_JOBS.total, per_key: 1 }
     /// Threads for CPU-heavy work. Also capped at half the CPUs. Excess jobs wait.
     CPU_THREADS { total: 4, per_key: 1 }
+    /// Threads for the work that a revocation may have to wait for. Excess jobs wait.
+    URGENT_THREADS { total: 8, per_key: 2 }
+    /// Plans waiting for their turn, keyed by tenant. Applies have a separate limit of the same size.
+    PLANS { total: 1_024, per_key: 32 }
+    /// Threads for plans. Applies have as many again. Excess jobs wait.
+    PLAN_THREADS { total: 2, per_key: 1 }
     /// Queued or running requests for a page of a list.
     PAGES { total: 1_024, per_key: 256 }
     /// Threads rendering list pages. Excess requests wait.
@@ -101,6 +110,12 @@ pub const SHORT_KEYS_MAX: usize = 2;
 pub const LONG_WORK_WAIT_MAX_MS: u64 = 5_000;
 /// The pause charged for each [`SHORT_BODY_MAX_BYTES`] chunk of a body, except the first.
 pub const BODY_STEP_PAUSE_MS: u64 = 1;
+
+/// The CPU time that a tenant's plans can use on a node before they are slowed down. Unoptimized
+/// builds need far longer for the same plans.
+pub const PLAN_BURST_CPU_MS: u64 = if cfg!(debug_assertions) { 100_000 } else { 5_000 };
+/// How long a plan waits for its turn before it gets a 429.
+pub const PLAN_WAIT_MAX_MS: u64 = 15_000;
 
 /// Urgent requests per second that a caller may send to a node, unless its plan allows more.
 pub const URGENT_PER_SECOND_MIN: u32 = 100;

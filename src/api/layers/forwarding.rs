@@ -9,7 +9,7 @@ use authrai_cluster::{Handle, PeerQueryError, QueryFuture, QueryHandler};
 use authrai_core::codec;
 use authrai_http::{
     admission::{
-        auth_failures::FAILED,
+        auth_failures::{FAILED, Proof},
         budget,
         purpose::{self, Purpose},
     },
@@ -159,20 +159,7 @@ pub async fn forward_writes(
             server: oauth::tenant_in(request.uri().path()),
             is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
         };
-        let is_of_agent =
-            oauth::is_endpoint(request.uri().path()) && !has_key(&app, request.headers());
-        if is_of_agent {
-            app.auth_failures.admit(limit_key)?;
-        }
-        let answer = forward(&app, &forwarding, limit_key, request, &id);
-        let mut response = unless_aborted(&app, false, answer).await??;
-        let has_failed = response.headers_mut().remove(&FAILED).is_some();
-        if is_of_agent && (has_failed || response.status() == StatusCode::UNAUTHORIZED) {
-            app.auth_failures.fail(limit_key)?;
-        } else if has_failed && matches!(format, ErrorFormat::Scim) {
-            app.auth_failures.fail(RateLimitKey { is_urgent: true, ..limit_key })?;
-        }
-        Ok(response)
+        unless_aborted(&app, false, forward(&app, &forwarding, limit_key, request, &id)).await?
     };
     forwarded.await.unwrap_or_else(failed)
 }
@@ -228,17 +215,26 @@ async fn forward(
     let (mut parts, body) = request.into_parts();
     let client = match share {
         Some(share) => share.charge(app, &mut parts.extensions),
-        None => caller::client_of(app, &parts.headers, &parts.extensions),
+        None => caller::client_of(app, &parts.headers, &parts.extensions).at_path(parts.uri.path()),
     };
     let mut body = receive(&parts, body).await?;
 
-    let _permits = if limit_key.is_urgent && body.len() <= limits::FORM_MAX_BYTES {
+    let is_of_agent = oauth::is_endpoint(parts.uri.path()) && !has_key(app, &parts.headers);
+    // The voter rejects an invalid form before it checks any signature.
+    let form = if is_of_agent { oauth::read_form(&parts, &body).ok() } else { None };
+    let proof = form.map_or(Proof::Secret, |form| Proof::of(&parts.headers, &form));
+    app.auth_failures.admit(limit_key, proof)?;
+
+    let is_small = body.len() <= limits::FORM_MAX_BYTES;
+    let _permits = if limit_key.is_urgent && is_small {
         Either::Left(forwarding.urgent.take((limit_key, caller_of(app, &parts.headers)), 1).await)
     } else if parts.uri.path() == "/v1/calls/batch" {
         app.budgets.check_unread_responses(client)?;
         let permits =
             forwarding.enter_batch(client, &mut body, |token| CallShare::of_token(app, token))?;
         Either::Right(permits)
+    } else if is_small && matches!(client, Client::Anonymous(_)) {
+        Either::Right(vec![forwarding.enter_or_wait(limit_key).await?])
     } else {
         Either::Right(vec![forwarding.enter(client, share)?])
     };
@@ -270,7 +266,7 @@ async fn forward(
              request may or may not have taken effect. Read the resource before you retry.",
         ),
     })?;
-    let response = answer_of(&answer).ok_or_else(|| {
+    let mut response = answer_of(&answer).ok_or_else(|| {
         log_limited!(
             error,
             "another version",
@@ -278,6 +274,12 @@ async fn forward(
         );
         internal_error()
     })?;
+
+    let has_failed = response.headers_mut().remove(&FAILED).is_some();
+    if has_failed || is_of_agent && response.status() == StatusCode::UNAUTHORIZED {
+        app.auth_failures.fail(limit_key, proof)?;
+    }
+
     read_your_writes(app, response.headers()).await;
     budget::charged(&app.budgets, client, &parts.method, response)
 }

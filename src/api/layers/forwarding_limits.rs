@@ -1,5 +1,7 @@
 //! Limits the requests that a learner forwards concurrently.
 
+use std::time::Duration;
+
 use authrai_core::id::OrgId;
 use authrai_http::{
     auth::access_token::CallShare,
@@ -7,8 +9,9 @@ use authrai_http::{
     problem::{ApiResult, Problem},
     request::client::{Client, RateLimitKey},
 };
-use authrai_sys::fair::{FairQueue, Full, Limiter, Permit};
+use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, Slot};
 use authrai_wire::call_batch::{BatchedCall, DecideCallBatch};
+use tokio::time::timeout;
 
 /// Takes the position of a batched call that is not forwarded. A voter responds to an unknown token
 /// with `send_alone`, so its response can be relayed unchanged.
@@ -21,6 +24,7 @@ const WITHHELD_CALL: &str = r#"{"token":"","call":{}}"#;
 pub struct ForwardingLimits {
     organizations: Limiter<Client>,
     anonymous: Limiter<Client>,
+    overflow: FairQueue<RateLimitKey>,
     calls: Limiter<OrgId>,
     callers: Limiter<[u8; 16]>,
     pub urgent: FairQueue<UrgentCaller>,
@@ -32,6 +36,7 @@ type UrgentCaller = (RateLimitKey, Option<[u8; 16]>);
 /// Permission to forward one request or call, released on drop.
 pub enum ForwardingPermit {
     Request { _client: Permit<Client> },
+    Overflow { _slot: Slot<RateLimitKey> },
     Call { _organization: Permit<OrgId>, _caller: Permit<[u8; 16]> },
 }
 
@@ -40,6 +45,7 @@ impl Default for ForwardingLimits {
         Self {
             organizations: Limiter::new(limits::FORWARDED),
             anonymous: Limiter::new(limits::FORWARDED),
+            overflow: FairQueue::new(limits::OVERFLOW_FORWARDED),
             calls: Limiter::new(limits::FORWARDED_CALLS),
             callers: Limiter::new(limits::FORWARDED_CALLER_CALLS),
             urgent: FairQueue::new(limits::URGENT_FORWARDED),
@@ -59,6 +65,19 @@ impl ForwardingLimits {
 
         let limiter = client.choose(&self.organizations, &self.anonymous);
         Ok(ForwardingPermit::Request { _client: limiter.enter(client).map_err(too_many)? })
+    }
+
+    /// Admits a small request that only a voter can authenticate. Wrong secrets may have filled its
+    /// address's share, so it waits instead of being rejected.
+    pub async fn enter_or_wait(&self, limit_key: RateLimitKey) -> ApiResult<ForwardingPermit> {
+        let rejection = match self.enter(limit_key.client, None) {
+            Ok(permit) => return Ok(permit),
+            Err(rejection) => rejection,
+        };
+
+        let wait_max = Duration::from_millis(authrai_node::limits::PROPOSAL_DEADLINE_MS);
+        let slot = timeout(wait_max, self.overflow.take(limit_key, 1)).await;
+        Ok(ForwardingPermit::Overflow { _slot: slot.map_err(|_| rejection)? })
     }
 
     /// Admits each call of a batch separately, and withholds from `body` those that exceed a limit.
@@ -125,6 +144,13 @@ mod tests {
         share: Option<CallShare>,
     ) -> Vec<ForwardingPermit> {
         std::iter::from_fn(|| forwarding.enter(client, share).ok()).collect()
+    }
+
+    #[tokio::test]
+    async fn a_small_request_is_forwarded_although_others_have_filled_its_address_share() {
+        let forwarding = ForwardingLimits::default();
+        let _held = fill(&forwarding, ADDRESS, None);
+        assert!(forwarding.enter_or_wait(ADDRESS.into()).await.is_ok());
     }
 
     #[test]

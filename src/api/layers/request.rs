@@ -124,7 +124,8 @@ pub async fn around<F: Future<Output = Response>>(
     let mut cause = server_problem(&response);
     let response = format.finish(response, id.as_str());
     let client = notes.as_ref().and_then(|notes| notes.client.get().copied());
-    let response = budget::charged(&app.budgets, client.unwrap_or(anonymous), &method, response);
+    let client = client.map_or(anonymous, |client| client.at_path(route));
+    let response = budget::charged(&app.budgets, client, &method, response);
     let mut response = response.unwrap_or_else(|problem| {
         cause = Some(problem.clone());
         format.finish(problem, id.as_str())
@@ -215,7 +216,8 @@ pub fn charge_body(app: &App, request: &mut Request) -> Option<BodyCharge> {
     if most <= limits::UNCOUNTED_MAX_BYTES as u64 {
         return None;
     }
-    let client = client_of(app, request.headers(), request.extensions());
+    let client =
+        client_of(app, request.headers(), request.extensions()).at_path(request.uri().path());
     let charge = BodyCharge::new(&app.budgets, client);
     let large = LargeBody { charge: charge.clone(), work: app.cpu_pool.clone(), client };
     request.extensions_mut().insert(large);

@@ -3,7 +3,7 @@
 //!
 //! Credentials are checked against a leased view, so a rotated key or revoked agent fails on every
 //! node immediately. Anyone can trigger a signature check, so clients are served round-robin, and
-//! addresses with many failures are rejected first.
+//! addresses with many wrong signatures are rejected first.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use authrai_core::{
     token::{ClientAuth, SignedRequest, UseAssertion},
 };
 use authrai_http::{
-    admission::purpose::Purpose,
+    admission::{auth_failures::Proof, purpose::Purpose},
     app::{App, views::LatestView},
     auth::signatures::is_signed_by_any,
     caller_rate::{self, RatedCaller},
@@ -98,7 +98,7 @@ impl Request<'_> {
     /// `invalid_client` if authentication fails, or `invalid_request` if the client uses two
     /// methods.
     pub async fn authenticate(&self) -> Result<AgentClient, Problem> {
-        self.app.auth_failures.admit(self.limit_key())?;
+        self.limit_signature_checks()?;
         let found = self.count_failure(self.find_client().await);
         self.admit(found?).await
     }
@@ -115,7 +115,7 @@ impl Request<'_> {
             true => Some(self.authenticate().await?),
             false => None,
         };
-        self.app.auth_failures.admit(self.limit_key())?;
+        self.limit_signature_checks()?;
         let id = client.as_ref().map(|client| client.agent.id.to_string());
         let named = id.as_deref().or(self.form.get("client_id"));
         let found = self.count_failure(workload::identify(self, jws, named).await);
@@ -247,7 +247,9 @@ impl Request<'_> {
             // Timing leaks only the hash, which does not reveal the secret, so this need not be
             // constant-time.
             Some(hash) => hash == *Sha256::digest(secret),
+            // No secret is correct for this agent. Deriving the key only improves the error.
             None => {
+                self.app.auth_failures.check(self.limit_key(), Proof::Secret)?;
                 Box::pin(checks.run(self.limit_key(), || is_private_half(secret, &agent))).await?
             }
         };

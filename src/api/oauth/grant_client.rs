@@ -77,7 +77,7 @@ impl Request<'_> {
         if needs_credential {
             return self.authenticate_as(agent.id).await;
         }
-        self.app.auth_failures.admit(self.limit_key())?;
+        self.limit_signature_checks()?;
         let signed = self.count_failure(self.check_proof(grant, &agent).await)?;
         self.check_organization()?;
         let auth = if signed.is_some() { ClientAuth::Key } else { ClientAuth::None };

@@ -45,6 +45,7 @@ pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
 pub(super) use inspect::introspect;
 pub(super) use metadata::without_server_error;
+pub(super) use request::read_form;
 pub(super) use server::tenant_in;
 pub(super) use try_token::try_token;
 

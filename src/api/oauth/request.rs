@@ -1,7 +1,7 @@
 //! An OAuth request: its form and the relevant HTTP parts.
 
 use authrai_http::{
-    admission::{notes::Notes, purpose::Purpose},
+    admission::{auth_failures::Proof, notes::Notes, purpose::Purpose},
     app::App,
     problem::{Code, Problem},
     request::client::{Client, RateLimitKey},
@@ -44,12 +44,17 @@ impl Request<'_> {
         RateLimitKey { client: self.client(), server: Some(self.server.tenant), is_urgent }
     }
 
+    /// Rejects a request that needs a signature check, if too many from its address have failed.
+    pub fn limit_signature_checks(&self) -> Result<(), Problem> {
+        self.app.auth_failures.admit(self.limit_key(), Proof::of(self.headers, self.form))
+    }
+
     /// Passes through an authentication result, counting it if the credentials were wrong.
     pub fn count_failure<T>(&self, attempt: Result<T, Problem>) -> Result<T, Problem> {
         let is_wrong = |it: &Problem| it.code.status == 401 || it.code == Code::ASSERTION_REFUSED;
         if attempt.as_ref().is_err_and(is_wrong) {
             let _ = Notes::of(self.extensions).failure.set(());
-            self.app.auth_failures.fail(self.limit_key())?;
+            self.app.auth_failures.fail(self.limit_key(), Proof::of(self.headers, self.form))?;
         }
         attempt
     }

@@ -20,7 +20,7 @@ use authrai_http::{
     extract::{LOG_INDEX, body::receive},
     freshness::{
         barrier::await_all_nodes,
-        catch_up::catch_up,
+        catch_up::{catch_up, catch_up_with_secret},
         serving::{now_s, serve},
     },
     problem::ApiResult,
@@ -90,7 +90,12 @@ fn knows_only_grants(request: &Request<'_>) -> bool {
 async fn revoke_own(request: &Request<'_>) -> ApiResult<Response> {
     let (app, tenant, text) = (request.app, request.server.tenant, token_in(request.form)?);
     serve(app)?;
-    catch_up(app, request.client()).await?;
+    if matches!(find_own(request, text), Ok(Found::Valid(..))) {
+        catch_up_with_secret(app, request.client(), tenant.org).await?;
+    } else {
+        catch_up(app, request.client()).await?;
+    }
+
     match find_own(request, text)? {
         Found::Nothing => {}
         Found::Ended => await_all_nodes(app, tenant.org).await?,

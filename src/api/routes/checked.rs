@@ -14,9 +14,8 @@ use authrai_http::{
     auth::Caller,
     freshness::catch_up::catch_up,
     problem::{ApiResult, Code, Problem},
-    request::client::RateLimitKey,
 };
-use authrai_node::actors::{CommandError, Completed, RequestContext};
+use authrai_node::actors::{CommandError, Completed, RequestContext, Writer};
 use authrai_policy::{Level, Subject};
 use authrai_wire::policy::{finding, warning::PolicyWarning};
 
@@ -80,19 +79,20 @@ impl<'a, P> CheckedWrite<'a, P> {
     {
         let Self { caller, context, is_emergency, expected } = self;
         let app = &caller.app;
-        let _turn = if is_emergency {
-            None
-        } else {
-            Some(app.policies.write_turns.take(caller.tenant()).await)
-        };
+        let (_, id) = caller.queue_key();
+        let writer = Writer { id, is_urgent: caller.is_urgent() };
 
         for attempt in 0..CHECK_ATTEMPTS_MAX {
             if attempt > 0 {
                 catch_up(app, caller.client()).await?;
             }
 
-            let (epoch, outcome) =
-                check(caller, command.clone().into(), expected, is_emergency).await?;
+            let _turn = if is_emergency {
+                None
+            } else {
+                Some(app.policies.write_turns.take(caller.tenant(), writer).await)
+            };
+            let (epoch, outcome) = check(caller, command.clone().into(), expected).await?;
             let (checked_in, warnings) = match outcome {
                 Outcome::Accepted(warnings) => (Some(epoch), warnings),
                 Outcome::Inapplicable => (Some(NO_EPOCH), Vec::new()),
@@ -120,7 +120,6 @@ async fn check<P>(
     caller: &Caller<P>,
     action: Action,
     expected: Option<(PolicyId, u64)>,
-    is_urgent: bool,
 ) -> ApiResult<(u64, Outcome)> {
     let view = caller.view();
     let tenant = caller.tenant();
@@ -134,8 +133,8 @@ async fn check<P>(
     }
 
     let work = move || judge(&view.state, tenant, permissions, &action);
-    let limit_key = RateLimitKey { is_urgent, ..caller.client().into() };
-    let outcome = caller.app.cpu_pool.run_unmetered(limit_key, work).await?;
+    // Even an ordinary write holds the tenant's turn, which a revocation may be waiting for.
+    let outcome = caller.app.cpu_pool.run_urgent(caller.queue_key(), work).await?;
     Ok((epoch, outcome))
 }
 

@@ -20,7 +20,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::actors::{Completed, Explained};
+use authrai_node::actors::{CheckError, Completed, Explained};
 use authrai_policy::{Checker, RuleError, ValidationCost};
 use authrai_sys::{clock, log_limit::log_limited, mint};
 use authrai_wire::{
@@ -64,21 +64,24 @@ async fn check<P, T: Send + 'static>(
     effort: ValidationCost,
     work: impl FnOnce(&State, Tenant) -> Result<T, Vec<RuleError>> + Send + 'static,
 ) -> ApiResult<T> {
-    let (view, tenant) = (caller.view(), caller.tenant());
-    Ok(caller.app.policies.check(tenant.org, effort, move || work(&view.state, tenant)).await?)
+    let view = caller.view();
+    let tenant = caller.tenant();
+    let validate = move || work(&view.state, tenant);
+    if !caller.is_urgent() || effort.is_small() {
+        return Ok(caller.app.policies.check(tenant.org, effort, validate).await?);
+    }
+
+    // The agent that a deny rule is meant to stop can fill the policy threads' queue.
+    let validated = caller.app.cpu_pool.run_urgent(caller.queue_key(), validate).await?;
+    Ok(validated.map_err(CheckError::FieldErrors)?)
 }
 
-/// Describes a policy with its warnings. Finding them can scan many records, so it is scheduled
-/// like a list.
+/// Describes a policy with its warnings.
 async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult<Policy> {
-    let (view, tenant) = (caller.view(), policy.tenant);
-    caller
-        .app
-        .pages
-        .run(tenant.org, move || {
-            Policy::linted(&policy, &view.state, &mut Checker::new(&view.state, tenant))
-        })
-        .await
+    let view = caller.view();
+    let lint =
+        move || Policy::linted(&policy, &view.state, &mut Checker::new(&view.state, policy.tenant));
+    caller.scan(lint).await
 }
 
 /// Describes a policy after a write. Warnings are best effort, since the write has already

@@ -14,17 +14,14 @@ use authrai_core::{
     scim_user::ScimUser,
 };
 use authrai_http::{
-    admission::{notes::Notes, purpose::Purpose},
+    admission::{auth_failures::Proof, notes::Notes, purpose::Purpose},
     app::{App, views::LatestView},
     auth::credential::invalid_key,
     caller_rate::{self, RatedCaller},
     extract::body,
     freshness::serving::serve,
     problem::{ApiResult, Code, Problem},
-    request::{
-        client::{Client, RateLimitKey},
-        context::context_of,
-    },
+    request::{client::Client, context::context_of},
 };
 use authrai_node::actors::RequestContext;
 use authrai_protocol::{
@@ -118,12 +115,9 @@ impl Provider {
         let (provider, secret_hash) = match identify(state, &parts) {
             Ok(found) => found,
             Err(problem) => {
-                // A provider uses the same IP addresses for all its customers, so failures must
-                // never lock out a correct secret.
-                let limit_key =
-                    RateLimitKey { is_urgent: true, ..Client::anonymous(&parts.extensions).into() };
                 let _ = notes.failure.set(());
-                app.auth_failures.fail(limit_key)?;
+                app.auth_failures
+                    .fail(Client::anonymous(&parts.extensions).into(), Proof::Secret)?;
                 return Err(problem);
             }
         };

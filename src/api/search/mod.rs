@@ -55,8 +55,8 @@ pub async fn answer(
 ) -> ApiResult<Response> {
     let (app, reader) = (caller.app.clone(), caller.reader());
     let is_text = matches!(question, ParsedQuery::Text(_));
-    if !is_text {
-        // The ID or secret may have just been created through another node.
+    if !is_text || matches!(kind, None | Some(SearchKind::Event)) {
+        // The ID, secret or event may have just been created through another node.
         catch_up(&app, Client::Organization(reader.tenant.org)).await?;
     }
     let view = Arc::clone(&caller.view());

@@ -215,6 +215,7 @@ async fn a_learner_counts_failed_grants_but_still_forwards_revocations() {
         rejected.status == 429
     })
     .await;
+    agent.send("token", &GRANT).await.expect(200);
     let (path, form) = (agent.path("revoke"), [("token", token.as_str())]);
     let nobody = api.with_key(None);
     let fail = async || post(&nobody, &path, &form, Some((&agent.id, "x"))).await.status == 429;

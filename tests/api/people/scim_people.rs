@@ -55,6 +55,8 @@ impl Company<'_> {
         assert!(self.sign_in("ada").await.is_none());
         self.scim.create("ada").await;
         assert_eq!(self.status(&person).await, "active", "the provider has assigned her again");
+        self.sign_in("ada").await.expect("a session");
+        key.get("/v1/agents").await.expect(401);
     }
 
     async fn scim_lifts_only_its_own_suspension(&self) {
@@ -91,8 +93,12 @@ impl Company<'_> {
         self.scim.set_active(&user, false).await;
         assert_eq!([self.status(&eve).await, self.status(&fay).await], ["active", "suspended"]);
         let second = json!({"userName": "second", "externalId": "fay"});
+        self.scim.send(Method::POST, "/Users", &second).await.expect(201);
+        assert!(self.sign_in("fay").await.is_some(), "a rehire");
+        expect_error(&self.scim.delete(&user).await, 404, None);
+        let third = json!({"userName": "third", "externalId": "fay"});
         expect_error(
-            &self.scim.send(Method::POST, "/Users", &second).await,
+            &self.scim.send(Method::POST, "/Users", &third).await,
             409,
             Some("uniqueness"),
         );

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use authrai_codec::Sha256;
 use authrai_token::NamedKey;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::{
     Hash, Millis, Seconds, SecretHolders,
@@ -146,7 +146,7 @@ impl Agent {
     /// Hashes all fields visible to policies. A policy evaluation remains valid as long as this
     /// digest is unchanged.
     pub fn policy_digest(&self) -> Hash {
-        Sha256::digest(codec::encode(&self.seen_by_policies())).into()
+        Sha256::digest(codec::encode(&self.seen_by_policies()))
     }
 
     fn seen_by_policies(&self) -> impl Serialize + PartialEq {

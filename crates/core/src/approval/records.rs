@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_codec::Sha256;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::ApprovalStatus;
 use crate::{
@@ -177,7 +177,7 @@ impl Approval {
     /// Hashes the request, rules and context. Identical requests have the same digest.
     fn digest(&self) -> Hash {
         let all = (self.request(), self.rules_digest, self.context_digest);
-        Sha256::digest(codec::encode(&all)).into()
+        Sha256::digest(codec::encode(&all))
     }
 
     /// Returns whether both approvals are for the same request.

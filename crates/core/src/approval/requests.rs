@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, room::make_room};
 use crate::{
@@ -160,7 +160,7 @@ impl State {
     pub(crate) fn approval_digest(&self, agent: &Agent, target: &str, call: Option<&Call>) -> Hash {
         let own = (agent.public_key, agent.require_signature, &agent.client.keys);
         let digest: Hash =
-            Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), own))).into();
+            Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), own)));
         // An issuer's epoch advances when its keys change.
         let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
         let identities = self.identities.list(&agent.id);
@@ -168,7 +168,7 @@ impl State {
 
         let tool = call.and_then(|call| self.resources.at(agent.tenant, target)?.tool(&call.tool));
         let declaration = tool.map(|tool| (&tool.signature, &tool.units));
-        Sha256::digest(codec::encode(&(digest, identities, declaration))).into()
+        Sha256::digest(codec::encode(&(digest, identities, declaration)))
     }
 
     /// Whether the agent and the called tool are unchanged since the approval was requested.

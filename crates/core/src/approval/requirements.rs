@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use super::{Approval, Requirement, Review};
 use crate::{
@@ -50,7 +50,7 @@ impl Terms {
             }
         }
 
-        let digest = Sha256::digest(codec::encode(&(contents, rules.is_truncated()))).into();
+        let digest = Sha256::digest(codec::encode(&(contents, rules.is_truncated())));
         Ok(Self { requirements, ttl_s, digest })
     }
 }

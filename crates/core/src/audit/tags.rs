@@ -8,9 +8,9 @@
 
 use std::collections::BTreeMap;
 
+use authrai_codec::Sha256;
 use authrai_token::{scope, target};
 use serde_json::value::RawValue;
-use sha2::{Digest, Sha256};
 
 use crate::{
     Actor, Fact, State,

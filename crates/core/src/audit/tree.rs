@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use sha2::{Digest, Sha256};
+use authrai_codec::Sha256;
 
 use crate::Hash;
 
@@ -32,17 +32,17 @@ impl Subtree {
 
 /// Returns the leaf hash of the event with this hash.
 pub fn leaf(event_hash: &Hash) -> Hash {
-    Sha256::new().chain_update([0]).chain_update(event_hash).finalize().into()
+    Sha256::new().chain_update([0]).chain_update(event_hash).finalize()
 }
 
 /// Returns the hash of the node with these children.
 pub fn node(left: &Hash, right: &Hash) -> Hash {
-    Sha256::new().chain_update([1]).chain_update(left).chain_update(right).finalize().into()
+    Sha256::new().chain_update([1]).chain_update(left).chain_update(right).finalize()
 }
 
 /// Returns the root of the empty tree.
 pub fn empty_root() -> Hash {
-    Sha256::digest([]).into()
+    Sha256::digest([])
 }
 
 /// Returns the first index of the right child of the node over `leaves`. Requires at least two
@@ -170,18 +170,18 @@ mod tests {
     const SIZE: u64 = 70;
 
     fn event(index: u64) -> Hash {
-        Sha256::digest(index.to_be_bytes()).into()
+        Sha256::digest(index.to_be_bytes())
     }
 
     /// A literal implementation of `MTH` from section 2.1.1.
     fn defined_root(events: &[Hash]) -> Hash {
         match events {
-            [] => Sha256::digest([]).into(),
-            [only] => Sha256::digest([&[0], only.as_slice()].concat()).into(),
+            [] => Sha256::digest([]),
+            [only] => Sha256::digest([&[0], only.as_slice()].concat()),
             _ => {
                 let (left, right) = events.split_at(events.len().next_power_of_two() / 2);
                 let children = [defined_root(left), defined_root(right)];
-                Sha256::digest([&[1], children.as_flattened()].concat()).into()
+                Sha256::digest([&[1], children.as_flattened()].concat())
             }
         }
     }

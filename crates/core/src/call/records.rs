@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use authrai_token::{
     call::{CALL_ID_MAX_BYTES, ToolCall, check_tool_name},
     visible::Visible,
 };
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::AuditedArgument;
 use crate::{Hash, Rejection, limits, text::invalid};

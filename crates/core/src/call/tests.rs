@@ -4,6 +4,7 @@ mod approvals;
 mod attempts;
 mod audit;
 mod budgets;
+mod leveling;
 
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use authrai_codec::Sha256;
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 use super::UnknownGroups;
 use crate::{Hash, Roles, codec, id::PersonId};
@@ -22,6 +22,6 @@ impl PersonFacts {
     /// Hashes the attributes. A policy evaluation remains valid as long as this digest is
     /// unchanged.
     pub fn digest(&self) -> Hash {
-        Sha256::digest(codec::encode(self)).into()
+        Sha256::digest(codec::encode(self))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, ops::Deref, sync::Arc};
 
+use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize, Serializer};
-use sha2::{Digest, Sha256};
 
 use crate::{
     Hash, Seconds,
@@ -297,7 +297,7 @@ impl Rule {
     /// reordering. A named throttle's windows survive every edit except one to `name` or `per`.
     pub fn digest(&self) -> Hash {
         let named = self.throttle().and_then(|it| Some(("throttle", it.name.as_ref()?, it.per)));
-        Sha256::digest(named.map_or_else(|| codec::encode(self), |it| codec::encode(&it))).into()
+        Sha256::digest(named.map_or_else(|| codec::encode(self), |it| codec::encode(&it)))
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_codec::Sha256;
 use authrai_token::{call::check_tool_name, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 use super::{Signature, Type, Unit, UnitError, path};
 use crate::{

@@ -134,3 +134,46 @@ fn scim_never_reactivates_a_person_who_has_seen_its_secret() {
     assert_eq!(world.accepts(&replace(&world, new_scim_user(1))), ["scim_user.updated"]);
     assert_eq!(world.state.people[&usr(1)].status, PersonStatus::Suspended);
 }
+
+#[test]
+fn a_rehire_can_sign_in_but_gets_no_earlier_key_role_or_session_back() {
+    for ending in endings(1) {
+        for (name_of, active) in [(1, true), (9, true), (1, false)] {
+            let mut world = world();
+            world.events(ALICE, assign_roles(1, &[Role::Admin]));
+            world.accepts(&by_person(1, new_key(9, 1, id::Environment::Live)));
+            world.accepts(&ending);
+
+            let user_name = new_scim_user(name_of).user_name;
+            let rehire = PutScimUser { id: scim(9), user_name, ..new_scim_user(1) };
+            world.accepts(&by_provider(PutScimUser { active, ..rehire.clone() }));
+            world.accepts(&replace(&world, rehire));
+            assert_eq!(world.rejection(&end(1, false)), Some(Rejection::NotFound(KIND)));
+
+            let person = &world.state.people[&usr(1)];
+            assert!(person.roles.is_empty() && person.groups.is_empty());
+            world.accepts(&world.sign_in(1, 9, &["admin"]));
+            assert_eq!([1, 9].map(|session| world.has_session(session)), [false, true]);
+            let status = world.state.key_status(&world.state.api_keys[&key(9)], T0);
+            assert_eq!(status, api_key::ApiKeyStatus::Revoked);
+
+            world.accepts(&end(9, false));
+            assert!(!world.has_session(9));
+        }
+    }
+}
+
+#[test]
+fn a_rehire_lifts_no_suspension_by_an_administrator_and_takes_no_other_users_name() {
+    let mut world = world();
+    world.accepts(&end(1, false));
+    world.accepts(&end(2, false));
+    world.accepts(&command(ALICE, suspend_person(1, true)));
+
+    let rehire = PutScimUser { id: scim(9), ..new_scim_user(1) };
+    let namesake = PutScimUser { user_name: new_scim_user(2).user_name, ..rehire.clone() };
+    assert_eq!(world.rejection(&by_provider(namesake)), Some(Rejection::Exists(KIND)));
+
+    world.accepts(&by_provider(rehire));
+    assert_eq!(world.state.people[&usr(1)].status, PersonStatus::Suspended);
+}

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_codec::Sha256;
 use authrai_token::visible::Visible;
-use sha2::{Digest, Sha256};
 
 use super::{
     ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRecord, TokenRequest,
@@ -153,6 +153,6 @@ impl State {
     pub fn delegators_digest(&self, chain: &DelegationChain) -> Option<Hash> {
         let all: Vec<_> =
             self.delegators(chain).map(|it| self.agents.policy_digest_of(it)).collect();
-        (!all.is_empty()).then(|| Sha256::digest(codec::encode(&all)).into())
+        (!all.is_empty()).then(|| Sha256::digest(codec::encode(&all)))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use serde_json::json;
-use sha2::{Digest, Sha256};
 
 use super::{Outbox, SealedSecret, Webhook};
 use crate::{
@@ -71,7 +71,7 @@ fn rotation(webhook: &Webhook) -> Data {
 
 /// Returns the tombstone key for a deleted endpoint's secret.
 pub(super) fn digest(secret: &SealedSecret) -> Hash {
-    Sha256::digest(&secret.sealed).into()
+    Sha256::digest(&secret.sealed)
 }
 
 impl WebhookEvent {

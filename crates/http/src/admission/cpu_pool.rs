@@ -12,8 +12,11 @@ use tokio::time::{sleep, timeout};
 use crate::{
     limits,
     problem::{Problem, internal_error},
-    request::client::RateLimitKey,
+    request::client::{Client, RateLimitKey},
 };
+
+/// A key or person, with the share that its request uses.
+pub type CallerKey = (Client, [u8; 16]);
 
 /// A thread pool for CPU-heavy work, with one slot per [`RateLimitKey`]. Clones share the pool.
 #[derive(Clone)]
@@ -23,6 +26,9 @@ pub struct CpuPool {
     threads: Threads<RateLimitKey>,
     /// For requests that revoke access, which must not wait for a job that is already running.
     urgent_threads: Threads<RateLimitKey>,
+    /// Admits one job per caller to `urgent_threads`, so that a stolen key's backlog is never ahead of
+    /// its containment.
+    callers: FairQueue<CallerKey>,
 }
 
 impl CpuPool {
@@ -37,7 +43,8 @@ impl CpuPool {
             waiting: Limiter::new(limits::CPU_JOBS),
             turns: FairQueue::new(limits::CPU_TURNS),
             threads: Threads::new("long-work", capacity)?,
-            urgent_threads: Threads::new("urgent-work", capacity)?,
+            urgent_threads: Threads::new("urgent-work", limits::URGENT_THREADS)?,
+            callers: FairQueue::new(limits::CPU_TURNS),
         })
     }
 
@@ -67,6 +74,24 @@ impl CpuPool {
     ) -> Result<T, Problem> {
         let threads = if limit_key.is_urgent { &self.urgent_threads } else { &self.threads };
         threads.run(limit_key, 1, work).await.map_err(|_| internal_error())
+    }
+
+    /// Runs `work` that a revocation may have to wait for. The request must already be rate-limited.
+    ///
+    /// # Errors
+    ///
+    /// If `work` panics.
+    pub async fn run_urgent<T: Send + 'static>(
+        &self,
+        caller @ (client, _): CallerKey,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        let slot = self.callers.take(caller, 1).await;
+        let in_slot = move || {
+            let _slot = slot;
+            work()
+        };
+        self.urgent_threads.run(client.into(), 1, in_slot).await.map_err(|_| internal_error())
     }
 
     /// Waits for the slot of `limit_key` and holds it for `pause`, to account for work that the
@@ -112,13 +137,12 @@ mod tests {
     use authrai_sys::fair::{PAUSE_FACTOR, thread_cpu_time};
 
     use super::*;
-    use crate::request::client::Client;
 
     #[tokio::test]
     async fn urgent_work_does_not_wait_for_a_running_job() {
         let cpu_pool = CpuPool::new().expect("threads");
         let ordinary = RateLimitKey::from(Client::Organization(OrgId::from_ulid(1)));
-        let urgent = RateLimitKey { is_urgent: true, ..ordinary };
+        let urgent = RateLimitKey::from(Client::Urgent(OrgId::from_ulid(1)));
 
         let (send, receive) = std::sync::mpsc::channel();
         let (received, _) = tokio::join!(
@@ -126,6 +150,27 @@ mod tests {
             cpu_pool.run_unmetered(urgent, move || send.send(())),
         );
         assert_eq!(received.expect("no panic"), Ok(()));
+    }
+
+    #[tokio::test]
+    async fn urgent_work_does_not_wait_for_another_callers_backlog() {
+        let cpu_pool = CpuPool::new().expect("threads");
+        let [thief, responder] = [1, 2].map(|id| (Client::Urgent(OrgId::from_ulid(1)), [id; 16]));
+
+        let mut senders = Vec::new();
+        let mut backlog = Vec::new();
+        for _ in 0..limits::URGENT_THREADS.total {
+            let (send, receive) = std::sync::mpsc::channel();
+            senders.push(send);
+            backlog.push(
+                cpu_pool.run_urgent(thief, move || receive.recv_timeout(Duration::from_secs(60))),
+            );
+        }
+
+        let release = cpu_pool
+            .run_urgent(responder, move || senders.iter().all(|send| send.send(()).is_ok()));
+        let (_, was_in_time) = tokio::join!(futures_util::future::join_all(backlog), release);
+        assert_eq!(was_in_time, Ok(true));
     }
 
     #[tokio::test]

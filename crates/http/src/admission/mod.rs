@@ -5,6 +5,7 @@ pub mod budget;
 pub mod cpu_pool;
 pub mod notes;
 pub mod page_renderer;
+pub mod planning;
 pub mod purpose;
 pub mod rate;
 pub mod signature_checks;

@@ -27,7 +27,7 @@ use super::admission::{
     signature_checks::SignatureChecks,
 };
 use crate::{
-    admission::{cpu_pool::CpuPool, tarpit::Tarpit},
+    admission::{cpu_pool::CpuPool, planning::PlanQueue, tarpit::Tarpit},
     app::{rounds::ReadRounds, views::PublishedViews},
     peers::{failure_log::FailureLog, wrong_secrets::WrongSecrets},
 };
@@ -106,6 +106,10 @@ pub struct Parts {
     pub signature_checks: SignatureChecks,
     /// The thread pool for CPU-heavy work.
     pub cpu_pool: CpuPool,
+    /// The queue for configuration plans.
+    pub plan_queue: PlanQueue,
+    /// The queue for applies. They can revoke access, so they do not wait for plans.
+    pub apply_queue: PlanQueue,
     /// Slows down clients that ignore errors.
     pub tarpit: Tarpit,
     /// Canceled when shutdown begins. Ends open streams.

@@ -23,7 +23,11 @@ impl FromRequestParts<App> for Anyone {
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let client = client_of(app, &parts.headers, &parts.extensions);
         match client {
-            Client::Organization(_) | Client::Urgent(_) | Client::Calls(_) => {
+            Client::Organization(_)
+            | Client::Urgent(_)
+            | Client::Calls(_)
+            | Client::Plans(_)
+            | Client::Applies(_) => {
                 let _ = Notes::of(&parts.extensions).client.set(client);
                 wait_for_min_index(app, client, &parts.headers).await?;
             }

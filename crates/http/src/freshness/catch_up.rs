@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use authrai_cluster::Unavailable;
+use authrai_core::id::OrgId;
 use authrai_sys::fair::Full;
 use axum::http::{HeaderMap, HeaderName};
 
@@ -26,6 +27,16 @@ pub static MIN_INDEX: HeaderName = HeaderName::from_static("authrai-min-index");
 pub async fn catch_up(app: &App, client: Client) -> Result<(), Problem> {
     let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
     let committed = committed_index(app, client).await?;
+    wait_applied(app, committed).await
+}
+
+/// Like [`catch_up`], for a client that has presented one of `org`'s secrets. Wrong secrets can fill the
+/// share of its `address`, so it falls back to that of the organization's token holders.
+pub async fn catch_up_with_secret(app: &App, address: Client, org: OrgId) -> Result<(), Problem> {
+    let permit = app.rounds.enter(address).or_else(|_| app.rounds.enter(Client::Calls(org)));
+    let permit = permit.map_err(too_many_wait)?;
+
+    let committed = committed_index(app, *permit.key()).await?;
     wait_applied(app, committed).await
 }
 

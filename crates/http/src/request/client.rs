@@ -22,6 +22,10 @@ pub enum Client {
     /// The holders of an organization's access tokens. Their share is separate, so that they cannot
     /// block its administrators.
     Calls(OrgId),
+    /// An organization's configuration plans, which hold large bodies while they wait.
+    Plans(OrgId),
+    /// An organization's applies, which do too.
+    Applies(OrgId),
     /// An unauthenticated client's subnet. See [`network`].
     Anonymous(IpAddr),
     /// A learner forwarding unauthenticated requests.
@@ -57,7 +61,7 @@ pub struct RateLimitKey {
 
 impl From<Client> for RateLimitKey {
     fn from(client: Client) -> Self {
-        Self { client, server: None, is_urgent: false }
+        Self { client, server: None, is_urgent: matches!(client, Client::Urgent(_)) }
     }
 }
 
@@ -79,6 +83,16 @@ impl Client {
         address(&parts.extensions).map_or(direct, |it| Self::Anonymous(network(it)))
     }
 
+    /// Returns the client to charge for a request to `path`.
+    #[must_use]
+    pub fn at_path(self, path: &str) -> Self {
+        match (self, path) {
+            (Self::Organization(org), "/v1/configuration/plan") => Self::Plans(org),
+            (Self::Organization(org), "/v1/configuration/apply") => Self::Applies(org),
+            _ => self,
+        }
+    }
+
     /// Returns whether this is a forwarding node.
     pub fn is_node(self) -> bool {
         matches!(self, Self::Node(_))
@@ -87,7 +101,11 @@ impl Client {
     /// Picks the value that applies to this kind of client.
     pub fn choose<T>(self, organization: T, anonymous: T) -> T {
         match self {
-            Self::Organization(_) | Self::Urgent(_) | Self::Calls(_) => organization,
+            Self::Organization(_)
+            | Self::Urgent(_)
+            | Self::Calls(_)
+            | Self::Plans(_)
+            | Self::Applies(_) => organization,
             Self::Anonymous(_) | Self::Node(_) => anonymous,
         }
     }

@@ -13,7 +13,7 @@ mod lanes;
 pub mod replay;
 mod scheduling;
 mod scopes;
-mod turns;
+pub(super) mod turns;
 
 use std::{
     borrow::Cow,

@@ -16,7 +16,7 @@ use authrai_core::{
 use authrai_http::{
     caller_rate::{self, RatedCaller, count_write},
     freshness::{
-        catch_up::{catch_up, wait_applied},
+        catch_up::{catch_up, catch_up_with_secret, wait_applied},
         serving::{now_ms, serve},
     },
     problem::{ApiResult, Problem},
@@ -54,13 +54,12 @@ impl Consented {
     /// anything.
     pub(super) async fn find(request: &Request<'_>, kind: GrantType) -> ApiResult<Self> {
         let app = request.app;
-        app.auth_failures.admit(request.limit_key())?;
         let secret = request.count_failure(match kind {
             GrantType::AuthorizationCode => read_code(request).await,
             _ => read_refresh_token(request).await,
         })?;
         serve(app)?;
-        catch_up(app, request.client()).await?;
+        catch_up_with_secret(app, request.client(), request.server.tenant.org).await?;
         let key = app.key_file.active()?;
         let refresh_token = match secret.is_code() {
             true => secret.refresh_token(&key, &request.server.issuer, 1),

@@ -5,8 +5,12 @@
 
 use authrai_core::{PersonRejection, Rejection, session::SignInWithLink};
 use authrai_http::{
-    app::App, auth::cookies::check_same_origin, caller_rate::count_write,
-    freshness::catch_up::catch_up, problem::ApiResult, request::client::Client,
+    app::App,
+    auth::cookies::check_same_origin,
+    caller_rate::count_write,
+    freshness::catch_up::{catch_up, catch_up_with_secret},
+    problem::ApiResult,
+    request::client::Client,
 };
 use authrai_node::actors::CommandError;
 use authrai_sys::secrets::Secret;
@@ -58,7 +62,15 @@ pub(super) async fn sign_in(State(app): State<App>, request: Request) -> ApiResu
     let secret =
         form.get("secret").and_then(|text| Secret::read(text.rsplit('#').next()?.trim()).ok());
     let link_hash = secret.ok_or_else(not_valid)?.hash();
-    catch_up(&app, Client::anonymous(&parts.extensions)).await?;
+
+    let address = Client::anonymous(&parts.extensions);
+    let known_in =
+        app.views.without_lease().state.people.by_secret(&link_hash).map(|person| person.org);
+    match known_in {
+        Some(org) => catch_up_with_secret(&app, address, org).await?,
+        None => catch_up(&app, address).await?,
+    }
+
     let person =
         app.views.without_lease().state.people.by_secret(&link_hash).map(|it| (it.org, it.id));
     let (org, id) = person.ok_or_else(not_valid)?;

@@ -9,8 +9,10 @@ use authrai_cluster::{QueryFuture, QueryHandler};
 use authrai_core::{Head, codec, id::Tenant};
 use authrai_http::{
     app::App,
+    freshness::catch_up::catch_up,
     peers::handover::CHECKPOINT,
     problem::{Code, Problem},
+    request::client::Client,
 };
 use authrai_node::limits;
 
@@ -38,10 +40,15 @@ pub(super) async fn signed(app: &App, tenant: Tenant, head: &Head) -> Result<Str
 pub struct CheckpointRequests(pub App);
 
 impl QueryHandler for CheckpointRequests {
-    fn answer(&self, _from: u64, question: Vec<u8>) -> QueryFuture {
+    fn answer(&self, from: u64, question: Vec<u8>) -> QueryFuture {
         let app = self.0.clone();
         Box::pin(async move {
             let (tenant, size): (Tenant, u64) = codec::decode(&question).ok()?;
+            // The learner has caught up with the leader, and may be ahead of this voter.
+            if app.audit.head(tenant) < size {
+                catch_up(&app, Client::Node(from)).await.ok()?;
+            }
+
             let head = app.audit.head_at(tenant, size).await.ok()?;
             signed(&app, tenant, &head).await.ok().map(String::into_bytes)
         })

@@ -7,7 +7,7 @@ use authrai_http::{
     app::App,
     auth::Operator,
     extract::{Json, Query, Reply, WriteResult},
-    freshness::catch_up,
+    freshness::{catch_up::catch_up, last_known::Stale},
     problem::{ApiResult, Problem, ProblemBody},
     request::client::Client,
 };
@@ -17,7 +17,11 @@ use authrai_wire::audit::{
     ChainQuery,
     proof::{ConsistencyProof, ConsistencyQuery, LogKeys, ReceiptQuery},
 };
-use axum::{extract::State, http::header, response::IntoResponse};
+use axum::{
+    extract::State,
+    http::{header, request::Parts},
+    response::IntoResponse,
+};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::api::routes::audit::{Auditor, checkpoints};
@@ -32,16 +36,14 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 }
 
 /// Returns the chain's head, which must cover at least `size` events. `parameter` names the source
-/// of `size` in errors. A lagging node catches up first, because the size may have come from
-/// another node.
-async fn head_from(auditor: &Auditor, parameter: &str, size: u64) -> Result<Head, Problem> {
-    let Auditor { app, tenant, .. } = auditor;
-    let head = || auditor.view().state.chain(*tenant).head.clone();
-    let long_enough = || Ok(Some(head()).filter(|head| head.seq >= size));
-    catch_up::find(app, Client::Organization(tenant.org), long_enough).await?.ok_or_else(|| {
-        let end = head().seq;
-        Problem::invalid_field(parameter, format!("is {size}, but the log has only {end} events"))
-    })
+/// of `size` in errors.
+fn head_from(auditor: &Auditor, parameter: &str, size: u64) -> Result<Head, Problem> {
+    let head = auditor.view().state.chain(auditor.tenant).head.clone();
+    if head.seq < size {
+        let message = format!("is {size}, but the log has only {} events", head.seq);
+        return Err(Problem::invalid_field(parameter, message));
+    }
+    Ok(head)
 }
 
 /// Get a checkpoint
@@ -89,7 +91,7 @@ async fn receipt(
     Query((chain, event)): Query<(ChainQuery, ReceiptQuery)>,
 ) -> ApiResult<String> {
     let (auditor, seq) = (auditor.of(&chain)?, event.seq);
-    let head = head_from(&auditor, "seq", seq).await?;
+    let head = head_from(&auditor, "seq", seq)?;
     let Auditor { app, tenant, .. } = auditor;
     let _permit = app.audit.waiting_permit(tenant)?;
     let (entry, path) = app.audit.receipt(tenant, seq, head.seq).await?;
@@ -116,7 +118,7 @@ async fn consistency(
     Query((chain, sizes)): Query<(ChainQuery, ConsistencyQuery)>,
 ) -> ApiResult<Json<ConsistencyProof>> {
     let auditor = auditor.of(&chain)?;
-    head_from(&auditor, "to", sizes.to).await?;
+    head_from(&auditor, "to", sizes.to)?;
     let _permit = auditor.app.audit.waiting_permit(auditor.tenant)?;
     let hashes = auditor.app.audit.consistency(auditor.tenant, sizes.from, sizes.to).await?;
     Ok(Json(ConsistencyProof::new(sizes, &hashes)))
@@ -127,18 +129,23 @@ async fn consistency(
 /// Returns the keys that verify checkpoints and receipts, one per line, as C2SP `signed-note`
 /// verifier keys. The current key comes first, followed by those it replaced. Pin a key when you
 /// first see it: a key fetched together with a proof gives no protection against the operator.
+///
+/// A node that cannot catch up returns its last known keys, with the header `AuthRAI-Stale: true`.
 #[utoipa::path(
     get, path = "/.well-known/audit-keys", tag = "Audit Log", operation_id = "getAuditKeys",
     responses((status = 200, description = "The keys.", body = String, content_type = "text/plain")),
     security(()),
 )]
-async fn keys(State(app): State<App>) -> ApiResult<impl IntoResponse> {
+async fn keys(State(app): State<App>, parts: Parts) -> ApiResult<impl IntoResponse> {
+    let client = Client::anonymous(&parts.extensions);
+    let is_current = app.handle.may_serve() && catch_up(&app, client).await.is_ok();
+
     let LogKeys { keys } = app.views.without_lease().state.log_keys.as_ref().into();
     if keys.is_empty() {
         return Err(SignError::NoKey.into());
     }
     let lines: String = keys.into_iter().map(|key| key.verifier_key + "\n").collect();
-    Ok(([(header::CACHE_CONTROL, "no-cache")], lines))
+    Ok((Stale(!is_current), [(header::CACHE_CONTROL, "no-cache")], lines))
 }
 
 /// Rotate the log key

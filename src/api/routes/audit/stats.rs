@@ -7,7 +7,7 @@ use authrai_http::{
     app::App,
     auth::{Caller, perm},
     extract::Query,
-    freshness::serving::now_s,
+    freshness::{catch_up::catch_up, serving::now_s},
     objects::names::Names,
     problem::{ApiResult, Code, Problem},
 };
@@ -44,6 +44,8 @@ async fn stats(
     Query(parameters): Query<StatsParameters>,
 ) -> ApiResult<Response> {
     let (app, tenant, reader) = (&caller.app, caller.tenant(), caller.reader());
+    catch_up(app, caller.client()).await?;
+
     let query = parameters.into_query(now_s(app, &caller.view().state))?;
     let counting = timeout(Duration::from_millis(STATS_MAX_MS), app.audit.stats(tenant, &query));
     let found = counting.await.map_err(|_| too_long())??;

@@ -68,7 +68,7 @@ pub fn apply(sandbox: &mut Sandbox, mut configuration: Configuration) -> ApiResu
         Some(resources) => resources.names(),
         None => assumed_resources(sandbox, &configuration),
     };
-    let policies = policies::check_offline(&mut configuration, &names)?;
+    let policies = policies::check(&mut configuration, &names)?;
 
     // A rule's pattern can match an agent's ID, so a random one could change a test's outcome.
     assign_agent_ids(sandbox, &mut configuration);

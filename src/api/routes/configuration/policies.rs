@@ -10,16 +10,12 @@ use authrai_core::{
         UpdatePolicy,
     },
 };
-use authrai_http::{
-    auth::Caller,
-    problem::{ApiResult, FieldError, Problem},
-};
+use authrai_http::problem::{ApiResult, FieldError, Problem};
 use authrai_node::actors::CheckError;
-use authrai_policy::ValidationCost;
 use authrai_sys::mint;
 use authrai_wire::{
     configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
-    policy::{CreatePolicy, Rule, drafts, references::ResourceNames},
+    policy::{CreatePolicy, drafts, references::ResourceNames},
 };
 use serde_json::json;
 
@@ -33,29 +29,8 @@ use super::{
 /// An entry with valid rules: its `id`, and the command that would create it.
 pub(super) type Entry = (Option<PolicyId>, policy::CreatePolicy);
 
-/// Takes the policies out of `configuration` and validates their rules, on the policy threads.
-pub(super) async fn check<P>(
-    caller: &Caller<P>,
-    configuration: &mut Configuration,
-    resources: &ResourceNames,
-) -> ApiResult<Option<Vec<Entry>>> {
-    let Some(entries) = configuration.policies.take() else { return Ok(None) };
-    let (mut checked, mut errors) = (Vec::new(), Vec::new());
-    for (place, (it, extra)) in entries.into_iter().enumerate() {
-        match check_rules(caller, resources, &it.rules).await {
-            Ok(rules) => {
-                checked.push(entry(&it, &extra, rules));
-            }
-            Err(problem) if problem.errors.is_empty() => return Err(problem),
-            Err(problem) => errors.extend(errors_at(&format!("policies[{place}]"), problem)),
-        }
-    }
-    errors.truncate(limits::FIELD_ERRORS_MAX);
-    if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
-}
-
-/// Like [`check`], on the calling thread.
-pub(super) fn check_offline(
+/// Takes the policies out of `configuration` and validates their rules.
+pub(super) fn check(
     configuration: &mut Configuration,
     resources: &ResourceNames,
 ) -> ApiResult<Option<Vec<Entry>>> {
@@ -81,20 +56,6 @@ pub(super) fn check_offline(
 fn entry(policy: &CreatePolicy, extra: &ConfiguredPolicy, rules: CheckedRules) -> Entry {
     let id = extra.id.unwrap_or_else(|| PolicyId::from_ulid(mint::ulid()));
     (extra.id, policy.to_command(id, rules))
-}
-
-async fn check_rules<P>(
-    caller: &Caller<P>,
-    resources: &ResourceNames,
-    rules: &[Rule],
-) -> ApiResult<CheckedRules> {
-    let rules = drafts(rules, resources).map_err(CheckError::FieldErrors)?;
-    let effort = ValidationCost::of(&rules);
-    Ok(caller
-        .app
-        .policies
-        .check(caller.org(), effort, move || authrai_policy::check(&rules))
-        .await?)
 }
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {

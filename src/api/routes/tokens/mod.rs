@@ -30,7 +30,6 @@ use authrai_http::{
         serving::{now_ms, now_s},
     },
     problem::{ApiResult, Code, Problem, denial, error::with_approval_advice},
-    request::client::Client,
     schema,
 };
 use authrai_node::actors::{CommandError, Completed, TokenOutcome};
@@ -295,7 +294,7 @@ async fn revoke_grant(
         Ok(completed) => completed.index,
         // A revoked grant leaves no record, so only the MAC shows that this is a retry.
         Err(error @ CommandError::Refused(Rejection::NotFound(_))) => {
-            catch_up(app, Client::Organization(caller.org())).await?;
+            catch_up(app, caller.client()).await?;
             let (view, issuer) = (caller.view(), caller.issuer());
             let is_ours = secret.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer));
             (is_ours && !view.state.grants.contains(&secret.grant))

@@ -1,35 +1,66 @@
 //! Lets a tenant's checked writes on this node take turns.
 //!
 //! Each such write makes the check of every concurrent one stale. Without turns, a burst of writes
-//! would be checked and proposed a quadratic number of times.
-
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError, Weak},
-};
+//! would be checked and proposed a quadratic number of times. Only one write per [`Writer`] queues for
+//! the turn, so deleting a resource or hiding a tool never waits for someone else's backlog.
 
 use authrai_core::id::Tenant;
-use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
+use authrai_sys::fair::{Capacity, FairQueue, Slot};
 
-/// The locks of the tenants that are writing. Clones share them.
-#[derive(Clone, Default)]
-pub struct WriteTurns(Arc<Mutex<BTreeMap<Tenant, Weak<Lock<()>>>>>);
+const ONE_PER_KEY: Capacity = Capacity::new(usize::MAX, 1);
+
+/// The sender of a checked write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Writer {
+    /// The key's or person's ID.
+    pub id: [u8; 16],
+    /// Whether the write revokes or restricts access.
+    pub is_urgent: bool,
+}
+
+/// The queues of checked writes. Clones share them.
+#[derive(Clone)]
+pub struct WriteTurns {
+    writers: FairQueue<Writer>,
+    tenants: FairQueue<Tenant>,
+}
+
+impl Default for WriteTurns {
+    fn default() -> Self {
+        Self { writers: FairQueue::new(ONE_PER_KEY), tenants: FairQueue::new(ONE_PER_KEY) }
+    }
+}
 
 impl WriteTurns {
-    /// Waits for `tenant`'s earlier writes. The turn ends when the guard is dropped.
-    pub async fn take(&self, tenant: Tenant) -> OwnedMutexGuard<()> {
-        self.lock_of(tenant).lock_owned().await
+    /// Waits for `tenant`'s turn, which ends when the slots are dropped.
+    pub async fn take(&self, tenant: Tenant, writer: Writer) -> (Slot<Tenant>, Slot<Writer>) {
+        let own = self.writers.take(writer, 1).await;
+        (self.tenants.take(tenant, 1).await, own)
     }
+}
 
-    fn lock_of(&self, tenant: Tenant) -> Arc<Lock<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(lock) = locks.get(&tenant).and_then(Weak::upgrade) {
-            return lock;
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use authrai_sys::fair::check::poll;
+
+    use super::*;
+
+    #[test]
+    fn a_write_overtakes_another_writers_backlog() {
+        let busy = Writer { id: [1; 16], is_urgent: false };
+        for other in [Writer { id: [2; 16], ..busy }, Writer { is_urgent: true, ..busy }] {
+            let turns = WriteTurns::default();
+            let running = poll(pin!(turns.take(Tenant::SYSTEM, busy))).expect("a free turn");
+            let mut backlog = pin!(turns.take(Tenant::SYSTEM, busy));
+            let mut late = pin!(turns.take(Tenant::SYSTEM, other));
+            assert!(poll(backlog.as_mut()).is_none());
+            assert!(poll(late.as_mut()).is_none());
+
+            drop(running);
+            assert!(poll(backlog).is_none());
+            assert!(poll(late).is_some());
         }
-
-        locks.retain(|_, lock| lock.strong_count() > 0);
-        let lock = Arc::default();
-        locks.insert(tenant, Arc::downgrade(&lock));
-        lock
     }
 }

@@ -1,0 +1,40 @@
+//! Admits a plan or an apply to its metered queue, before any CPU time is spent on its body.
+
+use authrai_core::Permission;
+use authrai_http::{
+    admission::planning::{PlanQueue, PlanTurn},
+    auth::Caller,
+    extract::{body, fields::FromFields},
+    limits,
+    problem::ApiResult,
+};
+use axum::extract::Request;
+
+/// Receives the body, waits for the tenant's turn in `queue`, and parses the body in that turn.
+pub(super) async fn admit<P, T: FromFields>(
+    caller: &Caller<P>,
+    queue: &PlanQueue,
+    request: Request,
+) -> ApiResult<(PlanTurn, T)> {
+    let (parts, body) = request.into_parts();
+    body::check_content_type(&parts.headers)?;
+    // Receive it first, so that a slow upload does not hold the turn.
+    let bytes = body::receive(&parts, body).await?;
+
+    let turn = queue.turn(caller.tenant()).await?;
+    caller.app.budgets.check_unread_responses(caller.client().at_path(parts.uri.path()))?;
+
+    let most = parts.extensions.get().copied().unwrap_or(limits::CONFIGURATION_JSON);
+    let parsed = turn.run(move || body::from_slice(&bytes, most)).await??;
+    Ok((turn, parsed))
+}
+
+/// Returns the queue for an apply. A read-only caller's apply can only ever be a plan.
+pub(super) fn apply_queue<P>(caller: &Caller<P>) -> &PlanQueue {
+    let held = caller.permissions();
+    let can_write = Permission::ALL
+        .into_iter()
+        .any(|permission| held.contains(permission) && permission.as_str().ends_with(":write"));
+
+    if can_write { &caller.app.apply_queue } else { &caller.app.plan_queue }
+}
