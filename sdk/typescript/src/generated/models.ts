@@ -760,6 +760,11 @@ export interface components {
             /** @description The `digest` of the plan that you reviewed. The request fails if the changes would now differ. */
             digest?: string | null;
             /**
+             * @description The names or IDs of objects whose `conflicts` to accept. This restores access that was
+             *     withdrawn by hand.
+             */
+            overwrite?: string[] | null;
+            /**
              * @description Whether to delete the objects that a section of `configuration` does not list. Agents are
              *     revoked. Defaults to false.
              */
@@ -1337,7 +1342,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An audit log event. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterCapacityChangedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The fields common to every `AuditEvent`. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -1366,6 +1371,17 @@ export interface components {
             seq: number;
             /** @description The ID of the token that the event concerns. */
             token_id?: string;
+        };
+        /** @description Consecutive audit events that were lost to disk damage. */
+        AuditGap: {
+            /** @description The audit log's environment. */
+            environment: components["schemas"]["Environment"];
+            /** @description The first lost event. */
+            first_seq: number;
+            /** @description The last lost event. */
+            last_seq: number;
+            /** @description The organization that owns the audit log, or `org_system` for the cluster's own log. */
+            organization_id: string;
         };
         /** @description A page of events. */
         AuditPage: {
@@ -1687,6 +1703,20 @@ export interface components {
             tool?: string;
             truncated_arguments?: string[];
         };
+        /** @description The capacity that an operator has set. Null means that it is derived from the voters' hardware. */
+        CapacityChangedData: {
+            disk_bytes_per_day: number | null;
+            memory_bytes: number | null;
+        };
+        /** @description The body of a webhook request. */
+        CapacityChangedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["CapacityChangedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "cluster.capacity_changed";
+        };
         /** @enum {string} */
         CertificateOf: "api" | "peers";
         /** @description A field's old and new values. Both are omitted if the change involves a secret, personal data, or only a URL's query string. */
@@ -1778,6 +1808,8 @@ export interface components {
             admitted: components["schemas"]["ClusterAdmitted"][];
             /** @description The status of audit log archiving and retention. */
             audit: components["schemas"]["ClusterAudit"];
+            /** @description What the cluster can hold, and how much of that is in use. */
+            capacity: components["schemas"]["ClusterCapacity"];
             /** @description The cluster's random ID, in hex. */
             cluster_id: string;
             /** @description The leader's ID, or null if this node does not know of a leader. */
@@ -1854,6 +1886,33 @@ export interface components {
              * @enum {string}
              */
             event: "cluster.backup_ordered";
+        };
+        /** @description The cluster's capacity. Near it, new tokens and calls fail with 503 `cluster_full`. */
+        ClusterCapacity: {
+            /**
+             * @description The disk space that audit events may take per day (UTC), in bytes, or null until a voter has
+             *     reported its hardware.
+             */
+            disk_bytes_per_day: number | null;
+            /** @description The estimated disk space of today's audit events, in bytes. */
+            disk_bytes_today: number;
+            /** @description Whether at least half of the voters are almost out of disk space. */
+            disks_full: boolean;
+            /** @description The memory available for records, in bytes, or null until a voter has reported its hardware. */
+            memory_bytes: number | null;
+            /** @description The estimated memory of all records, including revoked ones, in bytes. */
+            memory_used_bytes: number;
+            /** @description Each voter's latest report, ordered by ID. */
+            voters: components["schemas"]["VoterHardware"][];
+        };
+        /** @description An audit log event. */
+        ClusterCapacityChangedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["CapacityChangedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "cluster.capacity_changed";
         };
         /** @description An audit log event. */
         ClusterClockConfirmedEvent: components["schemas"]["AuditEventBase"] & {
@@ -1942,6 +2001,8 @@ export interface components {
         ClusterNode: {
             /** @description The index of the last entry that the node has applied. */
             applied_index: number;
+            /** @description The audit events that this node lost to disk damage, and that no other voter has supplied. */
+            audit_gaps: components["schemas"]["AuditGap"][];
             /** @description The node's own certificates. */
             certificates: components["schemas"]["NodeCertificate"][];
             /** @description The projected disk usage of the audit log, or null if the node has not measured it yet. */
@@ -2084,8 +2145,18 @@ export interface components {
             archive_url: string | null;
             /** @description How long the nodes keep audit events, unless an organization has its own retention. */
             audit_retention: string;
+            /**
+             * @description The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+             *     it from the smallest voter.
+             */
+            daily_disk_capacity: string;
             /** @description The plan for new organizations that do not specify one. */
             default_plan: string;
+            /**
+             * @description The memory available for records, such as `2GiB`, or `auto` to derive it from the
+             *     smallest voter.
+             */
+            memory_capacity: string;
             /** @description All offered plans, as an inline TOML array like the `plans.offered` configuration key. */
             plans: string;
         };
@@ -2152,12 +2223,19 @@ export interface components {
         ConfigurationPlan: {
             /** @description The changes. Empty if the environment matches. */
             changes: components["schemas"]["PlannedChange"][];
+            /**
+             * @description Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+             *     unless this is empty.
+             */
+            conflicts: components["schemas"]["PlanConflict"][];
             /** @description Identifies the changes. Send it with the apply request. */
             digest: string;
             /** @description The permissions that applying the changes requires and the caller lacks. */
             missing_permissions: components["schemas"]["Permission"][];
             /** @description The changes to policies, as `POST /v1/policies/replay` takes them. */
             policy_changes: components["schemas"]["PolicyChange"][];
+            /** @description The number of secret URLs that the configuration does not supply, and that may differ. */
+            uncompared: number;
             /** @description The number of objects that `prune` would delete. 0 if it is set. */
             unlisted: number;
             /** @description Up to 100 things that are valid, but probably not intended. */
@@ -2264,6 +2342,11 @@ export interface components {
              *     OpenID configuration.
              */
             jwks_uri?: string | null;
+            /**
+             * @description The environment variable from which the CLI reads `jwks_uri`, so that files hold no secret.
+             *     While it is unset, an existing issuer keeps its URL.
+             */
+            jwks_uri_env?: string | null;
             /** @description The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others. */
             kind: components["schemas"]["IssuerKind"];
             /** @description The maximum token age, in seconds. Defaults to 3600. */
@@ -2416,8 +2499,8 @@ export interface components {
         };
         ContainApiKeyParams: {
             /**
-             * @description The earliest time at which the key may have leaked. Spares objects that have not changed
-             *     since, and older tokens. By default, nothing is spared.
+             * @description The earliest time at which the key may have leaked. Spares what it did before then, except
+             *     secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
              */
             since?: string | null;
         };
@@ -2427,12 +2510,16 @@ export interface components {
             agents: number;
             /** @description Keys that are disabled. */
             api_keys: number;
+            /** @description Unused approvals that are canceled. */
+            approvals: number;
             /** @description Workload identities that are removed. */
             identities: number;
             /** @description Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people. */
             identity_providers: number;
-            /** @description People who are signed out. */
+            /** @description People who lose a session, grant or sign-in link, or are suspended again. */
             people: number;
+            /** @description Assigned roles that are removed. */
+            roles: number;
             /** @description Tokens that are revoked, not counting those derived from them. */
             tokens: number;
             /** @description Trusted issuers that are disabled. */
@@ -2568,8 +2655,8 @@ export interface components {
             /** @description The environment that the key gives access to. */
             environment: components["schemas"]["Environment"];
             /**
-             * @description When the key expires. Defaults to the expiry of the key that creates it, and cannot be
-             *     later than that.
+             * @description When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+             *     link, role or identity provider came from. It cannot be later than that.
              */
             expires_at?: string | null;
             /** @description A name that describes the key's purpose. */
@@ -2638,8 +2725,8 @@ export interface components {
             /** @description The scopes to request at sign-in. Defaults to `openid`, `email` and `profile`. */
             scopes?: components["schemas"]["ProviderScopes"] | null;
             /**
-             * @description The claim that identifies a person. Defaults to `sub`, or `oid` for Entra. Cannot be
-             *     changed later.
+             * @description The claim that identifies a person: `sub`, or `oid`, which is the default for Entra.
+             *     Cannot be changed later.
              */
             subject_claim?: string | null;
         };
@@ -2651,8 +2738,8 @@ export interface components {
             /** @description The environment that the key gives access to. */
             environment: components["schemas"]["Environment"];
             /**
-             * @description When the key expires. Defaults to the expiry of the key that creates it, and cannot be
-             *     later than that.
+             * @description When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+             *     link, role or identity provider came from. It cannot be later than that.
              */
             expires_at?: string | null;
             /** @description A name that describes the key's purpose. */
@@ -2837,7 +2924,7 @@ export interface components {
             error: components["schemas"]["DeliveryFault"] | null;
             /** @description A human-readable explanation of `error` and how to fix it, or null if the attempt succeeded. */
             error_detail: string | null;
-            /** @description The event's name. */
+            /** @description The event's name, or `event.lost` if disk damage destroyed it before the first attempt. */
             event: string;
             /** @description The event's ID, which is sent in the `webhook-id` header. */
             event_id: string;
@@ -2860,7 +2947,7 @@ export interface components {
             status: components["schemas"]["DeliveryStatus"];
         };
         /** @enum {string} */
-        DeliveryFault: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_refused" | "invalid_url";
+        DeliveryFault: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_refused" | "invalid_url" | "event_lost";
         /** @description One page of a list. */
         DeliveryList: {
             /** @description The results, newest first. */
@@ -5059,10 +5146,24 @@ export interface components {
             /** @description The objects that the environment should have. */
             configuration: components["schemas"]["Configuration"];
             /**
+             * @description The names or IDs of objects whose `conflicts` to accept. This restores access that was
+             *     withdrawn by hand.
+             */
+            overwrite?: string[] | null;
+            /**
              * @description Whether to delete the objects that a section of `configuration` does not list. Agents are
              *     revoked. Defaults to false.
              */
             prune?: boolean | null;
+        };
+        /** @description A change that would restore access that was withdrawn by hand. */
+        PlanConflict: {
+            /** @description The object, and what the change would undo. */
+            message: string;
+            /** @description The object's name. To make the change anyway, add it to `overwrite`. */
+            name: string;
+            /** @description The object's entry in the configuration, or its section if it has none. */
+            path: string;
         };
         /** @description A plan's limits, shared by both environments. Null means unlimited. */
         PlanLimits: {
@@ -5397,8 +5498,8 @@ export interface components {
         PreviewContainmentParams: {
             /**
              * Format: date-time
-             * @description The earliest time at which the key may have leaked. Spares objects that have not changed since,
-             *     and older tokens. By default, nothing is spared.
+             * @description The earliest time at which the key may have leaked. Spares what it did before then, except secrets
+             *     that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
              */
             since?: string;
         };
@@ -5413,7 +5514,8 @@ export interface components {
              *     `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
              *     snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
              *     time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
-             *     expire as soon as they are issued.
+             *     expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk
+             *     damage.
              */
             warnings: components["schemas"]["Check"][];
         };
@@ -6151,7 +6253,7 @@ export interface components {
             /** @description How to fix it. */
             remedy: string;
         };
-        /** @description What to rotate or review when a person leaves or a key leaks. Includes what was done through other keys and sign-in links. */
+        /** @description What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it. */
         SeenSecrets: {
             /** @description Agents whose secret key, public key, `jwks` or workload identity it set. */
             agents: components["schemas"]["SeenSecret"][];
@@ -6161,6 +6263,8 @@ export interface components {
             has_more: boolean;
             /** @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set. */
             identity_providers: components["schemas"]["SeenSecret"][];
+            /** @description People whom it assigned a role, reactivated or may have unblocked. */
+            people: components["schemas"]["SeenSecret"][];
             /** @description People whose sign-in link it has seen, or who have a session or grant from such a link. */
             sessions: components["schemas"]["SeenSecret"][];
             /** @description Trusted issuers that it added, set keys for, or broadened. */
@@ -7384,8 +7488,18 @@ export interface components {
             audit_retention?: string;
             /** @description Must be true if the change shortens the retention or turns the archive off. */
             confirm?: boolean | null;
+            /**
+             * @description The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+             *     it from the smallest voter.
+             */
+            daily_disk_capacity?: string;
             /** @description The plan for new organizations that do not specify one. */
             default_plan?: string;
+            /**
+             * @description The memory available for records, such as `2GiB`, or `auto` to derive it from the
+             *     smallest voter.
+             */
+            memory_capacity?: string;
             /**
              * @description All offered plans, as an inline TOML array like the `plans.offered` configuration key.
              *     Organizations keep their plan even if it is no longer offered.
@@ -7766,6 +7880,17 @@ export interface components {
              */
             type: "cluster.version_raised";
         };
+        /** @description A voter's memory and disk. */
+        VoterHardware: {
+            /** @description The size of its data directory's disk, in bytes. */
+            disk_bytes: number;
+            /** @description Whether that disk is almost full. */
+            disk_low: boolean;
+            /** @description The node's ID. */
+            id: number;
+            /** @description The memory that the node may use, in bytes. */
+            memory_bytes: number;
+        };
         /** @description A webhook: an endpoint that receives events. */
         Webhook: {
             /**
@@ -7885,7 +8010,7 @@ export interface components {
              */
             type: "webhook.created" | "webhook.deleted";
         };
-        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
+        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
         /** @enum {string} */
         WebhookFormat: "standard" | "slack" | "teams";
         /** @description One page of a list. */
@@ -7917,7 +8042,7 @@ export interface components {
             total: number;
         };
         /** @description The body of a webhook request. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The fields common to every `WebhookMessage`. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -8111,6 +8236,7 @@ export type Audiences = components['schemas']['Audiences'];
 export type AuditActor = components['schemas']['AuditActor'];
 export type AuditEvent = components['schemas']['AuditEvent'];
 export type AuditEventBase = components['schemas']['AuditEventBase'];
+export type AuditGap = components['schemas']['AuditGap'];
 export type AuditPage = components['schemas']['AuditPage'];
 export type AuditPrunedData = components['schemas']['AuditPrunedData'];
 export type AuditPrunedEvent = components['schemas']['AuditPrunedEvent'];
@@ -8137,6 +8263,8 @@ export type CallDeniedData = components['schemas']['CallDeniedData'];
 export type CallDeniedEvent = components['schemas']['CallDeniedEvent'];
 export type CallDeniedMessage = components['schemas']['CallDeniedMessage'];
 export type CallDeniedMessageData = components['schemas']['CallDeniedMessageData'];
+export type CapacityChangedData = components['schemas']['CapacityChangedData'];
+export type CapacityChangedMessage = components['schemas']['CapacityChangedMessage'];
 export type CertificateOf = components['schemas']['CertificateOf'];
 export type Change = components['schemas']['Change'];
 export type ChangePlanParams = components['schemas']['ChangePlanParams'];
@@ -8153,6 +8281,8 @@ export type ClusterAdmissionWithdrawnEvent = components['schemas']['ClusterAdmis
 export type ClusterAdmitted = components['schemas']['ClusterAdmitted'];
 export type ClusterAudit = components['schemas']['ClusterAudit'];
 export type ClusterBackupOrderedEvent = components['schemas']['ClusterBackupOrderedEvent'];
+export type ClusterCapacity = components['schemas']['ClusterCapacity'];
+export type ClusterCapacityChangedEvent = components['schemas']['ClusterCapacityChangedEvent'];
 export type ClusterClockConfirmedEvent = components['schemas']['ClusterClockConfirmedEvent'];
 export type ClusterEntrySkippedEvent = components['schemas']['ClusterEntrySkippedEvent'];
 export type ClusterKeyFileGivenEvent = components['schemas']['ClusterKeyFileGivenEvent'];
@@ -8393,6 +8523,7 @@ export type Plan = components['schemas']['Plan'];
 export type PlanChangedData = components['schemas']['PlanChangedData'];
 export type PlanChangedMessage = components['schemas']['PlanChangedMessage'];
 export type PlanConfigurationParams = components['schemas']['PlanConfigurationParams'];
+export type PlanConflict = components['schemas']['PlanConflict'];
 export type PlanLimits = components['schemas']['PlanLimits'];
 export type PlanList = components['schemas']['PlanList'];
 export type PlanWarning = components['schemas']['PlanWarning'];
@@ -8595,6 +8726,7 @@ export type VersionRaiseOrderedData = components['schemas']['VersionRaiseOrdered
 export type VersionRaiseOrderedMessage = components['schemas']['VersionRaiseOrderedMessage'];
 export type VersionRaisedData = components['schemas']['VersionRaisedData'];
 export type VersionRaisedMessage = components['schemas']['VersionRaisedMessage'];
+export type VoterHardware = components['schemas']['VoterHardware'];
 export type Webhook = components['schemas']['Webhook'];
 export type WebhookCreatedEvent = components['schemas']['WebhookCreatedEvent'];
 export type WebhookDeletedEvent = components['schemas']['WebhookDeletedEvent'];

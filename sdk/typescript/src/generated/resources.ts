@@ -165,8 +165,10 @@ export class ApiKeys extends Resource {
    * after they leave. The person still knows the secret, so rotate the key when they do. Requires
    * all permissions in the live environment.
    *
-   * Fails with 403 `forbidden` if the key does not depend on a person, or is the calling key or one
-   * of its descendants.
+   * If the key inherited its expiry, it now expires when your own access does, if ever.
+   *
+   * Fails with 403 `forbidden` if the key has expired, if it neither depends on a person nor has an
+   * expiry that you can extend, or if it is the calling key or one of its descendants.
    */
   adopt(id: string, options?: RequestOptions): Promise<m.ApiKey> {
     return this.api.call({ method: "POST", path: "/v1/api-keys/{id}/adopt", retry: "never", ids: [id], secrets: ["key"] }, options);
@@ -176,15 +178,17 @@ export class ApiKeys extends Resource {
    * Contain a leaked key.
    *
    * Deletes the key, and suspends everything through which a thief could keep access, in both
-   * environments. It revokes the tokens requested with the key or with a secret that it has seen. It
-   * pauses such agents, disables such keys, trusted issuers, identity providers and webhooks, and removes
-   * such workload identities and SCIM secrets. Once you have the response, no node accepts any of them.
+   * environments. It follows every credential that derives from the key, even through deleted objects. It
+   * revokes the tokens that those requested or approved, and cancels their unused approvals. It pauses such
+   * agents, disables such keys, trusted issuers, identity providers and webhooks, removes such workload
+   * identities, SCIM secrets and roles, and suspends reactivated people again. Once you have the response,
+   * no node accepts any of them.
    * If more than 10,000 tokens are affected, their agents lose all of their tokens and grants.
    *
    * It does not undo other changes, such as to policies: find those with `GET /v1/audit?actor=`. You can
    * repeat the request, even after the key is deleted.
    *
-   * Fails with 403 `forbidden` if the key may know your own credential.
+   * Fails with 403 `forbidden` if your own access came from the key.
    */
   contain(id: string, params: m.ContainApiKeyParams = {}, options?: RequestOptions): Promise<m.Containment> {
     return this.api.call({ method: "POST", path: "/v1/api-keys/{id}/contain", retry: "always", ids: [id], params }, options);
@@ -388,6 +392,8 @@ export class Audit extends Resource {
    * Returns the keys that verify checkpoints and receipts, one per line, as C2SP `signed-note`
    * verifier keys. The current key comes first, followed by those it replaced. Pin a key when you
    * first see it: a key fetched together with a proof gives no protection against the operator.
+   *
+   * A node that cannot catch up returns its last known keys, with the header `AuthRAI-Stale: true`.
    */
   getKeys(options?: RequestOptions): Promise<string> {
     return this.api.text({ method: "GET", path: "/.well-known/audit-keys", retry: "always" }, options);
@@ -586,7 +592,7 @@ export class Cluster extends Resource {
   /**
    * Get the cluster's settings.
    *
-   * Returns the audit log's retention and archive settings, and the plans.
+   * Returns the audit log's retention and archive settings, the plans and the capacity.
    */
   getSettings(options?: RequestOptions): Promise<m.ClusterSettings> {
     return this.api.call({ method: "GET", path: "/v1/cluster/settings", retry: "always" }, options);
@@ -726,7 +732,7 @@ export class Cluster extends Resource {
   /**
    * Update the cluster's settings.
    *
-   * Changes the retention, archive or plans on all nodes. Configuration files only seed these
+   * Changes the retention, archive, plans or capacity on all nodes. Configuration files only seed
    * settings when the cluster is created.
    *
    * Fails with 409 `confirmation_required` if an unconfirmed request would shorten the retention or turn
@@ -750,7 +756,7 @@ export class Configuration extends Resource {
    * than the old or the new configuration does, and repeating it finishes it.
    *
    * Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
-   * request interferes.
+   * request interferes. Fails with 422 `validation_failed` if the plan has `conflicts`.
    */
   apply(params: m.ApplyConfigurationParams, options?: RequestOptions): Promise<m.ConfigurationPlan> {
     return this.api.call({ method: "POST", path: "/v1/configuration/apply", retry: "always", params }, options);
@@ -774,7 +780,8 @@ export class Configuration extends Resource {
    * Changes nothing, and requires only the permissions that exporting its sections does. The body can be
    * up to 4 MiB.
    *
-   * Fails with 422 `validation_failed` if applying it would.
+   * Fails with 422 `validation_failed` if it is invalid, or with 429 `rate_limited` if the
+   * environment has used its share of the node's CPU time for plans.
    */
   plan(params: m.PlanConfigurationParams, options?: RequestOptions): Promise<m.ConfigurationPlan> {
     return this.api.call({ method: "POST", path: "/v1/configuration/plan", retry: "always", params }, options);
@@ -1064,8 +1071,8 @@ export class Organizations extends Resource {
    * Creates an organization's first API key, or a new one if it has lost all its keys. The key
    * appears only in this response.
    *
-   * By default, the key has all permissions except `billing:write`, so the organization cannot
-   * change its own plan. To allow that, list the key's `permissions` explicitly.
+   * By default, the key has all permissions except `billing:write`, so it cannot change the plan.
+   * It can add administrators, who can switch between self-service plans.
    */
   createApiKey(id: string, params: m.CreateOrganizationApiKeyParams, options?: CreateOptions): Promise<m.ApiKey> {
     return this.api.call({ method: "POST", path: "/v1/organizations/{id}/api-keys", retry: "keyed", ids: [id], params, secrets: ["key"] }, options);
@@ -1193,7 +1200,7 @@ export class People extends Resource {
    * cannot reactivate the person. An administrator can, but that restores nothing.
    *
    * Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
-   * With `contain`, they are suspended meanwhile, as for a leaked key.
+   * With `contain`, they are suspended meanwhile, as for a leaked key. That also works after the person was erased.
    */
   offboard(id: string, params: m.OffboardPersonParams = {}, options?: RequestOptions): Promise<m.Offboarding> {
     return this.api.call({ method: "POST", path: "/v1/people/{id}/offboard", retry: "always", ids: [id], params }, options);

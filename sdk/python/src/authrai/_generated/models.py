@@ -407,6 +407,13 @@ class CallAllowedMessageData(Model):
     truncated_arguments: list[str] | None = None
 
 
+class CapacityChangedData(Model):
+    """The capacity that an operator has set. Null means that it is derived from the voters' hardware."""
+
+    disk_bytes_per_day: int | None
+    memory_bytes: int | None
+
+
 CertificateOf = TypeAliasType("CertificateOf", Literal["api", "peers"] | str)
 
 
@@ -463,6 +470,14 @@ class Clients(Model):
     """
 
 
+class ClusterCapacityChangedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: CapacityChangedData
+    event: Literal["cluster.capacity_changed"]
+    """The name of the event."""
+
+
 class ClusterRestoredData(Model):
     """The backup that was restored, and the tree (base64-encoded root) from which the chain continues. The optional fields appear only in the cluster's own chain."""
 
@@ -496,8 +511,18 @@ class ClusterSettings(Model):
     """Where audit events are archived, or null if there is no archive."""
     audit_retention: str
     """How long the nodes keep audit events, unless an organization has its own retention."""
+    daily_disk_capacity: str
+    """
+    The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+    it from the smallest voter.
+    """
     default_plan: str
     """The plan for new organizations that do not specify one."""
+    memory_capacity: str
+    """
+    The memory available for records, such as `2GiB`, or `auto` to derive it from the
+    smallest voter.
+    """
     plans: str
     """All offered plans, as an inline TOML array like the `plans.offered` configuration key."""
 
@@ -553,12 +578,16 @@ class Contained(Model):
     """Agents that are paused."""
     api_keys: int
     """Keys that are disabled."""
+    approvals: int
+    """Unused approvals that are canceled."""
     identities: int
     """Workload identities that are removed."""
     identity_providers: int
     """Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people."""
     people: int
-    """People who are signed out."""
+    """People who lose a session, grant or sign-in link, or are suspended again."""
+    roles: int
+    """Assigned roles that are removed."""
     tokens: int
     """Tokens that are revoked, not counting those derived from them."""
     trusted_issuers: int
@@ -646,6 +675,7 @@ DeliveryFault = TypeAliasType(
         "proxy_authentication_failed",
         "proxy_refused",
         "invalid_url",
+        "event_lost",
     ]
     | str,
 )
@@ -1501,6 +1531,17 @@ class PlanChangedData(Model):
     changes: dict[str, Change]
     """The changed fields, with values as in `OrganizationCreatedData`."""
     limits: LimitsData
+
+
+class PlanConflict(Model):
+    """A change that would restore access that was withdrawn by hand."""
+
+    message: str
+    """The object, and what the change would undo."""
+    name: str
+    """The object's name. To make the change anyway, add it to `overwrite`."""
+    path: str
+    """The object's entry in the configuration, or its section if it has none."""
 
 
 class PlanLimits(Model):
@@ -2680,6 +2721,19 @@ class VersionRaisedData(Model):
     version: int
 
 
+class VoterHardware(Model):
+    """A voter's memory and disk."""
+
+    disk_bytes: int
+    """The size of its data directory's disk, in bytes."""
+    disk_low: bool
+    """Whether that disk is almost full."""
+    id: int
+    """The node's ID."""
+    memory_bytes: int
+    """The memory that the node may use, in bytes."""
+
+
 class WebhookEndpointData(Model):
     """A webhook. Parts of the URL that may contain a secret are omitted."""
 
@@ -2728,6 +2782,7 @@ WebhookEvents = TypeAliasType(
             "call.denied",
             "cluster.admission_withdrawn",
             "cluster.backup_ordered",
+            "cluster.capacity_changed",
             "cluster.clock_confirmed",
             "cluster.entry_skipped",
             "cluster.key_file_given",
@@ -3548,6 +3603,19 @@ class Approvers(Model):
     """
 
 
+class AuditGap(Model):
+    """Consecutive audit events that were lost to disk damage."""
+
+    environment: Environment
+    """The audit log's environment."""
+    first_seq: int
+    """The first lost event."""
+    last_seq: int
+    """The last lost event."""
+    organization_id: str
+    """The organization that owns the audit log, or `org_system` for the cluster's own log."""
+
+
 class AuditPrunedMessage(WebhookMessageBase):
     """The body of a webhook request."""
 
@@ -3703,6 +3771,14 @@ class CallDeniedMessageData(Model):
     truncated_arguments: list[str] | None = None
 
 
+class CapacityChangedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: CapacityChangedData
+    type: Literal["cluster.capacity_changed"]
+    """The name of the event."""
+
+
 class Check(Model):
     """A failed check."""
 
@@ -3790,6 +3866,26 @@ class ClusterBackupOrderedEvent(AuditEventBase):
     """The name of the event."""
 
 
+class ClusterCapacity(Model):
+    """The cluster's capacity. Near it, new tokens and calls fail with 503 `cluster_full`."""
+
+    disk_bytes_per_day: int | None
+    """
+    The disk space that audit events may take per day (UTC), in bytes, or null until a voter has
+    reported its hardware.
+    """
+    disk_bytes_today: int
+    """The estimated disk space of today's audit events, in bytes."""
+    disks_full: bool
+    """Whether at least half of the voters are almost out of disk space."""
+    memory_bytes: int | None
+    """The memory available for records, in bytes, or null until a voter has reported its hardware."""
+    memory_used_bytes: int
+    """The estimated memory of all records, including revoked ones, in bytes."""
+    voters: list[VoterHardware]
+    """Each voter's latest report, ordered by ID."""
+
+
 class ClusterClockConfirmedEvent(AuditEventBase):
     """An audit log event."""
 
@@ -3875,6 +3971,8 @@ class ClusterNode(Model):
 
     applied_index: int
     """The index of the last entry that the node has applied."""
+    audit_gaps: list[AuditGap]
+    """The audit events that this node lost to disk damage, and that no other voter has supplied."""
     certificates: list[NodeCertificate]
     """The node's own certificates."""
     disk_forecast: DiskForecast | None
@@ -4120,6 +4218,11 @@ class ConfiguredIssuer(Model):
     The URL of the keys, as an alternative to `jwks`. By default, it comes from the issuer's
     OpenID configuration.
     """
+    jwks_uri_env: str | None = None
+    """
+    The environment variable from which the CLI reads `jwks_uri`, so that files hold no secret.
+    While it is unset, an existing issuer keeps its URL.
+    """
     kind: IssuerKind
     """The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others."""
     max_age_seconds: int | None = None
@@ -4190,7 +4293,7 @@ class Delivery(Model):
     error_detail: str | None
     """A human-readable explanation of `error` and how to fix it, or null if the attempt succeeded."""
     event: str
-    """The event's name."""
+    """The event's name, or `event.lost` if disk damage destroyed it before the first attempt."""
     event_id: str
     """The event's ID, which is sent in the `webhook-id` header."""
     id: str
@@ -5083,7 +5186,8 @@ class Readiness(Model):
     `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
     snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
     time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
-    expire as soon as they are issued.
+    expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk
+    damage.
     """
 
 
@@ -5297,7 +5401,7 @@ class SeenSecret(AffectedObject):
 
 
 class SeenSecrets(Model):
-    """What to rotate or review when a person leaves or a key leaks. Includes what was done through other keys and sign-in links."""
+    """What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it."""
 
     agents: list[SeenSecret]
     """Agents whose secret key, public key, `jwks` or workload identity it set."""
@@ -5307,6 +5411,8 @@ class SeenSecrets(Model):
     """Whether any list was truncated to 100 items. Rotate those, then request the list again."""
     identity_providers: list[SeenSecret]
     """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set."""
+    people: list[SeenSecret]
+    """People whom it assigned a role, reactivated or may have unblocked."""
     sessions: list[SeenSecret]
     """People whose sign-in link it has seen, or who have a session or grant from such a link."""
     trusted_issuers: list[SeenSecret]
@@ -6298,6 +6404,8 @@ class Cluster(Model):
     """Nodes that an operator has admitted but that have not joined or caught up yet."""
     audit: ClusterAudit
     """The status of audit log archiving and retention."""
+    capacity: ClusterCapacity
+    """What the cluster can hold, and how much of that is in use."""
     cluster_id: str
     """The cluster's random ID, in hex."""
     leader: int | None
@@ -6956,12 +7064,19 @@ class ConfigurationPlan(Model):
 
     changes: list[PlannedChange]
     """The changes. Empty if the environment matches."""
+    conflicts: list[PlanConflict]
+    """
+    Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+    unless this is empty.
+    """
     digest: str
     """Identifies the changes. Send it with the apply request."""
     missing_permissions: list[Permission]
     """The permissions that applying the changes requires and the caller lacks."""
     policy_changes: list[PolicyChange]
     """The changes to policies, as `POST /v1/policies/replay` takes them."""
+    uncompared: int
+    """The number of secret URLs that the configuration does not supply, and that may differ."""
     unlisted: int
     """The number of objects that `prune` would delete. 0 if it is set."""
     warnings: list[PlanWarning]
@@ -7043,6 +7158,7 @@ WebhookMessage = TypeAliasType(
         | NodeAdmittedMessage
         | NodeAddressMessage
         | VersionRaiseOrderedMessage
+        | CapacityChangedMessage
         | VersionRaisedMessage
         | EntrySkippedMessage
         | KeyFileRotatedMessage
@@ -7160,6 +7276,7 @@ AuditEvent = TypeAliasType(
         | ClusterNodeJoinedEvent
         | ClusterNodeMovedEvent
         | ClusterVersionRaiseOrderedEvent
+        | ClusterCapacityChangedEvent
         | ClusterVersionRaisedEvent
         | ClusterEntrySkippedEvent
         | ClusterKeyFileRotatedEvent

@@ -68,8 +68,8 @@ class CheckTrustedIssuerParams(TypedDict):
 class ContainApiKeyParams(TypedDict):
     since: NotRequired[datetime | str | None]
     """
-    The earliest time at which the key may have leaked. Spares objects that have not changed
-    since, and older tokens. By default, nothing is spared.
+    The earliest time at which the key may have leaked. Spares what it did before then, except
+    secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
     """
 
 
@@ -636,8 +636,8 @@ class PolicyChangeDelete(TypedDict):
 class PreviewContainmentParams(TypedDict):
     since: NotRequired[datetime | str]
     """
-    The earliest time at which the key may have leaked. Spares objects that have not changed since,
-    and older tokens. By default, nothing is spared.
+    The earliest time at which the key may have leaked. Spares what it did before then, except secrets
+    that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
     """
 
 
@@ -884,8 +884,18 @@ class UpdateClusterSettingsParams(TypedDict):
     """
     confirm: NotRequired[bool | None]
     """Must be true if the change shortens the retention or turns the archive off."""
+    daily_disk_capacity: NotRequired[str]
+    """
+    The disk space that audit events may take per day, such as `500MiB`, or `auto` to derive
+    it from the smallest voter.
+    """
     default_plan: NotRequired[str]
     """The plan for new organizations that do not specify one."""
+    memory_capacity: NotRequired[str]
+    """
+    The memory available for records, such as `2GiB`, or `auto` to derive it from the
+    smallest voter.
+    """
     plans: NotRequired[str]
     """
     All offered plans, as an inline TOML array like the `plans.offered` configuration key.
@@ -1117,6 +1127,7 @@ WebhookEvents: TypeAlias = Sequence[
         "call.denied",
         "cluster.admission_withdrawn",
         "cluster.backup_ordered",
+        "cluster.capacity_changed",
         "cluster.clock_confirmed",
         "cluster.entry_skipped",
         "cluster.key_file_given",
@@ -1431,6 +1442,11 @@ class ConfiguredIssuer(TypedDict):
     The URL of the keys, as an alternative to `jwks`. By default, it comes from the issuer's
     OpenID configuration.
     """
+    jwks_uri_env: NotRequired[str | None]
+    """
+    The environment variable from which the CLI reads `jwks_uri`, so that files hold no secret.
+    While it is unset, an existing issuer keeps its URL.
+    """
     kind: IssuerKind
     """The kind of token it issues: `spiffe` for JWT-SVIDs, or `workload` for all others."""
     max_age_seconds: NotRequired[int | None]
@@ -1562,8 +1578,8 @@ class CreateApiKeyParams(TypedDict):
     """The environment that the key gives access to."""
     expires_at: NotRequired[datetime | str | None]
     """
-    When the key expires. Defaults to the expiry of the key that creates it, and cannot be
-    later than that.
+    When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+    link, role or identity provider came from. It cannot be later than that.
     """
     name: str
     """A name that describes the key's purpose."""
@@ -1626,8 +1642,8 @@ class CreateIdentityProviderParams(TypedDict):
     """The scopes to request at sign-in. Defaults to `openid`, `email` and `profile`."""
     subject_claim: NotRequired[str | None]
     """
-    The claim that identifies a person. Defaults to `sub`, or `oid` for Entra. Cannot be
-    changed later.
+    The claim that identifies a person: `sub`, or `oid`, which is the default for Entra.
+    Cannot be changed later.
     """
 
 
@@ -1636,8 +1652,8 @@ class CreateOrganizationApiKeyParams(TypedDict):
     """The environment that the key gives access to."""
     expires_at: NotRequired[datetime | str | None]
     """
-    When the key expires. Defaults to the expiry of the key that creates it, and cannot be
-    later than that.
+    When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+    link, role or identity provider came from. It cannot be later than that.
     """
     name: str
     """A name that describes the key's purpose."""
@@ -2625,6 +2641,11 @@ class Configuration(TypedDict):
 class PlanConfigurationParams(TypedDict):
     configuration: Configuration
     """The objects that the environment should have."""
+    overwrite: NotRequired[Sequence[str] | None]
+    """
+    The names or IDs of objects whose `conflicts` to accept. This restores access that was
+    withdrawn by hand.
+    """
     prune: NotRequired[bool | None]
     """
     Whether to delete the objects that a section of `configuration` does not list. Agents are
@@ -2637,6 +2658,11 @@ class ApplyConfigurationParams(TypedDict):
     """The objects that the environment should have."""
     digest: NotRequired[str | None]
     """The `digest` of the plan that you reviewed. The request fails if the changes would now differ."""
+    overwrite: NotRequired[Sequence[str] | None]
+    """
+    The names or IDs of objects whose `conflicts` to accept. This restores access that was
+    withdrawn by hand.
+    """
     prune: NotRequired[bool | None]
     """
     Whether to delete the objects that a section of `configuration` does not list. Agents are

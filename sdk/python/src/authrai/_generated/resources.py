@@ -257,8 +257,10 @@ class ApiKeys(_Resource):
         after they leave. The person still knows the secret, so rotate the key when they do. Requires
         all permissions in the live environment.
 
-        Fails with 403 `forbidden` if the key does not depend on a person, or is the calling key or one
-        of its descendants.
+        If the key inherited its expiry, it now expires when your own access does, if ever.
+
+        Fails with 403 `forbidden` if the key has expired, if it neither depends on a person nor has an
+        expiry that you can extend, or if it is the calling key or one of its descendants.
 
         Args:
             id: The key's ID.
@@ -270,20 +272,22 @@ class ApiKeys(_Resource):
         """Contain a leaked key.
 
         Deletes the key, and suspends everything through which a thief could keep access, in both
-        environments. It revokes the tokens requested with the key or with a secret that it has seen. It
-        pauses such agents, disables such keys, trusted issuers, identity providers and webhooks, and removes
-        such workload identities and SCIM secrets. Once you have the response, no node accepts any of them.
+        environments. It follows every credential that derives from the key, even through deleted objects. It
+        revokes the tokens that those requested or approved, and cancels their unused approvals. It pauses such
+        agents, disables such keys, trusted issuers, identity providers and webhooks, removes such workload
+        identities, SCIM secrets and roles, and suspends reactivated people again. Once you have the response,
+        no node accepts any of them.
         If more than 10,000 tokens are affected, their agents lose all of their tokens and grants.
 
         It does not undo other changes, such as to policies: find those with `GET /v1/audit?actor=`. You can
         repeat the request, even after the key is deleted.
 
-        Fails with 403 `forbidden` if the key may know your own credential.
+        Fails with 403 `forbidden` if your own access came from the key.
 
         Args:
             id: The key's ID.
-            since: The earliest time at which the key may have leaked. Spares objects that have not changed since, and
-                older tokens. By default, nothing is spared.
+            since: The earliest time at which the key may have leaked. Spares what it did before then, except secrets
+                that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("POST", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
@@ -301,8 +305,8 @@ class ApiKeys(_Resource):
 
         Args:
             environment: The environment that the key gives access to.
-            expires_at: When the key expires. Defaults to the expiry of the key that creates it, and cannot be later
-                than that.
+            expires_at: When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+                link, role or identity provider came from. It cannot be later than that.
             name: A name that describes the key's purpose.
             permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
                 key created by an operator defaults to all except `billing:write`.
@@ -361,8 +365,8 @@ class ApiKeys(_Resource):
 
         Args:
             id: The key's ID.
-            since: The earliest time at which the key may have leaked. Spares objects that have not changed since, and
-                older tokens. By default, nothing is spared.
+            since: The earliest time at which the key may have leaked. Spares what it did before then, except secrets
+                that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("GET", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
@@ -572,6 +576,8 @@ class Audit(_Resource):
         Returns the keys that verify checkpoints and receipts, one per line, as C2SP `signed-note`
         verifier keys. The current key comes first, followed by those it replaced. Pin a key when you
         first see it: a key fetched together with a proof gives no protection against the operator.
+
+        A node that cannot catch up returns its last known keys, with the header `AuthRAI-Stale: true`.
 
         Args:
             timeout: Replaces the client's deadline, in seconds.
@@ -837,7 +843,7 @@ class Cluster(_Resource):
     def get_settings(self, *, timeout: float | None = None) -> m.ClusterSettings:
         """Get the cluster's settings.
 
-        Returns the audit log's retention and archive settings, and the plans.
+        Returns the audit log's retention and archive settings, the plans and the capacity.
 
         Args:
             timeout: Replaces the client's deadline, in seconds.
@@ -1012,7 +1018,7 @@ class Cluster(_Resource):
     def update_settings(self, *, timeout: float | None = None, **params: Unpack[p.UpdateClusterSettingsParams]) -> m.ClusterSettings:
         """Update the cluster's settings.
 
-        Changes the retention, archive or plans on all nodes. Configuration files only seed these
+        Changes the retention, archive, plans or capacity on all nodes. Configuration files only seed
         settings when the cluster is created.
 
         Fails with 409 `confirmation_required` if an unconfirmed request would shorten the retention or turn
@@ -1024,7 +1030,11 @@ class Cluster(_Resource):
             audit_retention: How long the nodes keep audit events, such as `30d` or `forever`, unless an organization
                 has its own retention.
             confirm: Must be true if the change shortens the retention or turns the archive off.
+            daily_disk_capacity: The disk space that audit events may take per day, such as `500MiB`, or `auto` to
+                derive it from the smallest voter.
             default_plan: The plan for new organizations that do not specify one.
+            memory_capacity: The memory available for records, such as `2GiB`, or `auto` to derive it from the smallest
+                voter.
             plans: All offered plans, as an inline TOML array like the `plans.offered` configuration key. Organizations
                 keep their plan even if it is no longer offered.
             timeout: Replaces the client's deadline, in seconds.
@@ -1045,11 +1055,13 @@ class Configuration(_Resource):
         than the old or the new configuration does, and repeating it finishes it.
 
         Fails with 409 `configuration_changed` if the changes differ from those in `digest`, or if another
-        request interferes.
+        request interferes. Fails with 422 `validation_failed` if the plan has `conflicts`.
 
         Args:
             configuration: The objects that the environment should have.
             digest: The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
+            overwrite: The names or IDs of objects whose `conflicts` to accept. This restores access that was withdrawn
+                by hand.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1077,10 +1089,13 @@ class Configuration(_Resource):
         Changes nothing, and requires only the permissions that exporting its sections does. The body can be
         up to 4 MiB.
 
-        Fails with 422 `validation_failed` if applying it would.
+        Fails with 422 `validation_failed` if it is invalid, or with 429 `rate_limited` if the
+        environment has used its share of the node's CPU time for plans.
 
         Args:
             configuration: The objects that the environment should have.
+            overwrite: The names or IDs of objects whose `conflicts` to accept. This restores access that was withdrawn
+                by hand.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1286,8 +1301,8 @@ class IdentityProviders(_Resource):
             required_claims: The claims that every token must have, matched as in an identity. Google requires `hd`.
             role_mappings: Mappings from groups to roles.
             scopes: The scopes to request at sign-in. Defaults to `openid`, `email` and `profile`.
-            subject_claim: The claim that identifies a person. Defaults to `sub`, or `oid` for Entra. Cannot be changed
-                later.
+            subject_claim: The claim that identifies a person: `sub`, or `oid`, which is the default for Entra. Cannot
+                be changed later.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -1481,14 +1496,14 @@ class Organizations(_Resource):
         Creates an organization's first API key, or a new one if it has lost all its keys. The key
         appears only in this response.
 
-        By default, the key has all permissions except `billing:write`, so the organization cannot
-        change its own plan. To allow that, list the key's `permissions` explicitly.
+        By default, the key has all permissions except `billing:write`, so it cannot change the plan.
+        It can add administrators, who can switch between self-service plans.
 
         Args:
             id: The organization's ID.
             environment: The environment that the key gives access to.
-            expires_at: When the key expires. Defaults to the expiry of the key that creates it, and cannot be later
-                than that.
+            expires_at: When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
+                link, role or identity provider came from. It cannot be later than that.
             name: A name that describes the key's purpose.
             permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
                 key created by an operator defaults to all except `billing:write`.
@@ -1660,7 +1675,7 @@ class People(_Resource):
         cannot reactivate the person. An administrator can, but that restores nothing.
 
         Adopted keys, agents and other objects that the organization owns keep working. Rotate those in `secrets_seen`.
-        With `contain`, they are suspended meanwhile, as for a leaked key.
+        With `contain`, they are suspended meanwhile, as for a leaked key. That also works after the person was erased.
 
         Args:
             id: The person's ID.
