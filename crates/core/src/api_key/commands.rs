@@ -77,7 +77,10 @@ impl Decide for CreateApiKey {
             let message = "must be in the future and before the year 10000";
             return Err(text::invalid("expires_at", message));
         }
-        let most = limits::API_KEYS_PER_ORGANIZATION_MAX;
+        let mut most = limits::API_KEYS_PER_ORGANIZATION_MAX;
+        if matches!(caller, Caller::Operator) {
+            most += limits::API_KEYS_OPERATOR_RESERVE;
+        }
         let used = state.api_keys.count_of(self.org);
         Rejection::check_room(used, most, "API keys in this organization")?;
         let key = ApiKey {

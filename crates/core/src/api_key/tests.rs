@@ -142,10 +142,15 @@ fn an_api_key_cannot_enable_a_key_with_more_permissions() {
 #[test]
 fn api_keys_per_organization_are_limited() {
     let mut world = World::new();
-    for n in 0..limits::API_KEYS_PER_ORGANIZATION_MAX - 3 {
+    let free = limits::API_KEYS_PER_ORGANIZATION_MAX - 3;
+    for n in 0..free + limits::API_KEYS_OPERATOR_RESERVE {
         let mut new = new_key(0, 1, Environment::Live);
         new.id = key(1000 + n as u128);
         new.secret_hash[..8].copy_from_slice(&(1000 + n as u64).to_be_bytes());
+        if n >= free {
+            let result = world.run_as(ALICE, new.clone().into());
+            assert!(matches!(result, Err(Rejection::TooMany(_))), "{result:?}");
+        }
         world.events(OPERATOR, Action::CreateApiKey(new));
     }
     let one_more = Action::CreateApiKey(new_key(9, 1, Environment::Live));
@@ -153,7 +158,7 @@ fn api_keys_per_organization_are_limited() {
     assert!(matches!(result, Err(Rejection::TooMany(_))), "{result:?}");
     assert_eq!(
         world.state.api_keys.page_seen_from(ALICE_TENANT, collections::Span::new(0, 1)).ids().1,
-        1000
+        1016
     );
 }
 

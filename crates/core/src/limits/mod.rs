@@ -77,6 +77,8 @@ pub const PURGE_RETRY_S: std::ops::RangeInclusive<u64> = 1..=3_600;
 pub const ORGANIZATIONS_MAX: usize = 100_000;
 /// Maximum API keys per organization.
 pub const API_KEYS_PER_ORGANIZATION_MAX: usize = 1_000;
+/// Further keys that an operator can create, so that a thief cannot keep a responder out.
+pub const API_KEYS_OPERATOR_RESERVE: usize = 16;
 /// Maximum length of a chain of API keys, each created by the previous one.
 pub const API_KEY_GENERATIONS_MAX: usize = 8;
 /// Maximum agents per environment.
