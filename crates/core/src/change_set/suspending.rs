@@ -40,6 +40,14 @@ impl Decide for Contain {
         let mut all = Vec::new();
         for &(suspension, environment) in &self.0 {
             let tenant = Tenant { org, environment };
+            // A thief may have paused the agent first, so that containment would skip it.
+            if let Suspension::RevokeAgentTokens(id) = suspension
+                && let Some(pause) = draft.state.renewed_pause(tenant, id)
+            {
+                draft.record(&pause);
+                all.push(pause);
+            }
+
             match effect(&draft.state, at, tenant, suspension) {
                 Some(Effect::Command(action)) => {
                     // The caller administers the organization, but acts only in the live environment.

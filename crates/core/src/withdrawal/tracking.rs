@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     Event, Fact, State,
-    agent::AgentEvent,
-    id::Tenant,
+    agent::{Agent, AgentEvent, AgentStatus},
+    id::{AgentId, Tenant},
     organization::OrganizationEvent,
     policy::PolicyEvent,
     protected_resource::ProtectedResourceEvent,
@@ -85,7 +85,9 @@ impl Transition {
             return None;
         }
 
-        let old = state.agents.get(&agent.id);
+        // See `State::renewed_pause`.
+        let unpaused = matches!(event, AgentEvent::Paused(_)).then(|| active(agent));
+        let old = unpaused.as_ref().or_else(|| state.agents.get(&agent.id));
         let new = remains.then_some(agent);
         Some(Self::between(old, new, |agent, other| terms::agent(state, agent, other)))
     }
@@ -165,7 +167,23 @@ fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &
     gained.chain(lost).map(|(term, field)| (*term, *field)).collect()
 }
 
+fn active(agent: &Agent) -> Arc<Agent> {
+    Arc::new(Agent { status: AgentStatus::Active, ..agent.clone() })
+}
+
 impl State {
+    /// Returns an event that pauses an agent again if an apply paused it, so that no apply resumes it.
+    pub(crate) fn renewed_pause(&self, tenant: Tenant, id: AgentId) -> Option<Event> {
+        let agent = self.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
+        if agent.status != AgentStatus::Paused || agent.is_host {
+            return None;
+        }
+
+        let resumption = Event::new(tenant, AgentEvent::Activated(active(agent)));
+        let is_resumable = self.conflict_of(&resumption).is_none();
+        is_resumable.then(|| Event::new(tenant, AgentEvent::Paused(Arc::clone(agent))))
+    }
+
     /// Returns what `event` would undo. Call this before applying it.
     pub(crate) fn conflict_of(&self, event: &Event) -> Option<Conflict> {
         let Transition { old, new } = Transition::of(self, &event.fact)?;

@@ -6,6 +6,7 @@ use authrai_core::{
     Sponsor,
     agent::AgentStatus,
     change_set::Suspension,
+    cluster::TrustAnchor,
     id::{Environment, Tenant},
     person::{Person, PersonStatus},
 };
@@ -229,7 +230,10 @@ impl<'a> Footprint<'a> {
             // Disabling the webhook would not stop anyone from forging its messages.
             let remedy = "Rotate its signing secret without a grace period.";
             let of_secret = (!is_chat && self.reaches(&it.secret_set_by), remedy, None);
-            let url = exposures((object, it.tenant, it.disabled.is_none()), [of_url]);
+            // Lifting a restore's suspension would turn it back on.
+            let works =
+                it.disabled.is_none() || self.state.is_suspended(TrustAnchor::Webhook(it.id));
+            let url = exposures((object, it.tenant, works), [of_url]);
             url.chain(exposures((object, it.tenant, true), [of_secret]))
         })
     }
