@@ -364,6 +364,8 @@ impl Decide for AdoptApiKey {
             let given = state.provenance_of_access(owner).with_only_sources_of(&adopter);
             holders = holders.and_provenance_of(&given);
         }
+        let revivers = state.provenance_of_ancestors(old).with_only_sources_of(&adopter);
+        holders = holders.and_provenance_of(&revivers);
         if extends || !works {
             holders = holders.and_provenance_of(&adopter);
         }

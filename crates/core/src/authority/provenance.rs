@@ -22,11 +22,22 @@ impl State {
 
     fn holders_behind_key(&self, key: &ApiKey) -> SecretHolders {
         let mut holders = key.secret_set_by.clone().and_parties_of(&key.creators);
+        holders = holders.and_provenance_of(&self.provenance_of_ancestors(key));
+        holders.expires_at = self.api_keys.expiry(key);
+
         if let Some(owner) = self.api_keys.owner(key.id) {
             holders = holders.and_provenance_of(&self.provenance_of_access(owner));
         }
+        holders
+    }
 
-        holders.expires_at = self.api_keys.expiry(key);
+    /// Returns the provenance of the keys that `key` depends on. Whoever turned one of them back on
+    /// also revived `key`.
+    pub(crate) fn provenance_of_ancestors(&self, key: &ApiKey) -> SecretHolders {
+        let mut holders = SecretHolders::default();
+        for ancestor in self.api_keys.ancestors(key.id).filter_map(|id| self.api_keys.get(&id)) {
+            holders = holders.and_provenance_of(&ancestor.secret_set_by);
+        }
         holders
     }
 

@@ -290,3 +290,42 @@ def test_offboarding_suspends_shared_credentials_only_with_contain(owner):
 def test_the_guide_prints_what_it_shows(node, tmp_path):
     script, shown = ("".join(blocks(it, "incidents.md")) for it in ("sh", "text"))
     assert_shows(shown, run_shell(node, "exec 2>&1\n" + script, tmp_path))
+
+
+def test_no_apply_resumes_a_contained_agent_that_the_thief_had_paused(owner, leaked):
+    def apply(client, status):
+        agents = [{"name": "mailer", "owner": "tests", "allowed_scope": ["*"], "status": status}]
+        return client.call("POST", "/v1/configuration/apply", json={"configuration": {"agents": agents}}).status_code
+
+    agent = owner.agent(name="mailer")
+    assert [apply(owner, "paused"), apply(owner, "active")] == [200, 200]
+    leaked.post(f"/v1/agents/{agent['id']}/rotate-key", {}, 200)
+    assert apply(leaked, "paused") == 200
+
+    contain(owner, leaked)
+    assert apply(owner, "active") == 422
+
+
+def test_containment_reaches_the_child_of_a_key_that_the_thief_enabled(owner, leaked):
+    parent = new_key(Session(owner, new_person(owner)["sign_in_url"]))
+    child = new_key(parent)
+    owner.patch(parent.path, enabled=False)
+
+    leaked.patch(parent.path, enabled=True)
+    probes = {"key": caller(child), "agent": by_secret(owner, child.agent())}
+    leaked.post(f"{child.path}/adopt", None, 200)
+
+    contain(owner, leaked)
+    assert working(probes, [owner.url]) == set()
+
+
+def test_an_old_key_passes_on_the_expiry_of_the_role_that_revived_it(owner):
+    person = new_person(owner)
+    old = new_key(Session(owner, person["sign_in_url"]))
+    owner.patch(f"/v1/people/{person['id']}", roles=["member"])
+
+    end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=1)
+    expiring = new_key(owner, expires_at=end.isoformat(timespec="seconds"))
+    expiring.patch(f"/v1/people/{person['id']}", roles=["admin"])
+
+    assert owner.get(new_key(old).path)["expires_at"] == owner.get(expiring.path)["expires_at"]
