@@ -62,6 +62,8 @@ pub struct Config {
     pub requests_per_caller: Option<NonZeroUsize>,
     /// Maximum open MCP sessions per caller and upstream.
     pub sessions_per_caller: Option<NonZeroUsize>,
+    /// Maximum requests per caller and second that are forwarded without a decision.
+    pub undecided_per_second: Option<NonZeroU32>,
     /// The upstreams by name, which is also the first segment of their path.
     #[serde(default, deserialize_with = "or_empty")]
     pub upstreams: BTreeMap<String, UpstreamConfig>,

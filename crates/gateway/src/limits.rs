@@ -65,7 +65,7 @@ pub const SHARED_SESSION_IDLE_MIN: Duration = Duration::from_secs(600);
 pub const UNCLOSABLE_SESSION_IDLE_MAX: Duration = Duration::from_secs(1_800);
 /// How long an idle session counts against its caller.
 pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// The least that a caller can send per second without a decision. Bursts can be twice as large.
+/// The lowest default for `undecided_per_second`. Bursts can be twice as large.
 pub const UNDECIDED_PER_SECOND: usize = 100;
 /// How often the rates and sessions of idle callers are forgotten.
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);

@@ -29,10 +29,11 @@ pub struct Shared {
 impl Shared {
     pub fn new(config: &Config) -> Self {
         let requests = config.requests_per_caller.map_or(limits::REQUESTS_PER_CALLER, usize::from);
-        let per_second = config
+        let default_rate = config
             .sessions_per_caller()
             .clamp(limits::UNDECIDED_PER_SECOND, limits::SESSIONS.per_key);
-        let per_second = NonZeroU32::new(per_second as u32).unwrap_or(NonZeroU32::MIN);
+        let default_rate = NonZeroU32::new(default_rate as u32).unwrap_or(NonZeroU32::MIN);
+        let per_second = config.undecided_per_second.unwrap_or(default_rate);
         let burst = per_second.saturating_add(per_second.get());
 
         Self {
@@ -58,9 +59,11 @@ impl Shared {
 
     /// Counts a request that reaches the upstream without a decision, which no node limits.
     pub fn count_undecided(&self, caller: &CallerKey) -> Result<(), Rejection> {
-        self.undecided
-            .check_key(caller)
-            .map_err(|_| too_many("requests per second that are not calls. Send fewer"))
+        self.undecided.check_key(caller).map_err(|_| {
+            too_many(
+                "requests per second that are not calls. Send fewer, or raise undecided_per_second",
+            )
+        })
     }
 
     /// Forgets the rates of idle callers.

@@ -223,6 +223,17 @@ def send_pings(client):
     return codes
 
 
+def close_upstream(config):
+    """Points the upstream at a closed port, which responds faster than the recording server."""
+    config["upstreams"]["pay"]["url"] = f"http://127.0.0.1:{free_port()}"
+
+
+def test_undecided_requests_may_arrive_in_a_burst_by_default(pay):
+    with pay.replica(close_upstream) as move, ThreadPoolExecutor(10) as pool:
+        batches = pool.map(send_pings, [move(pay.client())] * 10)
+        assert Counter(code for batch in batches for code in batch) == {"upstream_unreachable": UNDECIDED_BURST}
+
+
 def test_undecided_requests_are_rate_limited_per_caller(pay):
     codes = Counter()
 
@@ -232,13 +243,17 @@ def test_undecided_requests_are_rate_limited_per_caller(pay):
                 codes.update(received)
         return codes["too_many_requests"]
 
-    # On a busy machine, the recording upstream is slower than the limit. A closed port is not.
-    with pay.replica(lambda config: config["upstreams"]["pay"].update(url=f"http://127.0.0.1:{free_port()}")) as move:
+    def configure(config):
+        close_upstream(config)
+        # A busy machine cannot reach the default rate.
+        config["undecided_per_second"] = 10
+
+    with pay.replica(configure) as move:
         client = move(pay.client())
         bystander = move(pay.client())
         eventually(flood, lambda: codes)
 
-        assert codes["upstream_unreachable"] >= UNDECIDED_BURST
+        assert codes["upstream_unreachable"] >= 20
         assert set(send_pings(bystander)) == {"upstream_unreachable"}
         assert "had already been allowed" in client.call("lookup").text
 
