@@ -53,6 +53,6 @@ export async function seedWithName(page: Page, root: Api, name: string) {
   await connect(page, api, name, identifier, name);
   await page.context().clearCookies();
   // Only resources need unique names.
-  await seed(api, name, hostOf(2), `${name.slice(0, -1)}2`);
+  await seed(api, name, hostOf(2), `${name.slice(0, -1)}3`);
   return key;
 }

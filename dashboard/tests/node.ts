@@ -132,10 +132,12 @@ export const test = base.extend<Fixtures, { node: Node }>({
   ],
   api: async ({ node, request }, use) => use(new Api(node, request)),
   // Any test that visits a page fails if the page throws or violates the content security policy.
-  visit: async ({ node, page }, use) => {
+  visit: async ({ node, context, page }, use) => {
     const pageErrors: string[] = [];
-    page.on("pageerror", (error) => pageErrors.push(error.stack ?? error.message));
-    page.on("console", (message) => /Content Security Policy/.test(message.text()) && pageErrors.push(message.text()));
+    context.on("weberror", (event) => pageErrors.push(event.error().stack ?? event.error().message));
+    context.on("console", (message) => {
+      if (/Content Security Policy/.test(message.text())) pageErrors.push(message.text());
+    });
     await use(async (path = "/", caller = "admin") => {
       await signIn(page, node, caller);
       await page.goto(`${node.url}/dashboard${path}`);

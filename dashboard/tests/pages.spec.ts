@@ -98,25 +98,28 @@ for (const [caller, colorScheme, tag] of [
   }) => {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await visit("/", caller);
-    // Fail each kind of request once per page, in the first tab that makes it.
-    const failures = new Map<string, string>();
+    const failing = await page.context().newPage();
+    await failing.addInitScript(FAILING);
+    const shown = failing
+      .getByText("status 502")
+      .or(failing.getByTitle(/^Could not/))
+      .first();
+
+    // Fail each kind of request once per page. Do so right away, before a token on the page expires.
+    const failed = new Set<string>();
     await everyPage(page, async () => {
       await expectAccessibleAndFitting(page);
       for (const kind of (await expectWithinRate(page)).map(kindOf)) {
         const key = SHELL_REQUESTS.test(kind) ? kind : `${new URL(page.url()).pathname} ${kind}`;
-        if (!failures.has(key) && !NAME_LOOKUP.test(kind)) failures.set(key, `${page.url()}#${kind}`);
+        if (failed.has(key) || NAME_LOOKUP.test(kind)) continue;
+        failed.add(key);
+
+        const address = `${page.url()}#${kind}`;
+        await failing.goto(address);
+        await expect.soft(shown, `the failure at ${address}`).toBeVisible();
+        await failing.goto("about:blank");
       }
     });
-    await page.addInitScript(FAILING);
-    const shown = page
-      .getByText("status 502")
-      .or(page.getByTitle(/^Could not/))
-      .first();
-    for (const address of failures.values()) {
-      await page.goto("about:blank");
-      await page.goto(address);
-      await expect.soft(shown, `the failure at ${address}`).toBeVisible();
-    }
   });
 }
 
