@@ -4,7 +4,7 @@
 use url::Url;
 
 /// The relations between the pages of one list (RFC 8288).
-const PAGES: [&str; 4] = ["next", "prev", "first", "last"];
+const PAGES: [&str; 5] = ["next", "prev", "previous", "first", "last"];
 
 /// Maps URLs in the response to one request.
 pub struct Links<'a> {
@@ -45,10 +45,14 @@ impl Links<'_> {
             let path = self.relative_path(&url).filter(|_| url.origin() == self.base.origin());
             let target = if is_page && !path.is_some_and(&is_listed) {
                 self.public_url(self.relative_path(self.requested)?, &url)
+            } else if self.is_foreign(reference) && reference.contains(';') {
+                // Some clients read parameters from the first semicolon on, even within the URL.
+                return None;
             } else {
                 self.location(reference)?
             };
-            Some(format!("<{target}>{}", parameters.trim_end_matches([',', ' '])))
+
+            Some(format!("<{target}>{}", plain_parameters(parameters)))
         };
         let links: Vec<_> = header.split('<').skip(1).filter_map(rewrite).collect();
         (!links.is_empty()).then(|| links.join(", "))
@@ -75,6 +79,26 @@ impl Links<'_> {
             fragment.unwrap_or_default()
         )
     }
+}
+
+/// Keeps the parameters that every client reads alike. An escape, an open quote or a quoted
+/// delimiter could hide a relation from the gateway, or attach it to another URL.
+fn plain_parameters(parameters: &str) -> String {
+    let mut kept = String::new();
+    for parameter in parameters.trim_end_matches([',', ' ']).split(';').skip(1).map(str::trim) {
+        let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+        let unquoted = value.trim().strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        let is_ambiguous = [name, unquoted.unwrap_or(value)]
+            .iter()
+            .any(|text| text.contains(['"', '\\', ',', '>']));
+
+        if !name.is_empty() && !is_ambiguous {
+            kept.push_str("; ");
+            kept.push_str(parameter);
+        }
+    }
+
+    kept
 }
 
 #[cfg(test)]

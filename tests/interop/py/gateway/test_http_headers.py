@@ -275,3 +275,19 @@ def test_local_redirects_and_all_page_links_lead_through_the_gateway(api):
     response = api.send("GET", "/items/1", {"X-Api-Key": api.token})
     assert response.headers["Location"] == f"{api.url}/items/2"
     assert response.links["next"]["url"] == f"{api.url}/items/1?q=2"
+
+
+@pytest.mark.parametrize(
+    ("sent", "relayed"),
+    [
+        ('<https://other.example/?q=2>; rel="previous"', '<GATEWAY/items/1?q=2>; rel="previous"'),
+        ("<https://other.example/;rel=next;>; rel=help", ""),
+        (r'<https://other.example/>; rel="ne\xt"', "<https://other.example/>"),
+        ('<https://other.example/>; title="<1>"; rel=next', "<https://other.example/>, <GATEWAY/items/1>; rel=next"),
+        ('<1>; title="a, _https://other.example/"; rel="next"', '<GATEWAY/items/1>; rel="next"'),
+    ],
+)
+def test_a_page_link_to_another_origin_cannot_be_disguised(api, sent, relayed):
+    api.upstream.next(lambda request: request.reply([], headers={"Link": sent}))
+
+    assert api.send("GET", "/items/1").headers.get("Link", "") == relayed.replace("GATEWAY", api.url)
