@@ -26,11 +26,7 @@ impl Arguments {
 
     /// Checks that the caller's token would not be forwarded with them.
     pub fn check_free_of(&self, token: &str) -> Result<(), Rejection> {
-        if self.json().contains(token) {
-            let detail = "The token is never forwarded, so send it only in a header.";
-            return Err(Rejection::invalid_arguments(detail));
-        }
-        Ok(())
+        check_free_of_token(self.json(), token)
     }
 
     /// Describes a call to `tool`. Its approval does not fit nested members in another order.
@@ -43,6 +39,16 @@ impl Arguments {
         let call = Call::raw(tool, &self.json);
         call_id.map_or(call, |id| call.call_id(id))
     }
+}
+
+/// Checks that forwarding `json` would not forward the caller's token.
+pub fn check_free_of_token(json: &str, token: &str) -> Result<(), Rejection> {
+    if json.contains(token) {
+        let detail = "The token is never forwarded, so send it only in a header.";
+        return Err(Rejection::invalid_arguments(detail));
+    }
+
+    Ok(())
 }
 
 fn invalid(error: &dyn std::error::Error) -> Rejection {

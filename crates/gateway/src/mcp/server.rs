@@ -26,7 +26,7 @@ use super::{
     tool::Tool,
 };
 use crate::{
-    arguments::{Arguments, as_text, parse_json},
+    arguments::{Arguments, as_text, check_free_of_token, parse_json},
     config::check_scope,
     declared::{ToolSettings, ToolsFileError},
     exchange::Exchange,
@@ -184,6 +184,12 @@ impl Server {
         mut message: Message,
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
+        // Arguments can be long, so they are checked when they are validated.
+        check_free_of_token(
+            &message.params_json(|name| name != "arguments"),
+            channel.exchange.caller.expose_token(),
+        )?;
+
         match message.kind {
             Kind::CallTool => self.call(channel, message, envelope).await,
             Kind::ListTools => Ok(self.list_tools(&channel.exchange, envelope)),

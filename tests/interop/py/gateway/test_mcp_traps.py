@@ -477,3 +477,11 @@ def test_the_outcome_is_unknown_if_the_upstream_hangs(pay, client, upstream, whe
         response = move(client).call("refund", {"cents": 1})
     assert_outcome_unknown(response)
     assert "timeout_seconds" in response.text and upstream.calls() == [("refund", {"cents": 1})]
+
+
+def test_a_request_that_needs_no_decision_cannot_carry_its_token(pay, upstream):
+    client = pay.client(MODERN, pay.docs_url, scope=["docs.prompts"])
+    response = client.request("prompts/list", {"cursor": client.token})
+
+    assert not upstream.requests
+    assert "The token is never forwarded" in response.text
