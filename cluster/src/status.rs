@@ -9,7 +9,7 @@ use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::lease::Reason;
 use crate::node::state::not_ready::NotReady;
-use crate::peer::link::{Links, Target};
+use crate::peer::link::{ConnectionKind, Links, Target};
 use crate::peer::wire::members::{Role, StatusResponse};
 use crate::store::damage::Damage;
 use crate::store::journal::scrub::ScrubReport;
@@ -128,8 +128,11 @@ impl<M: Machine> Handle<M> {
             let (target, voter) = (Target::member(id, member), cluster.is_voter(id));
             requests.push(async move {
                 let own = id == core.identity.node;
-                let status =
-                    if own { Some(core.own_status()) } else { core.ask_status(&target).await.ok() };
+                let status = if own {
+                    Some(core.own_status())
+                } else {
+                    core.ask_status_over(ConnectionKind::Report, &target).await.ok()
+                };
                 MemberStatus { id, address: target.address, voter, status }
             });
         }

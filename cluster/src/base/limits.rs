@@ -169,7 +169,7 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const PEER_MESSAGE_MAX_BYTES: usize = CODEC_MAX_BYTES;
 /// Maximum inbound peer connections per node.
 pub(crate) const PEER_CONNECTIONS_MAX: usize = 1_024;
-/// Maximum inbound connections per peer. A peer needs four; the rest allows for broken connections
+/// Maximum inbound connections per peer. A peer needs six; the rest allows for broken connections
 /// that are still open.
 pub(crate) const PEER_CONNECTIONS_PER_NODE_MAX: usize = 16;
 /// Peer connections must leave 1/N of the process's file descriptors free.

@@ -58,12 +58,19 @@ impl<M: Machine> Core<M> {
         until: Instant,
     ) -> Result<A, CallError> {
         let deadline = until.saturating_duration_since(Instant::now());
-        self.links()?.ask(target, ConnectionKind::Request, rpc, msg, deadline).await
+        self.links()?.ask(target, ConnectionKind::for_voter(rpc), rpc, msg, deadline).await
     }
 
-    /// Requests the status of `target`.
+    /// Requests the status of `target` for the cluster's own use.
     pub(crate) async fn ask_status(&self, target: &Target) -> Result<StatusResponse, CallError> {
-        let kind = ConnectionKind::Heartbeat;
+        self.ask_status_over(ConnectionKind::Heartbeat, target).await
+    }
+
+    pub(crate) async fn ask_status_over(
+        &self,
+        kind: ConnectionKind,
+        target: &Target,
+    ) -> Result<StatusResponse, CallError> {
         self.links()?.ask(target, kind, Rpc::Status, &StatusRequest {}, STATUS_TIMEOUT).await
     }
 

@@ -1,8 +1,8 @@
 //! Per-peer limits on in-flight requests and on their request and response bytes.
 //!
 //! A request counts until its response is sent, and each peer has its own budget, so a peer that
-//! floods this node or stops reading responses delays no one else. Each budget has three
-//! independent quotas: consensus and leases, forwarded client requests, and everything else.
+//! floods this node or stops reading responses delays no one else. Each budget has four
+//! independent quotas: consensus and leases, forwarded client requests, data, and membership.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,6 +24,9 @@ struct NodeBudget {
     urgent: Quota,
     /// Forwarded client requests, which may be slow.
     forwarded: Quota,
+    /// Proposals, reads and journal transfers, which get their bytes in order of arrival.
+    data: Quota,
+    /// Membership and status requests.
     other: Quota,
 }
 
@@ -69,6 +72,7 @@ impl Budgets {
         let fresh = || NodeBudget {
             urgent: Quota::new(PEER_HEARTBEAT_REQUESTS_MAX),
             forwarded: Quota::new(PEER_REQUESTS_MAX),
+            data: Quota::new(PEER_REQUESTS_MAX),
             other: Quota::new(PEER_REQUESTS_MAX),
         };
         let budget = budgets.entry(node).or_insert_with(fresh);
@@ -76,6 +80,9 @@ impl Budgets {
         match (urgent, rpc) {
             (true, _) => budget.urgent.clone(),
             (false, Rpc::Query) => budget.forwarded.clone(),
+            (false, Rpc::Propose | Rpc::ReadIndex | Rpc::Records | Rpc::Waiting) => {
+                budget.data.clone()
+            }
             (false, _) => budget.other.clone(),
         }
     }
@@ -135,6 +142,22 @@ mod tests {
         assert!(budgets.acquire(8, Rpc::Records, 1).await.is_some(), "another node");
         held.pop();
         assert!(budgets.acquire(7, Rpc::Records, 1).await.is_some(), "one has completed");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn client_requests_leave_room_for_consensus_and_membership() {
+        let budgets = Budgets::default();
+        let mut held = Vec::new();
+        for rpc in [Rpc::Propose, Rpc::ReadIndex, Rpc::Query] {
+            while let Some(permit) = budgets.acquire(7, rpc, 1).await {
+                held.push(permit);
+            }
+        }
+        assert!(!held.is_empty());
+
+        for rpc in [Rpc::Append, Rpc::Lease, Rpc::Status, Rpc::Join, Rpc::Change, Rpc::Voters] {
+            assert!(budgets.acquire(7, rpc, 1).await.is_some(), "{rpc:?}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -48,8 +48,23 @@ pub(crate) enum ConnectionKind {
     Snapshot,
     /// Founding requests, which go only to the certificate that the configuration lists.
     Founding,
-    /// All other requests. Their responses are trusted, so they go only to a voter's certificate.
+    /// Status requests for an operator.
+    Report,
+    /// Membership changes and journal transfers.
+    Control,
+    /// Requests on behalf of clients, which can use up all of a connection's streams.
     Request,
+}
+
+impl ConnectionKind {
+    /// Returns the connection for a request whose response is trusted.
+    pub(crate) fn for_voter(rpc: Rpc) -> ConnectionKind {
+        if matches!(rpc, Rpc::Propose | Rpc::ReadIndex | Rpc::Query | Rpc::Waiting) {
+            ConnectionKind::Request
+        } else {
+            ConnectionKind::Control
+        }
+    }
 }
 
 /// The receiver of a request.
@@ -284,7 +299,8 @@ pub(super) async fn connect(
     let Some(peer) = peer.filter(|peer| peer.cluster == credentials.cluster) else {
         return Err(io::Error::other("its certificate must name exactly one node and one role"));
     };
-    if kind == ConnectionKind::Request && !peer.voter {
+    // Responses on these connections are trusted.
+    if matches!(kind, ConnectionKind::Control | ConnectionKind::Request) && !peer.voter {
         return Err(io::Error::other(NOT_A_VOTER));
     }
     let is_listed = credentials.listed.get(&target.node) == Some(&peer.fingerprint);
