@@ -113,6 +113,8 @@ pub(crate) const JOURNAL_ERASE_BYTES_PER_SECOND: u64 = 512 * 1024;
 pub(crate) const JOURNAL_COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// The highest position at which a chain may start, leaving room for all later records.
 pub(crate) const JOURNAL_START_MAX_SEQ: u64 = 1 << 62;
+/// Maximum number of damaged segments that are kept as evidence after their repair.
+pub(crate) const JOURNAL_DAMAGED_COPIES_MAX: usize = 4;
 /// How long a block may fail with I/O errors, which can be transient, before it counts as lost.
 pub(crate) const JOURNAL_UNREADABLE_MAX: Duration = Duration::from_secs(10 * 60);
 /// The interval at which a node asks its peers again for the records in its gaps.

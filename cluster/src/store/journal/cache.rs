@@ -2,8 +2,8 @@
 //! otherwise decode each block many times.
 
 use std::collections::VecDeque;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::segment::{Block, Segment};
 use crate::base::error::Fatal;
@@ -12,7 +12,7 @@ use crate::base::limits::{JOURNAL_BLOCK_BYTES, JOURNAL_CACHE_BLOCKS};
 /// A segment id and a block number.
 type Key = (u64, usize);
 
-/// An LRU cache.
+/// An LRU cache. It is bypassed while locked, because the holder may be a low-priority reader.
 #[derive(Default)]
 pub(super) struct BlockCache {
     blocks: Mutex<VecDeque<(Key, Block)>>,
@@ -31,17 +31,14 @@ impl BlockCache {
         self.segments.store(segments, Ordering::Relaxed);
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(Key, Block)>> {
-        self.blocks.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the block of `segment` that contains `ordinal`.
     pub(super) fn get(&self, segment: &Segment, ordinal: u32) -> Result<Block, Fatal> {
         let key = (segment.file.id, segment.block_of(ordinal).0);
         let block = self.take(key).map_or_else(|| segment.read_block(ordinal), Ok)?;
         // An oversized record has a block to itself.
-        if block.first().is_some_and(|record| record.weight() <= JOURNAL_BLOCK_BYTES) {
-            let mut blocks = self.lock();
+        if block.first().is_some_and(|record| record.weight() <= JOURNAL_BLOCK_BYTES)
+            && let Ok(mut blocks) = self.blocks.try_lock()
+        {
             blocks.push_front((key, block.clone()));
             blocks.truncate(JOURNAL_CACHE_BLOCKS + self.segments.load(Ordering::Relaxed));
         }
@@ -49,7 +46,7 @@ impl BlockCache {
     }
 
     fn take(&self, key: Key) -> Option<Block> {
-        let mut blocks = self.lock();
+        let mut blocks = self.blocks.try_lock().ok()?;
         let nth = blocks.iter().position(|(cached, _)| *cached == key)?;
         blocks.remove(nth).map(|(_, block)| block)
     }

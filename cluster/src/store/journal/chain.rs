@@ -4,6 +4,8 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use imbl::Vector;
+
 use super::record::{SharedRecord, StoredRecord};
 use super::segment::{Entry, Segment};
 
@@ -99,26 +101,28 @@ impl Run {
 ///
 /// Positions `first..=head` are readable. After [`Chain::skip_to`], earlier runs are kept until the
 /// tail is sealed, because a restart still needs them.
+#[derive(Clone)]
 pub(crate) struct Chain {
     /// A log index at or after the chain's creation. If the state at a later index lacks the chain,
     /// it was deleted.
     pub created_by: u64,
     pub first: u64,
     pub head: u64,
-    runs: Vec<Run>,
-    tail: Vec<SharedRecord>,
+    // Every append clones the chain, so both lists must be cheap to clone.
+    runs: Arc<Vec<Run>>,
+    tail: Vector<SharedRecord>,
 }
 
 impl Chain {
     pub(super) fn new(created_by: u64) -> Chain {
-        Chain { created_by, first: 1, head: 0, runs: Vec::new(), tail: Vec::new() }
+        Chain { created_by, first: 1, head: 0, runs: Arc::default(), tail: Vector::new() }
     }
 
     /// Returns the unsealed records starting at position `seq`, and the position of the first.
-    pub(super) fn tail_from(&self, seq: u64) -> (u64, &[SharedRecord]) {
+    pub(super) fn tail_from(&self, seq: u64) -> (u64, impl Iterator<Item = &SharedRecord>) {
         let first = self.head + 1 - self.tail.len() as u64;
         let skip = seq.saturating_sub(first).min(self.tail.len() as u64);
-        (first + skip, &self.tail[skip as usize..])
+        (first + skip, (skip as usize..self.tail.len()).map(move |nth| &self.tail[nth]))
     }
 
     /// Returns the rest of the run that contains position `seq`.
@@ -146,7 +150,7 @@ impl Chain {
     }
 
     pub(super) fn push(&mut self, record: StoredRecord) {
-        self.tail.push(Arc::new(record));
+        self.tail.push_back(Arc::new(record));
         self.head += 1;
     }
 
@@ -154,9 +158,10 @@ impl Chain {
     /// disk. In a sealed run, only the last record can be checked. If the state machine links its
     /// records, that check covers all earlier ones too.
     pub(super) fn contradicts(&self, seq: u64, record: &StoredRecord) -> bool {
-        match (self.tail_from(seq), self.run_from(seq)) {
+        let (first, mut tail) = self.tail_from(seq);
+        match (tail.next(), self.run_from(seq)) {
             _ if record.is_lost() => false,
-            ((first, [stored, ..]), _) if first == seq => !stored.is_lost() && **stored != *record,
+            (Some(stored), _) if first == seq => !stored.is_lost() && **stored != *record,
             (_, Some(run)) if run.len() == 1 && !run.ends_in_gap() => {
                 run.fingerprint != record.fingerprint()
             }
@@ -166,7 +171,9 @@ impl Chain {
 
     /// Continues the chain at position `first`, which is beyond its head.
     pub(super) fn skip_to(&mut self, first: u64) {
-        (self.first, self.head, self.tail) = (first, first - 1, Vec::new());
+        self.first = first;
+        self.head = first - 1;
+        self.tail = Vector::new();
     }
 
     /// Adds a run from the newest segment, and removes its records from the tail. If the run is not
@@ -176,10 +183,11 @@ impl Chain {
             self.remove_before(u64::MAX);
             self.first = self.first.max(run.first);
         }
-        self.tail = self.tail_from(run.end()).1.to_vec();
+        let unsealed = self.tail_from(run.end()).1.cloned().collect();
+        self.tail = unsealed;
         self.head = self.head.max(run.end() - 1);
         run.segment.live.fetch_add(run.len(), Ordering::Relaxed);
-        self.runs.push(run);
+        Arc::make_mut(&mut self.runs).push(run);
     }
 
     /// Replaces the runs in the segments with these `orders` with a `copy` of their records.
@@ -189,17 +197,23 @@ impl Chain {
         let Some(oldest) = self.runs[indexes.clone()].first() else { return };
         copy.advance_to(oldest.first);
         copy.segment.live.fetch_add(copy.len(), Ordering::Relaxed);
-        self.runs.splice(indexes, [copy]);
+        Arc::make_mut(&mut self.runs).splice(indexes, [copy]);
+    }
+
+    /// Returns whether any record before position `seq` has yet to be released.
+    pub(super) fn starts_before(&self, seq: u64) -> bool {
+        self.first < seq || self.runs.first().is_some_and(|run| run.first < seq)
     }
 
     /// Releases the sealed records before position `seq`.
     pub(super) fn remove_before(&mut self, seq: u64) {
-        let affected = self.runs.partition_point(|run| run.first < seq);
-        for run in &mut self.runs[..affected] {
+        let runs = Arc::make_mut(&mut self.runs);
+        let affected = runs.partition_point(|run| run.first < seq);
+        for run in &mut runs[..affected] {
             let dropped = run.advance_to(seq);
             run.segment.live.fetch_sub(dropped, Ordering::Relaxed);
         }
-        let emptied = self.runs.partition_point(|run| run.ordinals.is_empty());
-        self.runs.drain(..emptied);
+        let emptied = runs.partition_point(|run| run.ordinals.is_empty());
+        runs.drain(..emptied);
     }
 }

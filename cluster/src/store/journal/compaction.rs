@@ -99,6 +99,9 @@ impl JournalShared {
         let _compacting = lock(&self.compacting);
         self.check_open()?;
         self.remove_unneeded();
+        // A failure is reported last, so that it delays no other erasure.
+        let pruned = self.prune_evidence();
+
         // Take the lock, because a seal holds it while counting its live records.
         let (segments, usage): (Vec<_>, Vec<_>) =
             lock(&self.segments).iter().map(|it| (it.clone(), Usage::of(it))).unzip();
@@ -123,19 +126,32 @@ impl JournalShared {
                 self.rewrite(std::slice::from_ref(segment))?;
                 Ok(Compacted::Erased { bytes: segment.bytes })
             }
-            _ => Ok(Compacted::Nothing),
+            _ => pruned.map(|()| Compacted::Nothing),
         }
     }
 
     fn remove_unneeded(&self) {
         let Some(retained) = self.needs.take_change() else { return };
-        self.chains_mut().retain(|name, chain| {
-            let first = retained.first_of(name, chain.created_by);
-            let first = first.map(|first| first.min(chain.head));
-            chain.remove_before(first.unwrap_or(u64::MAX));
-            chain.first = chain.first.max(first.unwrap_or(0));
-            first.is_some()
-        });
+        let snapshot = self.chains.load();
+        for (name, chain) in snapshot.iter() {
+            match retained.first_of(name, chain.created_by) {
+                Some(first) if chain.starts_before(first) => {
+                    self.chains.update_chain(name, |chain| {
+                        let first = first.min(chain.head);
+                        chain.remove_before(first);
+                        chain.first = chain.first.max(first);
+                    });
+                }
+                Some(_) => {}
+                None => self.chains.update(|chains| {
+                    if let Some(chain) = chains.get_mut(name) {
+                        chain.remove_before(u64::MAX);
+                    }
+                    chains.remove(name);
+                }),
+            }
+        }
+
         self.update_gaps(&lock(&self.segments));
     }
 
@@ -146,10 +162,11 @@ impl JournalShared {
 
     /// Returns the live records of adjacent `segments`, sorted by chain and position.
     pub(super) fn live_runs(&self, segments: &[Arc<Segment>]) -> Vec<Source> {
-        let (chains, orders) = (self.chains(), orders(segments));
+        let chains = self.chains.load();
+        let orders = orders(segments);
         let sources = chains.iter().flat_map(|(name, chain)| {
-            let source = |run: &Run| Source {
-                chain: name.clone(),
+            let source = move |run: &Run| Source {
+                chain: name.to_vec(),
                 created_by: chain.created_by,
                 run: run.clone(),
             };
@@ -189,11 +206,8 @@ impl JournalShared {
         next.sort_by_key(|segment| segment.order);
         self.commit(&mut segments, next)?;
         if let Some((segment, entries)) = copy {
-            let mut chains = self.chains_mut();
             for (entry, run) in Run::all(&segment, entries) {
-                if let Some(chain) = chains.get_mut(&entry.chain) {
-                    chain.replace_runs(&orders, run);
-                }
+                self.chains.update_chain(&entry.chain, |chain| chain.replace_runs(&orders, run));
             }
         }
         self.update_gaps(&segments);

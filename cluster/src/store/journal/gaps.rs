@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
+use super::JournalShared;
 use super::record::RecordRange;
 use super::segment::Segment;
-use super::{JournalShared, lock};
 use crate::base::error::Fatal;
 
 impl JournalShared {
@@ -26,7 +26,7 @@ impl JournalShared {
     }
 
     pub(crate) fn gaps(&self) -> Arc<[RecordRange]> {
-        lock(&self.gaps).clone()
+        Arc::unwrap_or_clone(self.gaps.load_full())
     }
 
     /// Recomputes the gaps. The caller must hold the lock on `segments`.
@@ -44,6 +44,6 @@ impl JournalShared {
         for part in parts {
             part.append_to(&mut gaps);
         }
-        *lock(&self.gaps) = gaps.into();
+        self.gaps.store(Arc::new(gaps.into()));
     }
 }

@@ -12,8 +12,10 @@
 
 mod cache;
 mod chain;
+mod chains;
 pub(crate) mod compaction;
 pub(crate) mod digest;
+mod evidence;
 mod gaps;
 pub(crate) mod manifest;
 pub(crate) mod needs;
@@ -25,10 +27,10 @@ pub(crate) mod scrub;
 mod sealing;
 pub(crate) mod segment;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use arc_swap::ArcSwap;
 use tokio::sync::Notify;
 
 use super::damage::DamageCell;
@@ -37,7 +39,8 @@ use crate::base::error::Fatal;
 use crate::base::limits::{JOURNAL_START_MAX_SEQ, JOURNAL_TAIL_OVERDUE_FACTOR};
 use crate::base::machine::Record;
 use cache::BlockCache;
-use chain::{Chain, Run};
+use chain::Run;
+use chains::{Chains, PublishedChains};
 use manifest::Manifest;
 use needs::{Needs, Retained};
 use record::{RecordRange, Remnant, Slice, StoredRecord, check_limits, damaged};
@@ -45,15 +48,15 @@ use repairs::Repairs;
 use segment::Segment;
 use segment::chunk::SegmentFile;
 
-type Chains = BTreeMap<Vec<u8>, Chain>;
-
-/// Lock order: `compacting`, `sealing`, `segments`, `chains`.
+/// Lock order: `compacting`, `sealing`, `segments`, `chains`. Applying an entry may wait for the
+/// last three, so a [`reader`] must take none of them.
 pub(crate) struct JournalShared {
     dir: DataDir,
-    /// Never held during I/O.
-    chains: RwLock<Chains>,
+    chains: PublishedChains,
     /// The segments in the manifest, oldest first. Held while writing the manifest.
     segments: Mutex<Vec<Arc<Segment>>>,
+    /// The number of records and bytes in `segments`.
+    disk_usage: ArcSwap<(u64, u64)>,
     sealing: Mutex<()>,
     compacting: Mutex<()>,
     next_id: AtomicU64,
@@ -69,7 +72,9 @@ pub(crate) struct JournalShared {
     pub compaction_due: Arc<Notify>,
     pub needs: Needs,
     /// The positions of all sealed placeholders, sorted by chain and position.
-    gaps: Mutex<Arc<[RecordRange]>>,
+    gaps: ArcSwap<Arc<[RecordRange]>>,
+    /// False once the directory is known to contain no [`evidence`].
+    may_have_evidence: AtomicBool,
     pub repairs: Repairs,
     remnant: Remnant,
     /// Corruption in the node's other files.
@@ -80,6 +85,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn disk_usage(segments: &[Arc<Segment>]) -> Arc<(u64, u64)> {
+    let records = segments.iter().map(|segment| u64::from(segment.footer.records)).sum();
+    let bytes = segments.iter().map(|segment| segment.bytes).sum();
+    Arc::new((records, bytes))
+}
+
 impl JournalShared {
     /// Opens the journal in `data_dir`, or creates an empty one. Reads every segment's directory,
     /// but no records.
@@ -88,20 +99,21 @@ impl JournalShared {
         let created = dir.files.create_dir_all(&dir).and_then(|()| dir.files.sync_dir(data_dir));
         created.map_err(|e| Fatal::disk(format!("creating {}", dir.display()), &e))?;
         let manifest = Manifest::open(&dir)?;
-        let (mut chains, mut segments) = (Chains::new(), Vec::new());
+        let mut chains = Chains::default();
+        let mut segments = Vec::new();
         for (order, id) in (0..).zip(&manifest.segments) {
             let (segment, entries) = Segment::open(SegmentFile::new(&dir, *id, true), order)?;
             let segment = Arc::new(segment);
             for (entry, run) in Run::all(&segment, entries) {
-                let created = || Chain::new(entry.created_by);
-                chains.entry(entry.chain).or_insert_with(created).add_run(run);
+                chains.get_or_create(&entry.chain, entry.created_by).add_run(run);
             }
             segments.push(segment);
         }
         let compaction_due = Arc::new(Notify::new());
         let journal = JournalShared {
             dir,
-            chains: RwLock::new(chains),
+            chains: PublishedChains::new(chains),
+            disk_usage: ArcSwap::new(disk_usage(&segments)),
             cache: BlockCache::new(segments.len()),
             segments: Mutex::new(segments),
             sealing: Mutex::default(),
@@ -113,7 +125,8 @@ impl JournalShared {
             seal_due: Notify::new(),
             needs: Needs::new(compaction_due.clone()),
             compaction_due,
-            gaps: Mutex::default(),
+            gaps: ArcSwap::default(),
+            may_have_evidence: AtomicBool::new(true),
             repairs: Repairs::default(),
             remnant: |_, _| &[],
             damage: DamageCell::default(),
@@ -143,38 +156,30 @@ impl JournalShared {
         if self.is_closed.load(Ordering::Acquire) { Err(Fatal::Closed) } else { Ok(()) }
     }
 
-    fn chains(&self) -> RwLockReadGuard<'_, Chains> {
-        self.chains.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn chains_mut(&self) -> RwLockWriteGuard<'_, Chains> {
-        self.chains.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn segments(&self) -> Vec<Arc<Segment>> {
         lock(&self.segments).clone()
     }
 
     /// Returns the first position in `chain` that has not been removed.
     pub(crate) fn first(&self, chain: &[u8]) -> u64 {
-        self.chains().get(chain).map_or(1, |chain| chain.first)
+        self.chains.load().get(chain).map_or(1, |chain| chain.first)
     }
 
     pub(crate) fn head(&self, chain: &[u8]) -> u64 {
-        self.chains().get(chain).map_or(0, |chain| chain.head)
+        self.chains.load().get(chain).map_or(0, |chain| chain.head)
     }
 
     /// Returns the chains that may have been created after log index `index`.
     pub(crate) fn created_after(&self, index: u64) -> Vec<Vec<u8>> {
-        let chains = self.chains();
+        let chains = self.chains.load();
         let later = chains.iter().filter(|(_, chain)| chain.created_by > index);
-        later.map(|(name, _)| name.clone()).collect()
+        later.map(|(name, _)| name.to_vec()).collect()
     }
 
     /// Returns whether a snapshot that needs only `retained` would release any record.
     pub(crate) fn would_release(&self, retained: &Retained) -> bool {
-        let chains = self.chains();
-        let chains = chains.iter().map(|(name, chain)| (name.as_slice(), chain.created_by));
+        let chains = self.chains.load();
+        let chains = chains.iter().map(|(name, chain)| (name, chain.created_by));
         self.needs.would_release(retained, chains)
     }
 
@@ -183,9 +188,10 @@ impl JournalShared {
         if records.is_empty() {
             return Ok(());
         }
-        let mut chains = self.chains_mut();
-        records.into_iter().try_for_each(|record| self.push(&mut chains, index, record))?;
-        drop(chains);
+
+        self.chains.update(|chains| {
+            records.into_iter().try_for_each(|record| self.push(chains, index, record))
+        })?;
         self.limit_tail()
     }
 
@@ -198,14 +204,15 @@ impl JournalShared {
         let from = slice.from;
         let records: Vec<Record> = slice.into_records().collect();
         records.iter().try_for_each(check_limits)?;
-        let Some(Record { chain: name, .. }) = records.first() else { return Ok(()) };
-        let mut chains = self.chains_mut();
-        let chain = chains.entry(name.clone()).or_insert_with(|| Chain::new(index));
-        if from > chain.head + 1 {
-            chain.skip_to(from);
-        }
-        records.into_iter().try_for_each(|record| self.push(&mut chains, index, record))?;
-        drop(chains);
+        let Some(name) = records.first().map(|record| record.chain.clone()) else { return Ok(()) };
+
+        self.chains.update(|chains| {
+            let chain = chains.get_or_create(&name, index);
+            if from > chain.head + 1 {
+                chain.skip_to(from);
+            }
+            records.into_iter().try_for_each(|record| self.push(chains, index, record))
+        })?;
         self.limit_tail()
     }
 
@@ -226,7 +233,7 @@ impl JournalShared {
                 return Err(Fatal::JournalRewritten { chain: escaped(), seq });
             }
             Some(_) => return Ok(()),
-            None => chains.entry(name).or_insert(Chain::new(index)).push(record),
+            None => chains.get_or_create(&name, index).push(record),
         }
         self.tail_bytes.fetch_add(weight, Ordering::Relaxed);
         Ok(())

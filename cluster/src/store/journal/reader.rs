@@ -1,7 +1,7 @@
 //! Reads and searches the journal.
 //!
-//! Each step looks up one run under the lock and reads it after unlocking, so appends never wait
-//! for a reader's I/O. Seals and compactions may happen between steps.
+//! Each step looks up one run in the newest snapshot, so appends never wait for a reader. Seals and
+//! compactions may happen between steps.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ enum Part {
 impl Journal {
     /// Returns the keys of all chains, in order.
     pub fn chains(&self) -> Vec<Vec<u8>> {
-        self.shared.chains().keys().cloned().collect()
+        self.shared.chains.load().iter().map(|(name, _)| name.to_vec()).collect()
     }
 
     /// Returns the first position in `chain` that has not been removed. Removal lags pruning, so
@@ -79,9 +79,7 @@ impl Journal {
     /// Returns the number of records in segments and the size of those files in bytes, including
     /// their indexes.
     pub fn disk_usage(&self) -> (u64, u64) {
-        let segments = self.shared.segments();
-        let records = segments.iter().map(|segment| u64::from(segment.footer.records)).sum();
-        (records, segments.iter().map(|segment| segment.bytes).sum())
+        **self.shared.disk_usage.load()
     }
 
     /// Returns records of `chain` starting at `from_seq`, up to `max_records` and `max_bytes`, but
@@ -173,7 +171,11 @@ impl Journal {
 
 /// Returns the positions of the `records` that have `tag`. `seqs` is the range of positions that
 /// `records` covers.
-fn tagged(seqs: Range<u64>, records: &[SharedRecord], tag: &[u8]) -> Vec<u64> {
+fn tagged<'a>(
+    seqs: Range<u64>,
+    records: impl Iterator<Item = &'a SharedRecord>,
+    tag: &[u8],
+) -> Vec<u64> {
     let has_tag = |record: &SharedRecord| record.tags.iter().any(|other| other == tag);
     seqs.zip(records).filter_map(|(seq, record)| has_tag(record).then_some(seq)).collect()
 }
@@ -187,7 +189,7 @@ impl JournalShared {
         look: impl FnOnce(&Chain) -> Option<T>,
     ) -> Result<Option<T>, JournalError> {
         self.check_open().map_err(|_| JournalError::Closed)?;
-        match self.chains().get(name) {
+        match self.chains.load().get(name) {
             Some(chain) if seq.max(1) < chain.first => {
                 Err(JournalError::Removed { chain: name.to_vec(), first: chain.first })
             }
@@ -332,8 +334,8 @@ struct Page {
 
 impl Page {
     /// Adds as many of `records` as fit. Returns whether there is room for more.
-    fn fill(&mut self, records: &[SharedRecord]) -> bool {
-        for record in records.iter().take(self.max_records - self.records.len()) {
+    fn fill<'a>(&mut self, records: impl IntoIterator<Item = &'a SharedRecord>) -> bool {
+        for record in records.into_iter().take(self.max_records - self.records.len()) {
             self.bytes += match self.purpose {
                 Purpose::Contents => record.bytes.len(),
                 Purpose::Copy => record.weight(),

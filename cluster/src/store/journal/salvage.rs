@@ -182,6 +182,12 @@ impl Salvage {
         sources.sort_by(|a, b| (&a.chain, a.run.first).cmp(&(&b.chain, b.run.first)));
         let copy = journal.copy(sources, segment.order)?;
         verify(&journal, copy.as_ref(), affected, follows)?;
+
+        if segment.is_damaged() {
+            let left_gap = copy.as_ref().is_some_and(|(repaired, _)| repaired.is_incomplete());
+            journal.keep_evidence(&segment, left_gap);
+        }
+
         let id = segment.file.id;
         journal.replace(&[segment], copy)?;
 

@@ -8,7 +8,7 @@ use super::manifest::Manifest;
 use super::segment::Segment;
 use super::segment::chunk::SegmentFile;
 use super::segment::writer::SegmentWriter;
-use super::{JournalShared, lock};
+use super::{JournalShared, disk_usage, lock};
 use crate::base::error::Fatal;
 
 impl JournalShared {
@@ -16,13 +16,22 @@ impl JournalShared {
     pub(crate) fn seal(&self) -> Result<(), Fatal> {
         let _sealing = lock(&self.sealing);
         self.check_open()?;
-        self.tail_bytes.store(0, Ordering::Relaxed);
-        let tails: Vec<_> = (self.chains().iter())
-            .filter_map(|(name, chain)| {
-                let (first, tail) = chain.tail_from(0);
-                (!tail.is_empty()).then(|| (name.clone(), chain.created_by, first, tail.to_vec()))
-            })
-            .collect();
+
+        // Exclude appends, so that each record is either sealed or still counted.
+        let chains = self.chains.update(|chains| {
+            self.tail_bytes.store(0, Ordering::Relaxed);
+            chains.clone()
+        });
+        let mut tails = Vec::new();
+        for (name, chain) in chains.iter() {
+            let (first, tail) = chain.tail_from(0);
+            let records: Vec<_> = tail.cloned().collect();
+            if !records.is_empty() {
+                tails.push((name.to_vec(), chain.created_by, first, records));
+            }
+        }
+        drop(chains);
+
         if tails.is_empty() {
             return Ok(());
         }
@@ -36,13 +45,9 @@ impl JournalShared {
         let mut segments = lock(&self.segments);
         let next = segments.iter().chain([&segment]).cloned().collect();
         self.commit(&mut segments, next)?;
-        let mut chains = self.chains_mut();
         for (entry, run) in Run::all(&segment, entries) {
-            if let Some(chain) = chains.get_mut(&entry.chain) {
-                chain.add_run(run);
-            }
+            self.chains.update_chain(&entry.chain, |chain| chain.add_run(run));
         }
-        drop(chains);
 
         // The peer that sent placeholders may not be the only one to ask.
         if segment.is_incomplete() {
@@ -73,6 +78,7 @@ impl JournalShared {
         }
         written?;
         self.cache.resize(next.len());
+        self.disk_usage.store(disk_usage(&next));
         *segments = next;
         self.compaction_due.notify_one();
         Ok(())

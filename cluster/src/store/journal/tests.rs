@@ -119,6 +119,45 @@ fn reads_span_segments_and_the_tail_within_their_limits() {
 }
 
 #[test]
+fn a_stalled_reader_delays_no_write_and_keeps_its_snapshot() {
+    let open = Fixture::new();
+    open.append_sealed(CHAIN, 1..=5);
+    open.append(CHAIN, 6..=200);
+    let stalled = open.shared.chains.load();
+
+    open.append_sealed(CHAIN, 201..=300);
+    open.retain(2, &[(CHAIN, 250)]);
+    open.compact();
+    assert_eq!(open.read(CHAIN, 250), all(250..=300));
+
+    let chain = stalled.get(CHAIN).expect("a chain");
+    assert_eq!(chain.tail_from(0).1.count(), 195);
+    assert!(chain.run_from(1).expect("a run").segment.read_block(0).is_ok());
+
+    drop(stalled);
+    assert_eq!(open.segment_files().len(), 1);
+}
+
+#[test]
+fn readers_take_no_lock_that_writers_need() {
+    let open = Fixture::new();
+    open.append_sealed(CHAIN, 1..=5);
+    open.append(CHAIN, 6..=9);
+
+    let _compacting = lock(&open.shared.compacting);
+    let _sealing = lock(&open.shared.sealing);
+    let _segments = lock(&open.shared.segments);
+    open.shared.chains.update(|_| {
+        assert_eq!(open.read(CHAIN, 1), all(1..=9));
+        assert_eq!(open.journal.count(CHAIN, b"third", 1..10), Ok(3));
+        assert_eq!((open.journal.first(CHAIN), open.journal.head(CHAIN)), (1, 9));
+        assert_eq!(open.journal.chains().len(), 1);
+        assert!(matches!(open.journal.disk_usage(), (5, _)));
+        assert!(open.journal.gaps().is_empty());
+    });
+}
+
+#[test]
 fn ten_thousand_chains_share_one_file_and_a_bounded_tail() {
     let mut open = Fixture::new();
     let chains = || (0..10_000_u16).map(u16::to_be_bytes);

@@ -102,6 +102,7 @@ def test_a_gap_fails_only_its_own_reads_and_survives_a_restart_and_a_restore(tmp
 
     with running_node(tmp_path) as node:
         assert gaps(node) == [(first, last)]
+    assert harm is delete or list((tmp_path / "data/journal").glob("damaged-*.segment"))
 
     restored = tmp_path / "restored"
     restored.mkdir(mode=0o700)

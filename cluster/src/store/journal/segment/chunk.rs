@@ -62,7 +62,7 @@ impl SegmentFile {
     }
 
     /// Returns the file for this segment's table of contents.
-    pub(super) fn toc(&self) -> SegmentFile {
+    pub(crate) fn toc(&self) -> SegmentFile {
         let path = self.path.with_extension(TOC_EXTENSION);
         // Only the segment's own file deletes the pair.
         SegmentFile { id: self.id, path, files: self.files.clone(), is_listed: true.into() }

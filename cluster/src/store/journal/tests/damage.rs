@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::super::salvage::{Salvage, salvage_offline};
 use super::*;
+use crate::base::limits::JOURNAL_DAMAGED_COPIES_MAX;
 
 const OTHER: &[u8] = b"other";
 
@@ -205,4 +206,85 @@ fn repair_rejects_records_that_differ_from_the_lost_ones() {
         assert_eq!(open.segment_files(), files);
     }
     assert_eq!(repair(&open, |slice| slice), Ok(9));
+}
+
+/// Returns the contents of the files that repairs have kept: three per segment.
+fn evidence(open: &Fixture) -> Vec<Vec<u8>> {
+    let files = std::fs::read_dir(open.dir.path().join("journal")).expect("a directory");
+    files
+        .map(|file| file.expect("an entry"))
+        .filter(|file| file.file_name().to_string_lossy().starts_with("damaged-"))
+        .map(|file| std::fs::read(file.path()).expect("reads"))
+        .collect()
+}
+
+/// Damages the only segment's first block, and returns the file's contents.
+fn damage_block(open: &Fixture) -> Vec<u8> {
+    let path = open.segment_files().remove(0);
+    flip(&path, 20);
+    std::fs::read(path).expect("reads")
+}
+
+#[test]
+fn a_damaged_file_is_kept_until_any_of_its_records_is_removed() {
+    let pruned: &[(&[u8], u64)] = &[(CHAIN, 1), (OTHER, 2)];
+    let deleted: &[(&[u8], u64)] = &[(CHAIN, 1)];
+    for firsts in [pruned, deleted] {
+        let mut open = Fixture::new();
+        open.append(OTHER, 1..=2);
+        open.append_sealed(CHAIN, 1..=9);
+        let original = damage_block(&open);
+        salvage_offline(&open.shared, follows).expect("salvages");
+
+        open.restart().expect("opens");
+        open.retain(2, &[(CHAIN, 1), (OTHER, 1)]);
+        open.compact();
+        assert!(evidence(&open).contains(&original));
+
+        open.retain(3, firsts);
+        open.compact();
+        assert!(evidence(&open).is_empty());
+    }
+}
+
+#[test]
+fn a_damaged_file_with_pruned_records_is_not_kept() {
+    let open = Fixture::new();
+    open.append(CHAIN, 1..=9);
+    open.retain(2, &[(CHAIN, 2)]);
+    assert_eq!(open.shared.compact(false), Ok(Compacted::Nothing));
+
+    damage_block(&open);
+    assert_eq!(repair(&open, |slice| slice), Ok(8));
+    assert!(evidence(&open).is_empty());
+}
+
+#[test]
+fn kept_files_are_bounded_and_those_that_left_a_gap_go_last() {
+    let open = Fixture::new();
+    open.append_sealed(CHAIN, 1..=9);
+    let left_gap = damage_block(&open);
+    salvage_offline(&open.shared, follows).expect("salvages");
+
+    for _ in 0..=JOURNAL_DAMAGED_COPIES_MAX {
+        let newest = damage_block(&open);
+        assert_eq!(repair(&open, |slice| slice), Ok(9));
+        assert!(evidence(&open).contains(&newest));
+    }
+
+    assert_eq!(evidence(&open).len(), 3 * JOURNAL_DAMAGED_COPIES_MAX);
+    assert!(evidence(&open).contains(&left_gap));
+}
+
+#[test]
+fn a_kept_file_with_unknown_contents_is_deleted() {
+    let mut open = Fixture::new();
+    open.append_sealed(CHAIN, 1..=9);
+    damage_block(&open);
+    salvage_offline(&open.shared, follows).expect("salvages");
+
+    flip(&open.dir.path().join("journal/damaged-0000000000000000.inventory"), 5);
+    open.restart().expect("opens");
+    open.compact();
+    assert!(evidence(&open).is_empty());
 }

@@ -1,5 +1,7 @@
 //! Checks the journal against a trivial model, over random operation histories.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 
 use super::*;
