@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use crate::testkit::{
-    cluster::{Script, caller, has_ended, signal},
+    cluster::{Script, caller, has_ended, leader, signal},
     harness::{TestResponse, until_true},
 };
 
@@ -52,4 +52,36 @@ async fn evidence_includes_every_acknowledged_write_or_is_unavailable() {
     }
     assert_eq!(keys.header("authrai-stale"), Some("true"));
     signal(&info, 1, "-KILL");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_followers_evidence_includes_a_write_that_was_committed_without_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let script = Script::new(dir.path());
+    let info = script.start();
+    let leading = leader(&caller(&info, 0, "operator_key")).await.expect("a leader");
+    let lagging = (leading + 1) % 3;
+    let writer = caller(&info, leading, "api_key");
+    let follower = caller(&info, lagging, "api_key");
+    let agent = writer.agent("bot").await;
+    let paths = ["/v1/audit/export", "/v1/audit?order=desc", "/v1/audit/checkpoint"];
+
+    for _ in 0..10 {
+        until_true("evidence from the follower", async || {
+            signal(&info, lagging, "-STOP");
+            let (_, id) = writer.token(&agent, &["a"]).await;
+            signal(&info, lagging, "-CONT");
+
+            let responses = join_all(paths.map(|path| follower.get(path))).await;
+            // On a slow machine, the pause can cost the follower its lease.
+            if responses.iter().any(|response| response.status == 503) {
+                return false;
+            }
+
+            assert!(responses[..2].iter().all(|response| response.text.contains(&id)));
+            assert_eq!(responses[2].text, writer.get(paths[2]).await.text);
+            true
+        })
+        .await;
+    }
 }
