@@ -9,7 +9,7 @@ use crate::{
     SecretHolders, State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
-    authority::caller::Caller,
+    authority::{caller::Caller, secret_holders::outlives},
     capacity::shares::{self, Bound},
     id::{ApiKeyId, Environment, OrgId, Tenant},
     limits,
@@ -146,11 +146,6 @@ fn check_depth(state: &State, creator: &ApiKey) -> Result<(), Rejection> {
     )))
 }
 
-/// Compares two expiry times, where `None` means never.
-fn outlives(expiry: Option<Millis>, other: Option<Millis>) -> bool {
-    expiry.unwrap_or(Millis::MAX) > other.unwrap_or(Millis::MAX)
-}
-
 /// Rejects granting permissions the caller does not hold.
 fn check_grant(caller: Caller<'_>, granted: Permissions) -> Result<(), Rejection> {
     if caller.holds(granted) {
@@ -218,6 +213,12 @@ impl Decide for UpdateApiKey {
         }
         if new.enabled && !old.enabled {
             check_grant(caller, new.permissions)?;
+            if outlives(state.api_keys.expiry(old), caller.secret_holders(state).expires_at) {
+                return Err(Rejection::forbidden(
+                    "your access comes from an API key that expires before this one, so you cannot \
+                     enable it. Ask an administrator whose access does not expire",
+                ));
+            }
             new.secret_set_by = caller.holders_of_revived(state, at, new.secret_set_by)?;
         }
         let event = |it| ApiKeyEvent::Updated(it, Arc::clone(old), changed);
@@ -358,12 +359,18 @@ impl Decide for AdoptApiKey {
             ));
         }
 
-        // The key no longer needs its person's access, so record the adopter's part in that access.
-        let mut holders = old.secret_set_by.clone();
-        if let Some(owner) = owner {
-            let given = state.provenance_of_access(owner).with_only_sources_of(&adopter);
-            holders = holders.and_provenance_of(&given);
+        let access_ends_at = if works { state.holders_of_key(old).expires_at } else { Some(at) };
+        if outlives(old.expires_at, access_ends_at) && outlives(old.expires_at, adopter.expires_at)
+        {
+            return Err(Rejection::forbidden(
+                "this key is inactive or was revived by an expiring key, and adopting it would give it \
+                 access that outlasts your own. Ask an administrator whose access does not expire",
+            ));
         }
+
+        // The key no longer needs its person's access, so record the adopter's part in that access.
+        let given = state.provenance_of_sponsors(old).with_only_sources_of(&adopter);
+        let mut holders = old.secret_set_by.clone().and_provenance_of(&given);
         let revivers = state.provenance_of_ancestors(old).with_only_sources_of(&adopter);
         holders = holders.and_provenance_of(&revivers);
         if extends || !works {

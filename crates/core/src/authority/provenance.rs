@@ -2,7 +2,7 @@
 
 use super::{
     caller::Caller,
-    secret_holders::{Party, SecretHolders},
+    secret_holders::{Party, SecretHolders, Sponsor},
 };
 use crate::{
     Millis, Rejection, Role, State, api_key::ApiKey, id::PersonId, limits, session::Session,
@@ -17,16 +17,35 @@ impl State {
     /// Returns the session's person, and everyone through whom they have their access.
     pub fn holders_of_session(&self, session: &Session) -> SecretHolders {
         let holders = session.link_issuers.clone().with(Party::Person(session.person));
-        holders.and_provenance_of(&self.provenance_of_access(session.person))
+        holders
+            .and_provenance_of(&self.provenance_of_access(session.person))
+            .and_provenance_of(&self.provenance_of_issuing_key(&session.sponsors))
+    }
+
+    /// Returns the current provenance of the key that sponsors a link, session or grant. Whoever turned
+    /// that key back on also revived them. A sponsoring person's return revives none of them.
+    pub fn provenance_of_issuing_key(&self, sponsors: &[Sponsor]) -> SecretHolders {
+        let key = sponsors.iter().find_map(|sponsor| match sponsor.party {
+            Party::ApiKey(id) => self.api_keys.get(&id),
+            Party::Person(_) => None,
+        });
+        let Some(key) = key else { return SecretHolders::default() };
+
+        SecretHolders::default().and_provenance_of(&self.holders_behind_key(key))
     }
 
     fn holders_behind_key(&self, key: &ApiKey) -> SecretHolders {
         let mut holders = key.secret_set_by.clone().and_parties_of(&key.creators);
         holders = holders.and_provenance_of(&self.provenance_of_ancestors(key));
         holders.expires_at = self.api_keys.expiry(key);
+        holders.and_provenance_of(&self.provenance_of_sponsors(key))
+    }
 
-        if let Some(owner) = self.api_keys.owner(key.id) {
-            holders = holders.and_provenance_of(&self.provenance_of_access(owner));
+    /// Returns who gave their current access to the people that `key` depends on.
+    pub(crate) fn provenance_of_sponsors(&self, key: &ApiKey) -> SecretHolders {
+        let mut holders = SecretHolders::default();
+        for person in self.api_keys.sponsors(key.id).iter().filter_map(Sponsor::person) {
+            holders = holders.and_provenance_of(&self.provenance_of_access(person));
         }
         holders
     }

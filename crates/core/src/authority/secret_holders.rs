@@ -13,6 +13,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    str::FromStr,
 };
 
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis,
     codec::stored_enum,
-    id::{ApiKeyId, PersonId},
+    id::{ApiKeyId, ParseIdError, PersonId},
 };
 
 stored_enum! {
@@ -39,6 +40,19 @@ impl fmt::Display for Party {
             Self::Person(id) => id.fmt(f),
         }
     }
+}
+
+impl FromStr for Party {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self::ApiKey).or_else(|_| text.parse().map(Self::Person))
+    }
+}
+
+/// Compares two expiry times, where `None` means never.
+pub(crate) fn outlives(expiry: Option<Millis>, other: Option<Millis>) -> bool {
+    expiry.unwrap_or(Millis::MAX) > other.unwrap_or(Millis::MAX)
 }
 
 /// A party that a credential depends on. The party either created the credential or issued the

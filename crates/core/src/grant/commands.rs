@@ -69,7 +69,10 @@ impl Decide for Consent {
         let (agent, created) = self.agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
 
-        let holders = state.provenance_of_person(session.person).and(&session.link_issuers);
+        let holders = state
+            .provenance_of_person(session.person)
+            .and(&session.link_issuers)
+            .and_provenance_of(&state.provenance_of_issuing_key(&session.sponsors));
         let grant = Arc::new(Grant {
             id: self.id,
             tenant,

@@ -13,7 +13,7 @@ use crate::{
     Decide, Decided, Decision, Hash, Millis, Rejection, ResourceKind, Role, Roles, SecretHolders,
     State,
     audited::set,
-    authority::caller::Caller,
+    authority::{caller::Caller, secret_holders::outlives},
     id::{ProviderId, Tenant},
     jwk, limits,
     reply::Deleted,
@@ -266,6 +266,15 @@ impl IdentityProvider {
         &self,
         author: &SecretHolders,
     ) -> Result<IdentityProviderEvent, Rejection> {
+        // The account leaves no record to carry an expiry, so the provider's own must cover it.
+        if outlives(self.keys_set_by.expires_at, author.expires_at) {
+            return Err(Rejection::forbidden(
+                "your access comes from an API key that expires, so you cannot unblock an account. An \
+                 administrator whose access does not expire must unblock it or, for SCIM, replace \
+                 the SCIM secret",
+            ));
+        }
+
         let mut unblocked_by =
             self.unblocked_by.clone().and_provenance_of(author).bounded_for_sharing()?;
         // Otherwise nobody who joins later could create a lasting key.

@@ -242,8 +242,7 @@ fn sync_status(
         ScimStatus::Active => {
             // Keep the earlier provenance, or suspending someone until the next sync would clear it.
             let author = set_by.clone().exposed_until(at);
-            let mut holders = person.readmitted_by.clone().and_provenance_of(&author);
-            holders.expires_at = person.readmitted_by.expires_at;
+            let holders = person.readmitted_by.clone().and_provenance_of(&author);
             Arc::make_mut(&mut person).readmitted_by = holders.bounded().ok()?;
 
             set_suspended(state, at, &mut person, false, true)

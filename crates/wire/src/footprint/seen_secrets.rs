@@ -79,7 +79,7 @@ pub(super) struct Exposure<'a> {
     pub(super) object: Object<'a>,
     pub(super) environment: Environment,
     remedy: &'static str,
-    is_contained: bool,
+    pub(super) is_contained: bool,
     /// What stops the credential from working, unless it is contained or only its owner can.
     pub(super) suspension: Option<Suspension>,
 }
@@ -244,7 +244,7 @@ impl<'a> Footprint<'a> {
 
         let mut found = Vec::new();
         if let Some(link) = &person.sign_in_link
-            && self.reaches(&link.issuers)
+            && self.reaches_sign_in(&link.issuers, &link.sponsors)
             && at < link.expires_at
             && (state.sponsors_hold(&link.sponsors) || !self.backs_any(&link.sponsors))
         {
@@ -256,7 +256,7 @@ impl<'a> Footprint<'a> {
             });
         }
         for session in state.sessions.list(&person.id) {
-            if self.reaches(&session.link_issuers) {
+            if self.reaches_sign_in(&session.link_issuers, &session.sponsors) {
                 found.push(SignIn {
                     sponsors: &session.sponsors,
                     is_current: session.epoch == person.epoch && at < session.expires_at,
@@ -266,7 +266,7 @@ impl<'a> Footprint<'a> {
             }
         }
         for grant in state.grants.of_person(person.id) {
-            if self.reaches(&grant.link_issuers) {
+            if self.reaches_sign_in(&grant.link_issuers, &grant.sponsors) {
                 found.push(SignIn {
                     sponsors: &grant.sponsors,
                     is_current: grant.epoch == person.epoch && at < grant.expires_at,

@@ -33,6 +33,11 @@ impl<'a> Footprint<'a> {
         self.leak().reaches(holders)
     }
 
+    /// Returns whether a link, session or grant derives from the party, or was revived by it.
+    pub(super) fn reaches_sign_in(self, issuers: &SecretHolders, sponsors: &[Sponsor]) -> bool {
+        self.reaches(issuers) || self.reaches(&self.state.provenance_of_issuing_key(sponsors))
+    }
+
     /// Returns whether the party could have requested, approved or replayed the token.
     pub(super) fn reaches_token(self, token: &TokenRecord) -> bool {
         // Tokens share their holders, so those do not say when each was issued.
@@ -54,14 +59,7 @@ impl<'a> Footprint<'a> {
 
     /// Returns whether the session derives from the party, or depends on something that does.
     pub fn cuts_off_session(self, session: &Session) -> bool {
-        let mut keys = session.sponsors.iter().filter_map(|sponsor| match sponsor.party {
-            Party::ApiKey(id) => self.state.api_keys.get(&id),
-            Party::Person(_) => None,
-        });
-
-        self.reaches(&self.state.holders_of_session(session))
-            || self.backs_any(&session.sponsors)
-            || keys.any(|key| self.cuts_off_key(key))
+        self.reaches(&self.state.holders_of_session(session)) || self.backs_any(&session.sponsors)
     }
 
     /// Returns the organization's other keys that work, or could work again.
