@@ -69,18 +69,23 @@ async fn assert_needs_naming(api: &Caller, name: &str, case: &str) {
 async fn unchanged_files_undo_no_restriction() {
     let node = configured().await;
     let api = &node.api;
+    let schema = json!({"type": "object", "properties": {"to": {"type": "string"}}});
     for (kind, change) in [
         ("agents", json!({"jwks": jwks(REPLACEMENT)})),
         ("agents", json!({"status": "paused"})),
         ("agents", json!({"allowed_scope": ["a"]})),
         ("agents", json!({"require_signature": true})),
         ("agents", json!({"max_delegation_depth": 0})),
+        ("agents", json!({"owner": "quarantine"})),
+        ("agents", json!({"metadata": {"quarantined": "yes"}})),
+        ("agents", json!({"model_name": "untrusted"})),
         ("agents", json!({"name": "compromised", "status": "paused"})),
         ("trusted-issuers", json!({"jwks": jwks(REPLACEMENT)})),
         ("trusted-issuers", json!({"enabled": false})),
         ("trusted-issuers", json!({"max_age_seconds": 5})),
         ("resources", json!({"allowed_people": null})),
         ("resources", json!({"tools": [{"name": "t", "scope": "a", "hidden": true}]})),
+        ("resources", json!({"tools": [{"name": "t", "scope": "a", "input_schema": schema}]})),
         ("policies", json!({"is_active": false})),
         ("policies", json!({"rules": [rule("deny", "b")]})),
         ("policies", json!({"rules": [rule("allow", "a"), rule("deny", "*")]})),
@@ -93,6 +98,41 @@ async fn unchanged_files_undo_no_restriction() {
 
     api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
     assert_needs_naming(api, "settings", "default_effect").await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn files_with_an_agents_id_do_not_undo_its_renaming() {
+    let node = configured().await;
+    let api = &node.api;
+    let path = newest(api, "/v1/agents").await;
+    let renamed = api.patch(&path, &json!({"name": "quarantined"})).await.expect(200);
+
+    let mut files = files();
+    files["agents"][0]["id"] = renamed["id"].clone();
+    let rejected = apply(api, &files, &[]).await;
+    assert!(rejected.text.contains("undo a change to its name"), "{}", rejected.text);
+
+    apply(api, &files, &["agents"]).await.expect(200);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_namesake_does_not_let_an_apply_resume_an_agent() {
+    let node = configured().await;
+    let api = &node.api;
+    let path = newest(api, "/v1/agents").await;
+    let paused = api.patch(&path, &json!({"status": "paused"})).await.expect(200);
+    api.agent("agents").await;
+    let namesake = newest(api, "/v1/agents").await;
+    for status in ["paused", "active"] {
+        api.patch(&namesake, &json!({"status": status})).await.expect(200);
+    }
+
+    let mut agent = files()["agents"][0].take();
+    agent["id"] = paused["id"].clone();
+    let rejected = apply(api, &json!({"agents": [agent]}), &[]).await;
+    assert!(rejected.text.contains("undo a change to its status"), "{}", rejected.text);
     node.stop().await;
 }
 

@@ -40,12 +40,9 @@ impl Decide for Contain {
         let mut all = Vec::new();
         for &(suspension, environment) in &self.0 {
             let tenant = Tenant { org, environment };
-            // A thief may have paused the agent first, so that containment would skip it.
-            if let Suspension::RevokeAgentTokens(id) = suspension
-                && let Some(pause) = draft.state.renewed_pause(tenant, id)
-            {
-                draft.record(&pause);
-                all.push(pause);
+            if let Some(event) = keep_off(&draft.state, tenant, suspension) {
+                draft.record(&event);
+                all.push(event);
             }
 
             match effect(&draft.state, at, tenant, suspension) {
@@ -66,6 +63,20 @@ impl Decide for Contain {
             }
         }
         Ok(Decision::of(all, ()))
+    }
+}
+
+/// Stops an apply from turning on an object that is already off. A thief may have turned it off, so
+/// that suspending it would change nothing.
+fn keep_off(state: &State, tenant: Tenant, suspension: Suspension) -> Option<Event> {
+    if let Suspension::RevokeAgentTokens(id) = suspension {
+        state.keep_agent_off(tenant, id)
+    } else if let Suspension::DisableIssuer(id) = suspension {
+        state.keep_issuer_off(tenant, id)
+    } else if let Suspension::DisableWebhook(id) = suspension {
+        state.keep_webhook_off(tenant, id)
+    } else {
+        None
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
     capacity::stored::Size,
     id::{Environment, OrgId, Tenant},
     organization::{Organization, Settings},
+    withdrawal::{Fingerprint, ObjectKey},
 };
 
 events! {
@@ -36,6 +37,8 @@ events! {
     bookkeeping {
         /// A containment started, made progress or finished.
         QuarantinesChanged(Arc<Organization>);
+        /// A containment found the object already paused or disabled, and no apply may turn it on.
+        KeptOff(ObjectKey, Fingerprint);
         /// The purge is postponed until this time, waiting for expiring records or the archive.
         PurgePostponed(OrgId, Millis);
         /// Only the audit log remains, until this time or, if `None`, for the cluster's retention
@@ -92,6 +95,7 @@ impl OrganizationEvent {
             | Self::Deleted(..)
             | Self::Removed(..)
             | Self::QuarantinesChanged(..)
+            | Self::KeptOff(..)
             | Self::PurgePostponed(..)
             | Self::Purged(..) => None,
         }
@@ -110,6 +114,8 @@ impl OrganizationEvent {
                 state.organizations.insert(Arc::clone(org));
                 state.organizations.deletions.touch(org.id, org.updated_at);
             }
+            // `State::track_withdrawals` records it.
+            Self::KeptOff(..) => {}
             Self::PurgePostponed(org, until) => state.postpone_purge(*org, *until),
             Self::Purged(org, until) => {
                 state.remove_settings_and_usage(*org);

@@ -11,7 +11,7 @@ mod terms;
 mod tracking;
 
 pub(crate) use records::Withdrawal;
-pub use records::{ObjectKey, ObjectKind, Withdrawals};
+pub use records::{Fingerprint, ObjectKey, ObjectKind, Withdrawals};
 pub use tracking::Conflict;
 
 #[cfg(test)]

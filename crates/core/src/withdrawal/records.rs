@@ -27,7 +27,7 @@ const POOL_MAX_BYTES: u64 = 1024 * 1024;
 
 /// A truncated hash. A collision can only cause a needless conflict, or be arranged by someone who
 /// may change the object anyway.
-pub(super) type Fingerprint = [u8; 8];
+pub type Fingerprint = [u8; 8];
 
 pub(super) fn fingerprint(value: &impl Serialize) -> Fingerprint {
     let hash = Sha256::digest(codec::encode(value));

@@ -11,7 +11,7 @@ use crate::{
     agent::{Agent, AgentStatus},
     organization::{DefaultEffect, Settings},
     policy::{Effect, Policy, Rule},
-    protected_resource::{AllowedPeople, ProtectedResource, folded_name},
+    protected_resource::{AllowedPeople, ProtectedResource, Tool, folded_name},
     trust::{Identity, TrustedIssuer},
     webhook::{DisabledReason, Webhook},
 };
@@ -55,6 +55,58 @@ impl Terms {
         self.permit(field, is_permissive.then_some(()));
     }
 
+    /// Returns the permit to be neither paused nor disabled. Namesakes share a record, so it includes
+    /// the ID.
+    pub(super) fn permit_to_be_on(&self) -> Fingerprint {
+        fingerprint(&("on", &self.id))
+    }
+
+    fn permit_if_on(&mut self, field: &'static str, is_on: bool) {
+        if is_on {
+            self.permits.insert(self.permit_to_be_on(), field);
+        }
+    }
+
+    fn permit_if_changed<T: Serialize + Eq>(&mut self, field: &'static str, value: &T, other: &T) {
+        self.permit(field, (value != other).then_some(value));
+    }
+
+    /// Adds the fields that policies can read. Any value may be what a rule allows, and any metadata
+    /// key what it denies.
+    fn add_attributes(&mut self, agent: &Agent, other: Option<&Agent>) {
+        let Some(other) = other else {
+            self.permit("owner", [&agent.owner]);
+            return;
+        };
+
+        self.permit_if_changed("name", &agent.name, &other.name);
+        self.permit_if_changed("owner", &agent.owner, &other.owner);
+        self.permit_if_changed("description", &agent.description, &other.description);
+        self.permit_if_changed("model_provider", &agent.model_provider, &other.model_provider);
+        self.permit_if_changed("model_name", &agent.model_name, &other.model_name);
+        self.permit_if_changed("framework", &agent.framework, &other.framework);
+
+        if agent.metadata != other.metadata {
+            self.permit("metadata", &agent.metadata);
+            self.restrict("metadata", agent.metadata.keys());
+        }
+    }
+
+    /// Permits each tool's schema, or its lack of one, where the other side has a different schema.
+    fn permit_schemas(&mut self, tools: &[Tool], others: &[Tool]) {
+        let schemas: BTreeMap<_, _> = others
+            .iter()
+            .filter(|tool| tool.signature.is_some())
+            .map(|tool| (&tool.name, &tool.signature))
+            .collect();
+
+        for tool in tools {
+            if schemas.get(&tool.name).is_some_and(|schema| **schema != tool.signature) {
+                self.permit("input_schema", [(&tool.name, &tool.signature)]);
+            }
+        }
+    }
+
     /// Permits each item of a list. Having no list is a permit of its own.
     fn permit_list(&mut self, field: &'static str, list: Option<&[String]>) {
         self.permit_if(field, list.is_none());
@@ -90,7 +142,8 @@ pub(super) fn bare_agent(agent: &Agent) -> Terms {
 pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Terms {
     let client = &agent.client;
     let mut terms = bare_agent(agent);
-    terms.permit_if("status", agent.status == AgentStatus::Active);
+    terms.add_attributes(agent, other);
+    terms.permit_if_on("status", agent.status == AgentStatus::Active);
     terms.permit_if("require_signature", !agent.require_signature);
     terms.permit(
         "jwks",
@@ -131,7 +184,7 @@ pub(super) fn issuer(issuer: &TrustedIssuer, other: Option<&TrustedIssuer>) -> T
     let object = ObjectKey::new(ObjectKind::TrustedIssuer, &issuer.issuer);
     let mut terms = Terms::new(object, &issuer.name, Some(issuer.id.to_string()));
 
-    terms.permit_if("enabled", issuer.enabled);
+    terms.permit_if_on("enabled", issuer.enabled);
     terms.permit("jwks", issuer.keys.iter().map(|named| &named.key));
     terms.permit("jwks_uri", issuer.keys.is_empty().then_some(&issuer.jwks_uri));
     terms.permit("audiences", &issuer.audiences);
@@ -156,6 +209,11 @@ pub(super) fn resource(resource: &ProtectedResource, other: Option<&ProtectedRes
     terms.permit("tools", callable.map(|tool| (&tool.name, &tool.scope)));
     terms.permit_if("tools", resource.tools.is_none());
     terms.no_wider_if("tools", other.is_some_and(|other| other.tools.is_none()));
+    if let Some(tools) = &resource.tools
+        && let Some(others) = other.and_then(|other| other.tools.as_ref())
+    {
+        terms.permit_schemas(tools, others);
+    }
 
     match &resource.allowed_people {
         AllowedPeople::Nobody(()) => {}
@@ -198,7 +256,8 @@ pub(super) fn webhook(webhook: &Webhook, other: Option<&Webhook>) -> Terms {
     let name = webhook.name.as_ref().unwrap_or(&id);
     let mut terms = Terms::new(ObjectKey::new(ObjectKind::Webhook, name), name, Some(id.clone()));
 
-    terms.permit_if("enabled", !matches!(webhook.disabled, Some((DisabledReason::Requested, _))));
+    let is_turned_off = matches!(webhook.disabled, Some((DisabledReason::Requested, _)));
+    terms.permit_if_on("enabled", !is_turned_off);
     terms.permit_if("include_arguments", webhook.include_arguments);
 
     if !webhook.format.is_chat() {

@@ -11,13 +11,13 @@ use super::{
 };
 use crate::{
     Event, Fact, State,
-    agent::{Agent, AgentEvent, AgentStatus},
-    id::{AgentId, Tenant},
+    agent::{AgentEvent, AgentStatus},
+    id::{AgentId, Tenant, TrustedIssuerId, WebhookId},
     organization::OrganizationEvent,
     policy::PolicyEvent,
     protected_resource::ProtectedResourceEvent,
     trust::{Identity, TrustEvent},
-    webhook::WebhookEvent,
+    webhook::{DisabledReason, Webhook, WebhookEvent},
 };
 
 /// A change that would restore access that was withdrawn by hand.
@@ -85,9 +85,7 @@ impl Transition {
             return None;
         }
 
-        // See `State::renewed_pause`.
-        let unpaused = matches!(event, AgentEvent::Paused(_)).then(|| active(agent));
-        let old = unpaused.as_ref().or_else(|| state.agents.get(&agent.id));
+        let old = state.agents.get(&agent.id);
         let new = remains.then_some(agent);
         Some(Self::between(old, new, |agent, other| terms::agent(state, agent, other)))
     }
@@ -141,9 +139,14 @@ impl Transition {
 
     fn of_webhook(state: &State, event: &WebhookEvent) -> Option<Self> {
         let (old, new) = match event {
+            // The reason is irrelevant here: a thief's endpoint can get itself disabled by failing.
+            WebhookEvent::Enabled(new, _) => {
+                let disabled = Some((DisabledReason::Requested, new.updated_at));
+                let old = Arc::new(Webhook { disabled, ..Webhook::clone(new) });
+                return Some(Self::between(Some(&old), Some(new), terms::webhook));
+            }
             WebhookEvent::Created(new, _)
             | WebhookEvent::Updated(new, ..)
-            | WebhookEvent::Enabled(new, _)
             | WebhookEvent::Disabled(new) => (state.webhooks.get(&new.id), Some(new)),
             WebhookEvent::Deleted(old, _) => (Some(old), None),
             WebhookEvent::SecretRotated(_)
@@ -167,21 +170,37 @@ fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &
     gained.chain(lost).map(|(term, field)| (*term, *field)).collect()
 }
 
-fn active(agent: &Agent) -> Arc<Agent> {
-    Arc::new(Agent { status: AgentStatus::Active, ..agent.clone() })
-}
-
 impl State {
-    /// Returns an event that pauses an agent again if an apply paused it, so that no apply resumes it.
-    pub(crate) fn renewed_pause(&self, tenant: Tenant, id: AgentId) -> Option<Event> {
+    /// Returns the event that stops an apply from resuming a paused agent, unless none can anyway.
+    pub(crate) fn keep_agent_off(&self, tenant: Tenant, id: AgentId) -> Option<Event> {
         let agent = self.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
         if agent.status != AgentStatus::Paused || agent.is_host {
             return None;
         }
 
-        let resumption = Event::new(tenant, AgentEvent::Activated(active(agent)));
-        let is_resumable = self.conflict_of(&resumption).is_none();
-        is_resumable.then(|| Event::new(tenant, AgentEvent::Paused(Arc::clone(agent))))
+        self.keep_off(tenant, &terms::bare_agent(agent))
+    }
+
+    /// Like [`State::keep_agent_off`], for a disabled issuer.
+    pub(crate) fn keep_issuer_off(&self, tenant: Tenant, id: TrustedIssuerId) -> Option<Event> {
+        let issuer = self.trusted_issuers.find(tenant, id).filter(|issuer| !issuer.enabled)?;
+        self.keep_off(tenant, &terms::issuer(issuer, None))
+    }
+
+    /// Like [`State::keep_agent_off`], for a disabled webhook.
+    pub(crate) fn keep_webhook_off(&self, tenant: Tenant, id: WebhookId) -> Option<Event> {
+        let webhook =
+            self.webhooks.find(tenant, id).filter(|webhook| webhook.disabled.is_some())?;
+        self.keep_off(tenant, &terms::webhook(webhook, None))
+    }
+
+    fn keep_off(&self, tenant: Tenant, terms: &Terms) -> Option<Event> {
+        let permit = terms.permit_to_be_on();
+        if self.withdrawn(tenant, terms.object).contains(&permit) {
+            return None;
+        }
+
+        Some(Event::new(tenant, OrganizationEvent::KeptOff(terms.object, permit)))
     }
 
     /// Returns what `event` would undo. Call this before applying it.
@@ -204,7 +223,7 @@ impl State {
         let is_lifted = old.as_ref().is_some_and(restricts) && !new.as_ref().is_some_and(restricts);
         let effect = if new.is_none() || is_lifted {
             "remove restrictions that no apply wrote".to_owned()
-        } else if fields.contains(EXISTENCE) {
+        } else if old.is_none() && fields.contains(EXISTENCE) {
             "create it again, although it was revoked, deleted or renamed by hand".to_owned()
         } else {
             let fields: Vec<_> = fields.into_iter().collect();
@@ -216,6 +235,11 @@ impl State {
 
     /// Updates the records of withdrawn access. Call this before applying `event`.
     pub(crate) fn track_withdrawals(&mut self, event: &Event) {
+        if let Fact::Organization(OrganizationEvent::KeptOff(object, permit)) = &event.fact {
+            self.revise(event.chain, *object, false, &BTreeMap::new(), BTreeSet::from([*permit]));
+            return;
+        }
+
         let Some(Transition { old, new }) = Transition::of(self, &event.fact) else { return };
 
         if let (Some(old), Some(new)) = (&old, &new)
@@ -244,6 +268,9 @@ impl State {
             let record = self.withdrawals.get(event.chain, object);
             if old.is_none() && !record.is_some_and(|record| record.is_gone) {
                 withdrawn.retain(|_, field| *field == IS_ACTIVE);
+
+                // Any record belongs to a namesake, which regains nothing.
+                settled.clear();
             }
         }
 

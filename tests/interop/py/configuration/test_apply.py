@@ -104,7 +104,7 @@ def test_an_edit_updates_objects_in_place_and_an_omitted_field_gets_its_default(
     document["policies"][0]["priority"] = 7
     document["webhooks"][0]["description"] = "For reviewers"
     document["trusted_issuers"][0]["name"] = "Actions"
-    diff = repo.write(document).apply()
+    diff = repo.write(document).apply("--overwrite", "mailer")
     assert any("sales" in line and "marketing" in line for line in diff.splitlines()), diff
     assert [[it["id"] for it in repo.all(kind)] for kind in kinds] == ids
     mailer, settings = repo.one("agents", "mailer"), repo.get("settings")
