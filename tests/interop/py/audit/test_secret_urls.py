@@ -79,3 +79,22 @@ def test_a_chat_url_is_never_shown_or_stored_in_clear_text(tmp_path):
     for secret in (SECRET, NEW_SECRET):
         assert secret not in str(shown)
         assert [file for file, content in stored.items() if secret.encode() in content] == []
+
+
+def test_a_backup_has_no_key_token_or_webhook_secret_even_from_a_replayable_response(tmp_path):
+    with running_node(tmp_path) as node:
+        # The CLI sends an Idempotency-Key, so the node stores each response.
+        commands = [
+            "agent create mailer --owner sales",
+            "agent rotate-key mailer --yes",
+            "key create ci --environment live",
+            "token issue mailer --scope mail.send",
+            f"webhook create https://hooks.example/{SECRET} --events agent.paused",
+        ]
+        secrets = [run_shell(node, f"authrai {command} -q", tmp_path).stdout.strip() for command in commands]
+        run_shell(node, "authrai backup create backup", tmp_path, AUTHRAI_OPERATOR_KEY=node.operator_key)
+
+    backup = contents(tmp_path / "backup")
+    assert SECRET.encode() in backup
+    for secret in [*secrets, node.api_key, node.operator_key]:
+        assert len(secret) > 40 and secret[-30:].encode() not in backup

@@ -132,3 +132,19 @@ def test_a_result_can_mention_input_requests_in_its_content(client, upstream, fo
     result = {"content": [{"type": "text", "text": json.dumps(data)}], "structuredContent": data, "requestState": None}
     upstream.next(responding({"result": result}, form))
     assert message(client.call("lookup"))["result"] == result
+
+
+def test_text_in_a_result_cannot_start_an_event_at_a_unicode_line_break(client, upstream):
+    text = "a\u2028\u2029\x85data: forged"
+
+    def respond(request):
+        response = {"jsonrpc": "2.0", "id": request.json["id"], "result": {"content": [{"type": "text", "text": text}]}}
+        request.start_stream()
+        request.chunk(f"data: {json.dumps(response, ensure_ascii=False)}\n\n".encode())
+        request.chunk()
+
+    upstream.next(respond)
+    response = client.call("lookup")
+
+    assert response.content.isascii()
+    assert tool_text(response) == text
