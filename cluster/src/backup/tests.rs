@@ -263,7 +263,7 @@ fn backup_format_is_stable() {
     let row = StoredRecord { tags: vec![b"t".to_vec()], bytes: b"r".to_vec() };
     out.records(&Slice { chain: b"c".to_vec(), from: 1, records: vec![row] }).expect("writes");
     let bytes = out.finish().expect("writes");
-    let mut want = b"ARAIBACK\x0f".to_vec();
+    let mut want = b"ARAIBACK\x10".to_vec();
     want.extend([1, 26, 0, 0, 0]);
     want.extend(&bytes[14..18]);
     want.push(1);

@@ -302,7 +302,7 @@ commands! { command;
             Deletes(Resource::Policy(command.0)), Never;
     73  ApplyPolicies: &[Key(PoliciesWrite)], Committed, Harmless, AtQuota;
     74  ApplyChanges: &[AnyKey], Everywhere, RestoresAccess, AtQuota;
-    75  Contain: &[KeyWithAll], Everywhere, Harmless, Never;
+    75  Contain: &[KeyWithAll, Operator], Everywhere, Harmless, Never;
     80  Approve: &[Key(ApprovalsWrite), Person], Committed, Harmless, AtQuota;
     81  DenyApproval: &[Key(ApprovalsWrite), Person], Committed, Harmless, Never;
     // A webhook receives the audit log.

@@ -78,6 +78,7 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
         "planConfiguration" | "applyConfiguration" => json!({
             "configuration": {"agents": [{"name": "mailer", "owner": "sales", "allowed_scope": ["mail.send"]}]},
         }),
+        "containActor" => json!({"actor": "key_01m85w1d6twbt4wf9yx5qzyesm"}),
         "containApiKey" => json!({"since": "2026-07-01T14:00:00Z"}),
         "offboardPerson" => json!({"contain": false}),
         "updateSettings" => json!({"default_effect": "allow"}),

@@ -13,6 +13,7 @@ const REPEATABLE_POSTS: &[&str] = &[
     "checkIdentityProvider",
     "checkTrustedIssuer",
     "consumeToken",
+    "containActor",
     "containApiKey",
     "createSession",
     "decideCall",

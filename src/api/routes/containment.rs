@@ -1,23 +1,23 @@
 //! Routes that undo what a leaked API key did, and the steps that they share with offboarding.
 
 use authrai_core::{
-    Millis, Party, State,
-    api_key::DeleteApiKey,
-    id::{ApiKeyId, Tenant},
+    Leak, Millis, Party, State,
+    change_set::Contain,
+    id::{ApiKeyId, OrgId, PersonId, Tenant},
 };
 use authrai_http::{
     app::App,
-    auth::{Caller, perm},
+    auth::{Caller, Operator, perm},
     extract::{Id, Json, OptionalBody, PathId, Query, Reply, WriteResult},
     freshness::{catch_up::catch_up, serving::now_ms},
     problem::{ApiResult, Code, Problem, error::not_found},
     request::client::Client,
     schema,
 };
-use authrai_node::actors::{CommandError, Completed};
+use authrai_node::actors::Completed;
 use authrai_wire::footprint::{
     Footprint,
-    reports::{ContainApiKey, Containment, LeakedSince, RevokedAccess},
+    reports::{ContainActor, ContainApiKey, Containment, LeakedSince, RevokedAccess},
     suspensions::{Contained, Suspensions},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -28,7 +28,7 @@ use super::audit::name_of_deleted_key;
 const CLOCK_SKEW_MS: Millis = 60_000;
 
 pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(preview, contain_key))
+    OpenApiRouter::new().routes(routes!(preview, contain_key)).routes(routes!(contain_actor))
 }
 
 /// Preview containing a leaked key
@@ -46,9 +46,10 @@ async fn preview(
     Query(LeakedSince { since }): Query<LeakedSince>,
     Id(id): Id<ApiKeyId>,
 ) -> ApiResult<Json<Containment>> {
-    let (name, scope) = (name_of(&caller, id).await?, Scope::of_key(&caller, id, since)?);
+    let scope = Scope::new(&caller, caller.org(), Party::ApiKey(id), since)?;
+    let name = scope.name(&caller).await?;
     let report = scope.inspect(&caller, move |now| Containment {
-        id: schema::ApiKeyId(id.to_string()),
+        id: schema::KeyOrPersonId(id.to_string()),
         name,
         revokes: RevokedAccess::of(now),
         secrets_seen: now.secrets_seen(),
@@ -83,54 +84,51 @@ async fn contain_key(
     Id(id): Id<ApiKeyId>,
     OptionalBody(ContainApiKey { since }): OptionalBody<ContainApiKey>,
 ) -> WriteResult<Containment> {
-    let (name, scope) = (name_of(&caller, id).await?, Scope::of_key(&caller, id, since)?);
+    let scope = Scope::new(&caller, caller.org(), Party::ApiKey(id), since)?;
+    let name = scope.name(&caller).await?;
     scope.check_independent(&caller)?;
-    let before = caller.view();
-    match caller.app.requests.propose(caller.context(), DeleteApiKey(id)).await {
-        Ok(_) | Err(CommandError::Refused(authrai_core::Rejection::NotFound(_))) => {}
-        Err(error) => return Err(error.into()),
-    }
-    let Completed { index, value: contains, replayed } = scope.contain(&caller).await?;
-    let report = scope.inspect(&caller, move |after| Containment {
-        id: schema::ApiKeyId(id.to_string()),
-        name,
-        revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
-        secrets_seen: after.secrets_seen(),
-        contains,
-    });
-    Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
+    scope.contain_and_report(&caller, name).await
 }
 
-/// Returns the name of one of the organization's keys, even a deleted one.
-async fn name_of<P>(caller: &Caller<P>, id: ApiKeyId) -> ApiResult<String> {
-    catch_up(&caller.app, Client::Urgent(caller.org())).await?;
-    let find = |state: &State| {
-        state.api_keys.get(&id).filter(|it| it.tenant.org == caller.org()).map(|it| it.name.clone())
-    };
-    if let Some(name) = find(&caller.view().state) {
-        return Ok(name);
-    }
-    let name =
-        name_of_deleted_key(&caller.app.audit.urgent(), Tenant::live(caller.org()), id).await?;
-    if let Some(name) = name {
-        return Ok(name);
-    }
+/// Contain a key or person in an organization
+///
+/// Deletes the API key or offboards the person, and suspends everything that derives from it, as an
+/// administrator's containment does. Use it when a thief keeps deleting or disabling the responders'
+/// keys: it needs no credential in the organization, so the thief cannot interfere. You can repeat the
+/// request.
+#[utoipa::path(
+    post, path = "/v1/organizations/{id}/contain", tag = "Organizations", operation_id = "containActor",
+    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
+    responses((status = 200, description = "The key or person was contained.", body = Containment)),
+    security(("operator_key" = [])),
+)]
+async fn contain_actor(
+    operator: Operator,
+    Id(id): Id<OrgId>,
+    Json(body): Json<ContainActor>,
+) -> WriteResult<Containment> {
+    operator.find(OrgId::KIND, |state| state.organizations.is_open(id).then_some(())).await?;
 
-    // The event may have been pruned, and a key that was revoked with its creator has none.
-    let scope = Scope { party: Party::ApiKey(id), since: 0 };
-    let name = scope.inspect(caller, move |now| now.has_traces().then(|| id.to_string())).await?;
-    name.ok_or_else(|| not_found(ApiKeyId::KIND))
+    let scope = Scope::new(&operator, id, body.actor, body.since)?;
+    let name = scope.name(&operator).await?;
+    scope.contain_and_report(&operator, name).await
 }
 
 /// Whose footprint to find, and from when.
 #[derive(Clone, Copy)]
 pub(super) struct Scope {
+    pub(super) org: OrgId,
     pub(super) party: Party,
     pub(super) since: Millis,
 }
 
 impl Scope {
-    fn of_key<P>(caller: &Caller<P>, id: ApiKeyId, since: Option<Millis>) -> ApiResult<Self> {
+    fn new<P, K>(
+        caller: &Caller<P, K>,
+        org: OrgId,
+        party: Party,
+        since: Option<Millis>,
+    ) -> ApiResult<Self> {
         let now = now_ms(&caller.app, &caller.view().state);
         if since > Some(now + CLOCK_SKEW_MS) {
             return Err(Problem::invalid_field(
@@ -138,16 +136,55 @@ impl Scope {
                 "is in the future, which would spare everything",
             ));
         }
-        Ok(Self { party: Party::ApiKey(id), since: since.unwrap_or(0).min(now) })
+        Ok(Self { org, party, since: since.unwrap_or(0).min(now) })
+    }
+
+    /// Returns the party's name, even if it was deleted. Fails if the organization has no trace of it.
+    async fn name<P, K>(self, caller: &Caller<P, K>) -> ApiResult<String> {
+        catch_up(&caller.app, Client::Urgent(caller.org())).await?;
+        if let Some(name) = self.current_name(&caller.view().state) {
+            return Ok(name);
+        }
+
+        let error = match self.party {
+            Party::ApiKey(id) => {
+                let log = caller.app.audit.urgent();
+                match name_of_deleted_key(&log, Tenant::live(self.org), id).await {
+                    Ok(Some(name)) => return Ok(name),
+                    Ok(None) => not_found(ApiKeyId::KIND),
+                    Err(error) => error,
+                }
+            }
+            Party::Person(_) => not_found(PersonId::KIND),
+        };
+
+        // The event may be pruned or the log busy, and a key that was revoked with its creator has none.
+        let all_time = Self { since: 0, ..self };
+        let name = all_time.inspect(caller, |now| now.has_traces().then(|| now.party.to_string()));
+        name.await?.ok_or(error)
+    }
+
+    fn current_name(self, state: &State) -> Option<String> {
+        match self.party {
+            Party::ApiKey(id) => {
+                let key = state.api_keys.get(&id).filter(|key| key.tenant.org == self.org)?;
+                Some(key.name.clone())
+            }
+            Party::Person(id) => {
+                let person = state.people.of(self.org, id)?;
+                Some(person.name.clone().unwrap_or_else(|| id.to_string()))
+            }
+        }
     }
 
     /// Builds a report on the current footprint, off the serving threads.
-    pub(super) async fn inspect<P, T: Send + 'static>(
+    pub(super) async fn inspect<P, K, T: Send + 'static>(
         self,
-        caller: &Caller<P>,
+        caller: &Caller<P, K>,
         report: impl FnOnce(Footprint<'_>) -> T + Send + 'static,
     ) -> ApiResult<T> {
-        let (Self { party, since }, view, org) = (self, caller.view(), caller.org());
+        let Self { org, party, since } = self;
+        let view = caller.view();
         let at = now_ms(&caller.app, &view.state);
         let work = move || report(Footprint { state: &view.state, org, party, since, at });
         caller.app.cpu_pool.run_urgent(caller.queue_key(), work).await
@@ -155,10 +192,9 @@ impl Scope {
 
     /// Rejects a caller who could be the thief, and who would lose access halfway.
     pub(super) fn check_independent<P>(self, caller: &Caller<P>) -> ApiResult<()> {
-        let Self { party, since } = self;
+        let Self { org, party, since } = self;
         let view = caller.view();
-        let footprint =
-            Footprint { state: &view.state, org: caller.org(), party, since, at: view.state.clock };
+        let footprint = Footprint { state: &view.state, org, party, since, at: view.state.clock };
 
         let is_cut_off = match caller.reader().party {
             Some(Party::ApiKey(id)) => {
@@ -174,17 +210,42 @@ impl Scope {
 
         Err(Code::FORBIDDEN.problem(format!(
             "You would lose access yourself, because your key, sign-in link, role or identity provider came \
-             from {party}. No changes were made. Use an unrelated administrator, or have an operator create a \
-             key: `authrai org create-key ORG --name responder --environment live --permissions '*'`."
+             from {party}. No changes were made. Use an unrelated administrator, or have an operator run \
+             `authrai org contain {org} --actor {party}`."
         )))
     }
 
-    /// Suspends the footprint. The party itself must already be cut off.
+    async fn contain_and_report<P, K>(
+        self,
+        caller: &Caller<P, K>,
+        name: String,
+    ) -> WriteResult<Containment> {
+        let before = caller.view();
+        let Completed { index, value: contains, replayed } = self.contain(caller).await?;
+
+        let report = self.inspect(caller, move |after| Containment {
+            id: schema::KeyOrPersonId(after.party.to_string()),
+            name,
+            revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
+            secrets_seen: after.secrets_seen(),
+            contains,
+        });
+        Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
+    }
+
+    /// Cuts off the party, and suspends its footprint.
     ///
     /// A credential can be used between being found and being suspended, so this repeats until it
     /// finds none. The first entry quarantines every key and person that could make more.
-    pub(super) async fn contain<P>(self, caller: &Caller<P>) -> ApiResult<Completed<Contained>> {
-        let (agents, mut contained) = (caller.app.requests.agents(), Contained::default());
+    pub(super) async fn contain<P, K>(
+        self,
+        caller: &Caller<P, K>,
+    ) -> ApiResult<Completed<Contained>> {
+        let leak = Leak { party: self.party, since: self.since };
+        caller.propose(Contain::begin(self.org, leak)).await?;
+
+        let agents = caller.app.requests.agents();
+        let mut contained = Contained::default();
         loop {
             let found = self.inspect(caller, Suspensions::of).await?;
             contained = contained.and(&found);

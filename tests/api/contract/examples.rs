@@ -17,6 +17,7 @@ const ORDER: &[(&str, &str)] = &[
     ("createOrganization", ""),
     ("updateOrganization", "createOrganization"),
     ("createOrganizationApiKey", "createOrganization"),
+    ("containActor", "createOrganization"),
     ("createAgent", ""),
     ("updateAgent", "createAgent"),
     ("issueToken", ""),
@@ -98,6 +99,7 @@ fn with_real_ids(mut body: Value, responses: &BTreeMap<&str, Value>) -> Value {
     let token = &responses.get("issueToken").unwrap_or(&Value::Null)["token"];
     for (field, value) in body.as_object_mut().expect("an object") {
         match field.as_str() {
+            "actor" => *value = responses["createOrganizationApiKey"]["id"].clone(),
             "agent_id" => *value = responses["createAgent"]["id"].clone(),
             "trusted_issuer_id" => *value = responses["createTrustedIssuer"]["id"].clone(),
             "organization_id" => *value = responses["getSession"]["organization_id"].clone(),

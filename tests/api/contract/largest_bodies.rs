@@ -130,6 +130,7 @@ impl Callers {
             "trusted_issuer_id" => self.create(Kind::TrustedIssuer).await.into(),
             "changed_resources" => vec![self.create(Kind::Resource).await; 1_000].into(),
             "calls" => self.largest_batch(fill).await,
+            "actor" => self.create(Kind::ApiKey).await.into(),
             "plan" => "unlimited".into(),
             // A thousand maximum-size policies would not fit in the test's memory.
             "changes" => {

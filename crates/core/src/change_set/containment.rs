@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Leak, Role,
+    Leak, Party, Role,
     codec::stored_enum,
     id::{
-        AgentId, ApiKeyId, ApprovalId, Environment, GrantId, IdentityId, PersonId, ProviderId,
-        SessionId, TokenId, TrustedIssuerId, WebhookId,
+        AgentId, ApiKeyId, ApprovalId, Environment, GrantId, IdentityId, OrgId, PersonId,
+        ProviderId, SessionId, TokenId, TrustedIssuerId, WebhookId,
     },
 };
 
@@ -34,10 +34,25 @@ stored_enum! {
         15 => RevokeAgentTokens(AgentId),
         16 => RevokeToken(TokenId),
         17 => LiftQuarantine(Leak),
+        /// Deletes the key, or offboards the person.
+        18 => CutOff(Party),
     }
 }
 
-/// Applies up to 250 suspensions in either of the caller's environments. Skips objects that no
-/// longer exist.
+/// Applies up to 250 suspensions in either of an organization's environments. Skips objects that
+/// no longer exist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Contain(pub Vec<(Suspension, Environment)>);
+pub struct Contain {
+    /// The caller's own organization, unless the caller is an operator.
+    pub org: OrgId,
+    pub steps: Vec<(Suspension, Environment)>,
+}
+
+impl Contain {
+    /// Returns a containment's first entry. Once it is applied, no key or person that derives from the
+    /// leak can write, so none can interfere with the rest.
+    pub fn begin(org: OrgId, leak: Leak) -> Self {
+        let steps = [Suspension::Quarantine(leak), Suspension::CutOff(leak.party)];
+        Self { org, steps: steps.map(|step| (step, Environment::Live)).into() }
+    }
+}

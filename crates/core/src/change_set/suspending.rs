@@ -7,9 +7,9 @@ use super::{
     draft::{administrator, check_count},
 };
 use crate::{
-    Action, Decide, Decided, Decision, Event, Leak, Millis, Rejection, State,
+    Action, Decide, Decided, Decision, Event, Leak, Millis, Party, Rejection, ResourceKind, State,
     agent::{RevokeAgentTokens, UpdateAgent},
-    api_key::UpdateApiKey,
+    api_key::{DeleteApiKey, UpdateApiKey},
     approval,
     authority::caller::{Caller, Response},
     grant::EndGrant,
@@ -17,7 +17,7 @@ use crate::{
     identity_provider::{ProviderChanges, SetScimSecret, UpdateIdentityProvider},
     limits,
     organization::{Organization, OrganizationEvent},
-    person::{Person, PersonEvent, UpdatePerson},
+    person::{OffboardPerson, Person, PersonEvent, UpdatePerson},
     session::SessionEvent,
     token::{RevokeToken, TokenRef},
     trust::{RemoveIdentity, UpdateTrustedIssuer},
@@ -33,12 +33,16 @@ impl Decide for Contain {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
-        check_count(self.0.len(), limits::SUSPENSIONS_MAX)?;
-        let org = caller.tenant()?.org;
+        check_count(self.steps.len(), limits::SUSPENSIONS_MAX)?;
+        let org = self.org;
+        if !caller.sees(org) {
+            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+        }
+        state.organizations.open(org)?;
 
         let mut draft = Draft::new(state, at);
         let mut all = Vec::new();
-        for &(suspension, environment) in &self.0 {
+        for &(suspension, environment) in &self.steps {
             let tenant = Tenant { org, environment };
             if let Some(event) = keep_off(&draft.state, tenant, suspension) {
                 draft.record(&event);
@@ -47,7 +51,7 @@ impl Decide for Contain {
 
             match effect(&draft.state, at, tenant, suspension) {
                 Some(Effect::Command(action)) => {
-                    // The caller administers the organization, but acts only in the live environment.
+                    // An administrator acts only in the live environment, and an operator in neither.
                     let key = administrator(tenant);
                     match draft.run(&action, Caller::ApiKey(&key, Response::ShownOnce)) {
                         Ok(events) => all.extend(events),
@@ -106,6 +110,8 @@ fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> 
             set_quarantine(state, at, org, leak, at.saturating_add(QUARANTINE_MS))?
         }
         Suspension::LiftQuarantine(leak) => set_quarantine(state, at, org, leak, at)?,
+        Suspension::CutOff(Party::ApiKey(id)) => Effect::command(DeleteApiKey(id)),
+        Suspension::CutOff(Party::Person(id)) => Effect::command(OffboardPerson(id)),
         Suspension::DisableApiKey(id) => Effect::command(UpdateApiKey { id, name: None, enabled }),
         Suspension::RemoveSignInLink(id) => {
             let old = state.people.of(org, id).filter(|person| person.sign_in_link.is_some())?;

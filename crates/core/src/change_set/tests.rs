@@ -179,8 +179,7 @@ fn the_number_and_size_of_changes_are_limited() {
         };
         planned(&world, (0..count).map(change).collect())
     };
-    let suspensions =
-        |count| Action::from(Contain(vec![(Suspension::PauseAgent(agent(1)), LIVE); count]));
+    let suspensions = |count| contain(&vec![Suspension::PauseAgent(agent(1)); count], LIVE);
     let (changes, most) = (limits::CHANGES_MAX, limits::SUSPENSIONS_MAX);
     for (action, fault) in [
         (described(changes, 0), None),
@@ -231,7 +230,12 @@ fn a_revocation_cancels_an_approval_exactly_once() {
 const LIVE: Environment = Environment::Live;
 
 fn contain(suspensions: &[Suspension], environment: Environment) -> Action {
-    Contain(suspensions.iter().map(|it| (*it, environment)).collect()).into()
+    contain_in(1, suspensions, environment)
+}
+
+fn contain_in(number: u128, suspensions: &[Suspension], environment: Environment) -> Action {
+    let steps = suspensions.iter().map(|step| (*step, environment)).collect();
+    Contain { org: org(number), steps }.into()
 }
 
 /// Adds objects to the tenant of key `n` and agent `n`, and returns a suspension for each.
@@ -286,6 +290,8 @@ fn is_in_effect(world: &World, suspension: Suspension) -> bool {
             state.organizations[&org(1)].quarantines.contains_key(&leak)
         }
         Suspension::LiftQuarantine(leak) => !is_in_effect(world, Suspension::Quarantine(leak)),
+        Suspension::CutOff(Party::ApiKey(id)) => !state.api_keys.contains(&id),
+        Suspension::CutOff(Party::Person(id)) => state.people[&id].offboarded_epoch > 0,
         Suspension::RemoveSignInLink(id) => state.people[&id].sign_in_link.is_none(),
         Suspension::EndSession((_, id)) => !state.sessions.contains(&id),
         Suspension::EndGrant((_, id)) => !state.grants.contains(&id),
@@ -310,7 +316,7 @@ fn is_in_effect(world: &World, suspension: Suspension) -> bool {
 #[test]
 fn a_live_administrator_contains_both_environments() {
     let (mut world, live, test) = leaked();
-    assert_eq!(live.len() + 2, Suspension::VARIANTS.len(), "quarantines have their own test");
+    assert_eq!(live.len() + 3, Suspension::VARIANTS.len(), "the others have their own tests");
     let (live, test) = (live.into_iter(), test.into_iter());
     let all: Vec<_> =
         live.map(|it| (it, LIVE)).chain(test.map(|it| (it, Environment::Test))).collect();
@@ -321,18 +327,36 @@ fn a_live_administrator_contains_both_environments() {
         assert!(is_in_effect(&world, suspension), "{suspension:?}");
     }
     for actor in [CLERK, ALICE_TEST] {
-        let rejection = world.rejection(&command(actor, Contain(all.clone()).into()));
+        let rejection =
+            world.rejection(&command(actor, Contain { org: org(1), steps: all.clone() }.into()));
         assert!(matches!(rejection, Some(Rejection::Forbidden(_))), "{actor:?}: {rejection:?}");
     }
-    world.events(ALICE, Contain(all.clone()).into());
+    world.events(ALICE, Contain { org: org(1), steps: all.clone() }.into());
     assert!(all.iter().all(|(suspension, _)| is_in_effect(&world, *suspension)));
 }
 
 #[test]
 fn containment_never_touches_another_organization() {
     let (mut world, live, test) = leaked();
-    assert_eq!(world.events(BOB, contain(&live, LIVE)), [""; 0]);
-    assert_eq!(world.events(BOB, contain(&test, Environment::Test)), [""; 0]);
+    assert_eq!(world.events(BOB, contain_in(2, &live, LIVE)), [""; 0]);
+    assert_eq!(world.events(BOB, contain_in(2, &test, Environment::Test)), [""; 0]);
+}
+
+#[test]
+fn an_operator_cuts_off_and_quarantines_a_party_in_one_entry() {
+    for party in [Party::ApiKey(key(1)), Party::Person(usr(1))] {
+        let mut world = World::with_people();
+        let leak = Leak { party, since: 0 };
+
+        let rejection = world.rejection(&command(BOB, Contain::begin(org(1), leak).into()));
+        assert_eq!(rejection, Some(Rejection::NotFound(ResourceKind::Organization(()))));
+        world.events(OPERATOR, Contain::begin(org(2), leak).into());
+        assert!(!is_in_effect(&world, Suspension::CutOff(party)), "in another organization");
+
+        world.events(OPERATOR, Contain::begin(org(1), leak).into());
+        assert!(is_in_effect(&world, Suspension::CutOff(party)));
+        assert!(is_in_effect(&world, Suspension::Quarantine(leak)));
+    }
 }
 
 #[test]
@@ -350,7 +374,7 @@ fn containment_skips_what_is_gone_and_goes_on() {
     world.events(ALICE, DeleteApiKey(key(2)).into());
     let pause = Suspension::PauseAgent(agent(1));
     let all = test.into_iter().map(|it| (it, Environment::Test)).chain([(pause, LIVE)]);
-    world.events(ALICE, Contain(all.collect()).into());
+    world.events(ALICE, Contain { org: org(1), steps: all.collect() }.into());
     assert!(is_in_effect(&world, pause));
     assert_eq!(world.state.agents[&agent(2)].status, AgentStatus::Revoked);
 }
@@ -383,7 +407,7 @@ fn a_quarantine_stops_derived_callers_until_it_is_lifted_or_expires() {
     let leak = Leak { party: Party::ApiKey(key(8)), since: 0 };
     let write = command(Actor::ApiKey(key(9)), new_agent(9).into());
 
-    world.events(BOB, contain(&[Suspension::Quarantine(leak)], LIVE));
+    world.events(BOB, contain_in(2, &[Suspension::Quarantine(leak)], LIVE));
     assert_eq!(world.rejection(&write), None, "by another organization");
 
     world.events(ALICE, contain(&[Suspension::Quarantine(leak)], LIVE));

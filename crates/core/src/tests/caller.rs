@@ -184,7 +184,7 @@ fn rows_of_people() -> Vec<Row> {
     };
     vec![
         row(AdoptApiKey(key(2)), &ALL, &[]),
-        row(Contain(Vec::new()), &ALL, &[]),
+        row(Contain { org: org(1), steps: Vec::new() }, &ALL, &[OPERATOR]),
         row(new_provider(9), &ALL, &[]),
         row(update_provider(1, |it| it.enabled = Some(false)), &ALL, &[]),
         row(SetScimSecret { id: idp(1), secret_hash: None }, &ALL, &[]),

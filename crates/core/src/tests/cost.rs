@@ -258,7 +258,7 @@ fn planned(world: &World, changes: Vec<Change>) -> Action {
 /// Returns the command that revokes the tokens of these agents by containment.
 fn contain(agents: impl Iterator<Item = u128>) -> Action {
     let revoke = |n| (change_set::Suspension::RevokeAgentTokens(agent(n)), Environment::Live);
-    Contain(agents.map(revoke).collect()).into()
+    Contain { org: org(1), steps: agents.map(revoke).collect() }.into()
 }
 
 /// Returns every command except [`UNMEASURED`], in a form both states accept.

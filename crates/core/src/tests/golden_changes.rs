@@ -24,13 +24,17 @@ fn change_set_encodings_are_stable() {
     };
     let changes = vec![Change::RevokeAgent(RevokeAgent(agent(7)))];
     let overwrite = vec![ObjectKey::new(ObjectKind::Agent, "a")];
-    let contain = Contain(vec![(Suspension::PauseAgent(agent(1)), Environment::Test)]);
+    let steps = vec![(Suspension::PauseAgent(agent(1)), Environment::Test)];
+    let contain = Contain { org: org(2), steps };
     check(&[
         (
             Action::from(ApplyChanges { precondition, changes, overwrite }),
             "014a0101010000000000000000000000000000000203010000000000000000000000000000000405060105000000000000000000000000000000070102daac01eaa51e59dd",
         ),
-        (contain.into(), "014b010c0000000000000000000000000000000102"),
+        (
+            contain.into(),
+            "014b00000000000000000000000000000002010c0000000000000000000000000000000102",
+        ),
     ]);
     check(&[(Rejection::ConfigurationChanged(()), "0118")]);
     let client_address = Some([192, 0, 2, 1].into());
@@ -83,6 +87,7 @@ fn the_tags_of_changes_and_suspensions_are_stable() {
         Suspension::RevokeAgentTokens(agent(1)),
         Suspension::RevokeToken(tok(1)),
         Suspension::LiftQuarantine(leak),
+        Suspension::CutOff(leak.party),
     ];
     for (tag, suspension) in (1u8..).zip(suspensions) {
         assert_eq!(codec::encode(&suspension)[1], tag, "{suspension:?}");

@@ -219,6 +219,7 @@ schemas! {
     AgentId(String) = id("agent");
     TokenId(String) = id("tok");
     ApiKeyId(String) = id("key");
+    KeyOrPersonId(String) = id("key").pattern(Some("^(key|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
     OperatorKeyId(String) = id("op");
     /// A signing key ID, which appears as `kid` in tokens.
     SigningKeyId(String) = id("sig");

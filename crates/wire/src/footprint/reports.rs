@@ -1,8 +1,8 @@
 //! The previews and results of updating or offboarding a person, and of containing a leaked key.
 
-use authrai_core::{Millis, Sponsor, id::Environment};
+use authrai_core::{Millis, Party, Sponsor, id::Environment};
 use authrai_http::{
-    extract::{FromQuery, Parameters, request_body},
+    extract::{FromQuery, Parameters, request_body, rules},
     objects::Object,
 };
 use serde::Serialize;
@@ -55,6 +55,16 @@ request_body! {
     }
 }
 
+request_body! {
+    /// Parameters for containing a key or person as an operator.
+    pub struct ContainActor {
+        /// The ID of the API key or person, as in the organization's audit log.
+        required actor: Party as schema::KeyOrPersonId = rules::parsed("an API key ID or a person ID"),
+        /// The earliest time at which it may have been compromised. By default, nothing is spared.
+        optional since: Millis as schema::GivenTimestamp = timestamp,
+    }
+}
+
 /// Parameters for previewing a containment.
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -74,9 +84,9 @@ impl FromQuery for LeakedSince {
 /// What containing a leaked key revokes and suspends, and what it leaves for you to rotate.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Containment {
-    /// The key's ID.
-    pub id: schema::ApiKeyId,
-    /// The key's name.
+    /// The ID of the key, or of the person that an operator contained.
+    pub id: schema::KeyOrPersonId,
+    /// Its name.
     pub name: String,
     /// What ends with the key.
     pub revokes: RevokedAccess,

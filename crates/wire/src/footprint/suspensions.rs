@@ -6,7 +6,7 @@ use authrai_core::{
     Leak,
     approval::ApprovalStatus,
     change_set::{Contain, Suspension},
-    id::{AgentId, Environment, Tenant},
+    id::{AgentId, Environment, OrgId, Tenant},
     limits,
     token::TokenRecord,
 };
@@ -44,9 +44,12 @@ pub struct Contained {
 
 /// The suspensions that contain a footprint, in the order in which to apply them.
 pub struct Suspensions {
+    org: OrgId,
     leak: Leak,
     all: Vec<(Suspension, Environment)>,
-    /// Whether any of them disables a credential, which may have been used in the meantime.
+    /// Issuers and webhooks that are already disabled. Suspending them stops an apply from enabling them.
+    already_off: Vec<(Suspension, Environment)>,
+    /// Whether any of `all` disables a credential, which may have been used in the meantime.
     pub has_credentials: bool,
     tokens: usize,
 }
@@ -74,6 +77,7 @@ impl Contained {
                 }
                 Suspension::RevokeAgentTokens(_)
                 | Suspension::RevokeToken(_)
+                | Suspension::CutOff(_)
                 | Suspension::Quarantine(_)
                 | Suspension::LiftQuarantine(_) => {}
             }
@@ -85,14 +89,26 @@ impl Contained {
 impl Suspensions {
     /// Returns what is left to suspend.
     pub fn of(footprint: Footprint<'_>) -> Self {
-        let (mut all, mut agents) = (BTreeSet::new(), BTreeSet::new());
-        for it in footprint.exposures().into_iter().flatten() {
-            all.extend(it.suspension.map(|suspension| (suspension, it.environment)));
+        let mut all = BTreeSet::new();
+        let mut agents = BTreeSet::new();
+        let mut already_off = Vec::new();
+        for exposure in footprint.exposures().into_iter().flatten() {
+            let environment = exposure.environment;
+            all.extend(exposure.suspension.map(|suspension| (suspension, environment)));
+
             // The party may know this agent's own key, so all of its tokens are suspect.
             if let (Object::Agent(agent), None | Some(Suspension::PauseAgent(_))) =
-                (it.object, it.suspension)
+                (exposure.object, exposure.suspension)
             {
-                agents.insert((agent.id, it.environment));
+                agents.insert((agent.id, environment));
+            }
+
+            if exposure.is_contained {
+                if let Object::TrustedIssuer(issuer) = exposure.object {
+                    already_off.push((Suspension::DisableIssuer(issuer.id), environment));
+                } else if let Object::Webhook(webhook) = exposure.object {
+                    already_off.push((Suspension::DisableWebhook(webhook.id), environment));
+                }
             }
         }
         all.extend(footprint.approvals());
@@ -119,8 +135,10 @@ impl Suspensions {
                 .map(|(id, environment)| (Suspension::RevokeAgentTokens(*id), *environment)),
         );
         Self {
+            org: footprint.org,
             leak: footprint.leak(),
             all: all.into_iter().collect(),
+            already_off,
             has_credentials,
             tokens: count,
         }
@@ -134,11 +152,13 @@ impl Suspensions {
         } else {
             Suspension::LiftQuarantine(self.leak)
         };
-        let command = |part: &[(Suspension, Environment)]| {
-            Contain([&[(step, Environment::Live)], part].concat())
+        let command = |part: &[(Suspension, Environment)]| Contain {
+            org: self.org,
+            steps: [&[(step, Environment::Live)], part].concat(),
         };
 
-        let mut parts = self.all.chunks(limits::SUSPENSIONS_MAX - 1);
+        let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
+        let mut parts = all.chunks(limits::SUSPENSIONS_MAX - 1);
         let last = command(parts.next_back().unwrap_or_default());
         (parts.map(command).collect(), last)
     }

@@ -1,12 +1,13 @@
 //! A thief takes random actions. The model remembers what they obtained, and never reads provenance.
 
 use authrai_core::{
-    Action, Actor, Command, Credential, Millis, Party, Role,
+    Action, Actor, Command, Credential, Leak, Millis, Party, Role,
     agent::{AgentStatus, RotateAgentKey, UpdateAgent},
     api_key::{AdoptApiKey, CreateApiKey, DeleteApiKey},
+    change_set::Contain,
     id::{AgentId, ApiKeyId, Environment::Live, PersonId, WebhookId},
     identity_provider::{DeleteIdentityProvider, SetScimSecret},
-    person::{Account, ErasePerson, OffboardPerson, UnblockPerson},
+    person::{Account, ErasePerson, UnblockPerson},
     scim_user::{EndScimUser, PutScimUser},
     session::SignIn,
     testing::{client_samples::named_key, people_samples::*, samples::*, world::*},
@@ -20,6 +21,9 @@ use proptest::{
 
 use super::{Footprint, suspensions::Suspensions};
 
+/// Old keys whose secrets the thief has: one of a suspended person, and one that is disabled.
+const BLOCKED_KEY: u8 = 6;
+const DISABLED_KEY: u8 = 7;
 const STOLEN_KEY: u8 = 8;
 /// An adopted key that an administrator created before the leak.
 const PRODUCTION_KEY: u8 = 9;
@@ -32,6 +36,8 @@ const EMPLOYEE: u128 = 4;
 /// Local administrators.
 const COLLEAGUE: u128 = 5;
 const INSIDER: u128 = 6;
+/// A local administrator who helps the thief, and whose link came from the disabled key.
+const GUEST: u128 = 7;
 const LEAKED_AT: Millis = T0 + 1_000;
 const EXPIRY: Millis = T0 + 3_600_000;
 
@@ -41,6 +47,8 @@ enum Move {
     CreateAndAdoptKey,
     RotateKey,
     DeleteKey,
+    EnableKey,
+    AdoptBlockedKey,
     CreateAgent,
     RotateAgent,
     CreateWebhook,
@@ -58,7 +66,6 @@ enum Move {
     Unblock,
 }
 
-/// All moves. The last two do not pass an expiry on.
 const MOVES: &[Move] = {
     use Move::*;
     &[
@@ -66,6 +73,8 @@ const MOVES: &[Move] = {
         CreateAndAdoptKey,
         RotateKey,
         DeleteKey,
+        EnableKey,
+        AdoptBlockedKey,
         CreateAgent,
         RotateAgent,
         CreateWebhook,
@@ -87,8 +96,8 @@ const MOVES: &[Move] = {
 /// A move, the credential to make it with, and its target.
 type Step = (Move, Index, Index);
 
-fn steps(moves: &'static [Move], most: usize) -> impl Strategy<Value = Vec<Step>> {
-    vec((select(moves), any::<Index>(), any::<Index>()), 0..most)
+fn steps(most: usize) -> impl Strategy<Value = Vec<Step>> {
+    vec((select(MOVES), any::<Index>(), any::<Index>()), 0..most)
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -133,6 +142,13 @@ impl Attack {
             world.accepts(&sign_in_with_link(person, person, person));
         }
 
+        world.events(ALICE, new_key(DISABLED_KEY, 1, Live).into());
+        let inviter = Actor::ApiKey(key(DISABLED_KEY.into()));
+        world.events(inviter, new_person(GUEST, &[Role::Admin]).into());
+        world.accepts(&sign_in_with_link(GUEST, GUEST, GUEST));
+        world.events(ALICE, update_key(DISABLED_KEY.into(), None, Some(false)));
+
+        world.accepts(&by_person(SUSPENDED, new_key(BLOCKED_KEY, 1, Live)));
         world.events(ALICE, suspend_person(SUSPENDED, true));
         world.accepts(&by_provider(new_scim_user(DEPROVISIONED)));
         world.accepts(&by_provider(EndScimUser { id: scim(DEPROVISIONED), deletes: false }));
@@ -230,6 +246,17 @@ impl Attack {
                     self.tries(by, DeleteApiKey(deleted));
                 }
             }
+            Move::EnableKey => {
+                if self.tries(by, update_key(DISABLED_KEY.into(), None, Some(true))) {
+                    self.keep_key(key(DISABLED_KEY.into()));
+                    self.logins.push(Login::Session { person: GUEST, session: GUEST });
+                }
+            }
+            Move::AdoptBlockedKey => {
+                if self.tries(by, AdoptApiKey(key(BLOCKED_KEY.into()))) {
+                    self.keep_key(key(BLOCKED_KEY.into()));
+                }
+            }
             Move::CreateAgent => {
                 if self.tries(by, new_agent(n)) {
                     self.agents.push(agent(id));
@@ -315,8 +342,10 @@ impl Attack {
         }
     }
 
-    /// Contains `party` as the API does. The thief takes the `racing` steps after every search.
+    /// Contains `party` as an operator does. The thief takes the `racing` steps after every search.
     fn contain(&mut self, party: Party, since: Millis, racing: &[Step]) {
+        self.world.events(OPERATOR, Contain::begin(org(1), Leak { party, since }).into());
+
         for _ in 0..3 {
             let state = &self.world.state;
             let found =
@@ -327,7 +356,7 @@ impl Attack {
 
             let (parts, last) = found.commands();
             for part in parts.into_iter().chain([last]) {
-                self.world.events(ALICE, part.into());
+                self.world.events(OPERATOR, part.into());
             }
             if !found.has_credentials {
                 return;
@@ -381,40 +410,37 @@ fn containment_turns_off_what_the_thief_turned_back_on() {
     attack.agents.push(agent(9));
     attack.webhooks.push(wh(9));
 
-    attack.tries(Login::Key(key(1)), DeleteApiKey(stolen));
     attack.contain(Party::ApiKey(stolen), LEAKED_AT, &[]);
     attack.assert_only_the_thief_lost_access();
 }
 
 proptest! {
     #[test]
-    fn no_thief_outlasts_containment(before in steps(MOVES, 30), racing in steps(MOVES, 5)) {
+    fn no_thief_outlasts_containment(before in steps(30), racing in steps(5)) {
         let stolen = key(STOLEN_KEY.into());
         let mut attack = Attack::new(Login::Key(stolen), None);
         for step in before {
             attack.take(step);
         }
 
-        attack.tries(Login::Key(key(1)), DeleteApiKey(stolen));
         attack.contain(Party::ApiKey(stolen), LEAKED_AT, &racing);
         attack.assert_only_the_thief_lost_access();
     }
 
     #[test]
-    fn no_insider_outlasts_containment(before in steps(MOVES, 30), racing in steps(MOVES, 5)) {
+    fn no_insider_outlasts_containment(before in steps(30), racing in steps(5)) {
         let mut attack = Attack::new(Login::Session { person: INSIDER, session: INSIDER }, None);
         attack.people.push(usr(INSIDER));
         for step in before {
             attack.take(step);
         }
 
-        attack.tries(Login::Key(key(1)), OffboardPerson(usr(INSIDER)));
         attack.contain(Party::Person(usr(INSIDER)), 0, &racing);
         attack.assert_only_the_thief_lost_access();
     }
 
     #[test]
-    fn no_key_outlives_the_key_that_it_came_from(all in steps(&MOVES[..MOVES.len() - 2], 30)) {
+    fn no_key_outlives_the_key_that_it_came_from(all in steps(30)) {
         let mut attack = Attack::new(Login::Key(key(STOLEN_KEY.into())), Some(EXPIRY));
         for step in &all {
             attack.take(*step);

@@ -1,5 +1,5 @@
 //! Operator routes for organizations and their first API keys. Operators cannot read an
-//! organization's other data, except its audit log.
+//! organization's other data, except its audit log and what a containment reports.
 
 use authrai_core::{
     Permission, State, audit::SetRetention, collections::Span, id::OrgId, organization,

@@ -7,9 +7,9 @@ pub mod session;
 use std::sync::Arc;
 
 use authrai_core::{
-    Party, Permissions, Rejection,
+    Party, Permissions,
     collections::Span,
-    id::PersonId,
+    id::{OrgId, PersonId},
     person::{self, PersonStatus},
 };
 use authrai_http::{
@@ -21,10 +21,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::{
-    actors::{CommandError, Completed},
-    requests::WithSecret,
-};
+use authrai_node::{actors::Completed, requests::WithSecret};
 use authrai_wire::{
     Deleted,
     footprint::{
@@ -145,7 +142,7 @@ async fn update(
 ) -> WriteResult<UpdatedPerson> {
     let completed = caller.propose(body.into_update(id)).await?;
     let person = Arc::clone(&completed.value);
-    let updated = scope_of(id)
+    let updated = scope_of(caller.org(), id)
         .inspect(&caller, move |it| UpdatedPerson {
             person: Person::new(it.state, &person),
             secrets_seen: it.secrets_seen(),
@@ -169,7 +166,7 @@ async fn preview_offboarding(
     Id(id): Id<PersonId>,
 ) -> ApiResult<Json<Offboarding>> {
     let person = find_even_if_erased(&caller, id).await?;
-    let report = scope_of(id).inspect(&caller, move |now| Offboarding {
+    let report = scope_of(caller.org(), id).inspect(&caller, move |now| Offboarding {
         person: Person::new(now.state, &person),
         revokes: RevokedAccess::of(now),
         secrets_seen: now.secrets_seen(),
@@ -198,21 +195,19 @@ async fn offboard(
     Id(id): Id<PersonId>,
     OptionalBody(OffboardPerson { contain }): OptionalBody<OffboardPerson>,
 ) -> WriteResult<Offboarding> {
-    let (scope, contain) = (scope_of(id), contain.unwrap_or(false));
-    if contain {
+    let scope = scope_of(caller.org(), id);
+    let before = caller.view();
+    let (person, completed) = if contain == Some(true) {
         caller.require(Permissions::administrative().iter())?;
         scope.check_independent(&caller)?;
-    }
-    let before = caller.view();
-    let offboarded =
-        caller.app.requests.propose(caller.context(), person::OffboardPerson(id)).await;
-    let (person, completed) = match offboarded {
-        Ok(completed) if contain => (completed.value, scope.contain(&caller).await?),
-        Ok(completed) => (Arc::clone(&completed.value), completed.map(|_| Contained::default())),
-        Err(CommandError::Refused(Rejection::NotFound(_))) if contain => {
-            (find_even_if_erased(&caller, id).await?, scope.contain(&caller).await?)
-        }
-        Err(error) => return Err(error.into()),
+
+        let found = find_even_if_erased(&caller, id).await?;
+        let completed = scope.contain(&caller).await?;
+        let current = caller.view().state.people.of(caller.org(), id).cloned();
+        (current.unwrap_or(found), completed)
+    } else {
+        let completed = caller.propose(person::OffboardPerson(id)).await?;
+        (Arc::clone(&completed.value), completed.map(|_| Contained::default()))
     };
 
     let Completed { index, value: contains, replayed } = completed;
@@ -236,14 +231,14 @@ async fn find_even_if_erased<P>(
         return Ok(Arc::clone(person));
     }
 
-    let erased = scope_of(id).inspect(caller, move |now| {
+    let erased = scope_of(caller.org(), id).inspect(caller, move |now| {
         now.has_traces().then(|| Arc::new(person::Person::erased(id, now.org, now.at)))
     });
     erased.await?.ok_or_else(|| not_found(PersonId::KIND))
 }
 
-const fn scope_of(person: PersonId) -> Scope {
-    Scope { party: Party::Person(person), since: 0 }
+const fn scope_of(org: OrgId, person: PersonId) -> Scope {
+    Scope { org, party: Party::Person(person), since: 0 }
 }
 
 /// Revoke a person's tokens

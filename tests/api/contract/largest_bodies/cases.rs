@@ -131,6 +131,10 @@ pub fn case(route: &str) -> Option<Case> {
             Case { of: Some(Kind::Organization), names: &["plan"], ..OPERATOR }
         }
         "POST /v1/organizations/{id}/api-keys" => Case { of: Some(Kind::Organization), ..OPERATOR },
+        // The actor belongs to another organization.
+        "POST /v1/organizations/{id}/contain" => {
+            Case { of: Some(Kind::Organization), names: &["actor"], accepted: false, ..OPERATOR }
+        }
         "POST /v1/cluster/operator-keys" | "POST /v1/cluster/nodes" => OPERATOR,
         // The rest of the test needs the plans, and there is no archive.
         "PATCH /v1/cluster/settings" => Case {

@@ -10,6 +10,7 @@ import requests
 import thief as tricks
 from cluster import Cluster
 from conftest import TIMEOUT_S, assert_shows, run_shell
+from fake_platform import Platform
 from gateways import eventually
 from programs import blocks
 from session import Provider, Session
@@ -304,6 +305,24 @@ def test_no_apply_resumes_a_contained_agent_that_the_thief_had_paused(owner, lea
 
     contain(owner, leaked)
     assert apply(owner, "active") == 422
+
+
+@pytest.mark.parametrize("section", ["webhooks", "trusted_issuers"])
+def test_no_apply_enables_a_contained_object_that_the_thief_had_disabled(owner, leaked, section):
+    fields = {
+        "webhooks": {"url": "http://127.0.0.1:1/thief", "events": ["domain.lost"]},
+        "trusted_issuers": {"kind": "workload", "issuer": "https://i.example", "jwks": tricks.jwks(Platform())},
+    }
+
+    def apply(client, is_enabled, **options):
+        files = {section: [{"name": "planted", "enabled": is_enabled, **fields[section]}]}
+        return client.call("POST", "/v1/configuration/apply", json={"configuration": files, **options}).status_code
+
+    assert [apply(leaked, True), apply(leaked, False)] == [200, 200]
+
+    contain(owner, leaked)
+    assert apply(owner, True) == 422
+    assert apply(owner, True, overwrite=["planted"]) == 200
 
 
 def test_containment_reaches_the_child_of_a_key_that_the_thief_enabled(owner, leaked):

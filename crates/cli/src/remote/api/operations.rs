@@ -201,6 +201,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     org "update" updateOrganization [];
     org "delete" deleteOrganization [];
     org "create-key" createOrganizationApiKey [];
+    org "contain" containActor [];
     cluster "settings" getClusterSettings [];
     cluster "update-settings" updateClusterSettings [];
     cluster "keys" listSigningKeys [kid status node_id created_at | last_token_expires_at];

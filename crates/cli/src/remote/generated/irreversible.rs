@@ -48,6 +48,9 @@ fn effect(operation: &Operation) -> Option<&'static str> {
         "deleteGrant" => "revokes the grant {} and its tokens",
         "deleteDomain" => "deletes the domain {} and its verification",
         "deleteOrganization" => "deletes the organization {} and revokes its keys and tokens",
+        "containActor" => {
+            "revokes the actor's access to {} and suspends everything that it may know"
+        }
         "revokeSigningKey" => "revokes the signing key {} and every token that it signed",
         "rotateKeyFile" => "rotates the key file, so later backups need a new copy of it",
         "rotateLogKey" => "replaces the key that signs the audit log",

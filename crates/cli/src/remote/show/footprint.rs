@@ -41,10 +41,12 @@ const SEEN: [(&str, &str); 7] = [
 
 /// Formats the preview or the result in `report`.
 pub fn lines(request: &Request, report: &Value, room: usize) -> Vec<Text> {
-    let (is_key, is_done) =
-        (request.path.ends_with("/contain"), request.method != reqwest::Method::GET);
-    let is_contained =
-        is_done && (is_key || request.body.as_ref().is_some_and(|it| it["contain"] == true));
+    let is_key = report["id"].as_str().is_some_and(|id| id.starts_with("key_"));
+    let is_done = request.method != reqwest::Method::GET;
+    let contains = request.path.ends_with("/contain")
+        || request.body.as_ref().is_some_and(|body| body["contain"] == true);
+    let is_contained = is_done && contains;
+
     let name = Look::Strong
         .of(text(report.get("name").filter(|it| !it.is_null()).unwrap_or(&report["id"])));
     let done = |sentence: Text| sentence.behind(Look::Good.of("✓") + " ", room);
@@ -103,10 +105,12 @@ pub fn lines(request: &Request, report: &Value, room: usize) -> Vec<Text> {
             Text::from("Its other changes, such as to policies, are not undone. To see them:")
                 .wrapped(room),
         );
-        lines.push(
-            Text::blank(2)
-                + Look::Code.of(format!("authrai audit list --actor {}", text(&report["id"]))),
-        );
+
+        let mut command = format!("authrai audit list --actor {}", text(&report["id"]));
+        if let Some(org) = request.path.split('/').find(|part| part.starts_with("org_")) {
+            command = format!("{command} --organization-id {org}");
+        }
+        lines.push(Text::blank(2) + Look::Code.of(command));
     }
     lines
 }

@@ -48,9 +48,8 @@ pub async fn answer(
     styled::show(&match operation.id {
         "getStats" => stats::lines(request, answer, room),
         "getBilling" | "changePlan" => plans::lines(answer, room),
-        "previewOffboarding" | "offboardPerson" | "previewContainment" | "containApiKey" => {
-            footprint::lines(request, answer, room)
-        }
+        "previewOffboarding" | "offboardPerson" | "previewContainment" | "containApiKey"
+        | "containActor" => footprint::lines(request, answer, room),
         "getPolicyUsage" => usage::lines(answer, room),
         "simulatePolicies" => simulation::lines(request, answer, room),
         _ if !operation.columns.is_empty() => list::page(operation, request, answer, room),

@@ -20,7 +20,8 @@ fn an_address_reaches_only_the_chains_that_record_it() {
         UpdateSettings { record_client_address: Some(is_on), ..UpdateSettings::default() }.into()
     };
     let pause = |n, environment| (Suspension::PauseAgent(agent(n)), environment);
-    let in_both = Contain(vec![pause(1, Environment::Live), pause(2, Environment::Test)]);
+    let steps = vec![pause(1, Environment::Live), pause(2, Environment::Test)];
+    let in_both = Contain { org: org(1), steps };
     let table: [(_, Action, &[bool]); 6] = [
         (ALICE_TEST, record(true), &[false]),
         (ALICE, in_both.into(), &[false, true]),

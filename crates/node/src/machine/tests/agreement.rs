@@ -301,7 +301,7 @@ fn is_idempotent(action: &Action) -> bool {
         Action::RevokePersonTokens(_) | Action::ApplyChanges(_) => false,
         // A quarantine is renewed each time.
         Action::Contain(all) => {
-            !all.0.iter().any(|(step, _)| matches!(step, change_set::Suspension::Quarantine(_)))
+            !all.steps.iter().any(|(step, _)| matches!(step, change_set::Suspension::Quarantine(_)))
         }
         _ => true,
     }

@@ -75,7 +75,7 @@ pub(super) fn containments() -> impl Strategy<Value = Action> {
         ])
     });
     let environment = select(vec![Environment::Live, Environment::Live, Environment::Test]);
-    vec((suspension, environment), 0..4).prop_map(|all| Contain(all).into())
+    vec((suspension, environment), 0..4).prop_map(|steps| Contain { org: org(1), steps }.into())
 }
 
 /// Plans the changes against the current state of the actor's tenant.

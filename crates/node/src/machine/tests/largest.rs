@@ -211,7 +211,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
         }
         Action::Contain(all) => {
             let most = limits::SUSPENSIONS_MAX + fill.excess;
-            all.0 = all.0.iter().copied().cycle().take(most).collect();
+            all.steps = all.steps.iter().copied().cycle().take(most).collect();
         }
         Action::Approve(review) => fill.description(&mut review.comment),
         Action::DenyApproval(denial) => fill.description(&mut denial.reason),
