@@ -22,8 +22,8 @@ pub const RECORD_MAX_BYTES: usize = 8 * MIB;
 pub const REPLY_MAX_BYTES: usize = 12 * MIB;
 /// Maximum size of a query between nodes, and of its response.
 pub const QUERY_MAX_BYTES: usize = 12 * MIB;
-/// Largest forwarded command that the consensus thread decodes itself.
-pub(crate) const DECODED_INLINE_MAX_BYTES: usize = 4 * 1024;
+/// Largest command that the consensus thread decodes or applies itself.
+pub(crate) const INLINE_COMMAND_MAX_BYTES: usize = 4 * 1024;
 /// Maximum in-flight proposals per node. Further ones fail with `Overloaded`.
 pub const PROPOSALS_MAX: usize = 16_384;
 /// Maximum bytes of in-flight commands per node. Further proposals fail with `Overloaded`.

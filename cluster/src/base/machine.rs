@@ -94,6 +94,11 @@ pub trait Machine: Send + Sync + 'static {
     fn items(_command: &Self::Command) -> u64 {
         1
     }
+    /// Returns whether applying a command of a few kilobytes takes about a millisecond at most, in
+    /// any state. Such a command may run on the consensus thread, which saves waking another.
+    fn is_quick(_command: &Self::Command) -> bool {
+        false
+    }
     /// Encodes a reply for the node that forwarded the command to the leader.
     fn encode_reply(reply: &Self::Reply) -> Vec<u8>;
     /// Decodes a reply from the leader.

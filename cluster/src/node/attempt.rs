@@ -19,7 +19,7 @@ use crate::base::clock::ClockError;
 use crate::base::environment::network::CallError;
 use crate::base::environment::runtime::blocking;
 use crate::base::error::{Fatal, ProposeError, Unavailable};
-use crate::base::limits::{COMMAND_MAX_BYTES, DECODED_INLINE_MAX_BYTES, FORWARD_WAIT_MAX};
+use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX, INLINE_COMMAND_MAX_BYTES};
 use crate::base::machine::{Machine, Unproposable};
 use crate::base::metrics;
 use crate::base::types::{Command, Proposed};
@@ -231,7 +231,7 @@ pub(crate) fn check_length(bytes: &[u8]) -> Result<(), ProposeError> {
 pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Command>, ProposeError> {
     check_length(bytes)?;
 
-    let checked = if bytes.len() > DECODED_INLINE_MAX_BYTES {
+    let checked = if bytes.len() > INLINE_COMMAND_MAX_BYTES {
         blocking(|| M::check_command(bytes))
     } else {
         M::check_command(bytes)

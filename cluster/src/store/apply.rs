@@ -20,6 +20,7 @@ use super::journal::record::{damaged, exceeded_limit};
 use super::keys;
 use super::log::state::{LogShared, next_index};
 use super::progress::{AppliedCluster, Barrier, Progress, PublishedPositions};
+use super::quick::is_quick;
 use super::skips::Skips;
 use super::snapshot::file::{Header, Reader};
 use super::snapshot::tail::Size;
@@ -217,7 +218,23 @@ impl<M: Machine> Apply<M> {
 
     /// Applies entries that have no waiting proposer.
     pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> Result<(), Fatal> {
-        self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect())
+        let applied = self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect());
+        // No sync follows if the node fails to start.
+        let written = self.store.write_applied();
+        applied.and(written)
+    }
+
+    /// Applies the engine's entries without delaying its other tasks.
+    fn apply_committed(
+        &mut self,
+        mut entries: Vec<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fatal> {
+        if let [(entry, _)] = entries.as_mut_slice()
+            && is_quick::<M>(entry, &self.skips)
+        {
+            return self.apply_all(entries);
+        }
+        blocking(|| self.apply_all(entries))
     }
 
     fn publish(&mut self) {
@@ -295,15 +312,14 @@ impl<M: Machine> Apply<M> {
         }
         self.journal.append(self.index(), records)?;
         self.skips.save(&self.store)?;
+        if let Some(index) = last_command {
+            self.skips.note_applied(&self.store, index);
+        }
         self.progress.recent.extend(digests);
         self.publish();
         self.progress.tail.add(size, || self.snapshots.newest_bytes());
         for (responder, outcome) in responses {
             responder.send(outcome);
-        }
-        // This is not durable before the next sync, so the replies need not wait for it.
-        if let Some(index) = last_command {
-            self.skips.save_applied(&self.store, index)?;
         }
         Ok(())
     }
@@ -417,7 +433,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         while let Some(batch) = batches.next().await {
             let batch = batch.into_iter().collect::<Result<Vec<_>, _>>()?;
             // A panic would silently kill the engine's task.
-            let applied = blocking(|| catch_unwind(AssertUnwindSafe(|| self.apply_all(batch))));
+            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_committed(batch)));
             let applied = applied.unwrap_or_else(|panic| {
                 let detail = format!("panicked while applying entries: {}", panic_message(&*panic));
                 Err(Fatal::Consensus { detail })

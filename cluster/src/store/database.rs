@@ -2,13 +2,14 @@
 
 use std::fs::TryLockError;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 use std::time::Instant;
 
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::data_dir::DataDir;
-use super::stored;
+use super::{keys, stored};
 use crate::base::environment::files::File;
 use crate::base::environment::rows::{Db, Tree, sled_config};
 use crate::base::environment::sled_files;
@@ -29,6 +30,8 @@ pub(crate) struct Store {
     /// (`sync_file_range`), which survives a process crash but not a power loss. A failed
     /// write-back is reported to every open handle, so an fsync by sled cannot swallow the error.
     file: File,
+    /// The index of the last applied command, or 0 if it is already written.
+    unwritten_applied: AtomicU64,
     #[cfg(test)]
     pub fail_sync: std::sync::atomic::AtomicBool,
 }
@@ -53,6 +56,7 @@ impl Store {
         Ok(Store {
             trees: RwLock::new(Some(trees)),
             file,
+            unwritten_applied: AtomicU64::new(0),
             #[cfg(test)]
             fail_sync: std::sync::atomic::AtomicBool::new(false),
         })
@@ -78,13 +82,28 @@ impl Store {
         })
     }
 
+    /// Has the next sync write the index of the last applied command. Unlike a write to sled, this
+    /// never waits for the disk.
+    pub(crate) fn note_applied(&self, index: u64) {
+        self.unwritten_applied.store(index, Ordering::Release);
+    }
+
+    /// Writes the index from [`Store::note_applied`], if there is a new one.
+    pub(crate) fn write_applied(&self) -> Result<(), Fatal> {
+        match self.unwritten_applied.swap(0, Ordering::Acquire) {
+            0 => Ok(()),
+            index => self.put_meta(keys::APPLIED, &index, "writing the applied index"),
+        }
+    }
+
     /// Makes all earlier writes durable across a power loss.
     pub(crate) fn sync(&self) -> Result<(), Fatal> {
+        self.write_applied()?;
         self.with(|trees| {
             let flushed = trees.db.flush();
             flushed.map_err(|e| Fatal::sled(DamagedPart::Store, "flushing the store", e))?;
             #[cfg(test)]
-            if self.fail_sync.load(std::sync::atomic::Ordering::SeqCst) {
+            if self.fail_sync.load(Ordering::SeqCst) {
                 return Err(Fatal::disk("syncing the store", &std::io::ErrorKind::Other.into()));
             }
             self.file.sync_data().map_err(|e| Fatal::disk("syncing the store", &e))

@@ -30,6 +30,7 @@ pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod pledge;
 pub(crate) mod progress;
+mod quick;
 pub(crate) mod rebuild;
 pub(crate) mod removed;
 pub(crate) mod skips;

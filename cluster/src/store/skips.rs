@@ -12,6 +12,7 @@ use super::database::{Store, read_value};
 use super::{keys, stored};
 use crate::base::codec::CodecError;
 use crate::base::environment::files::if_exists;
+use crate::base::environment::runtime::blocking;
 use crate::base::error::{DamagedPart, Fatal};
 use crate::base::skip::SkipEntry;
 
@@ -79,7 +80,7 @@ impl Skips {
         Err(refused(&requested, "the entry at this index is not a command"))
     }
 
-    fn entry_at(&self, index: u64) -> Option<SkipEntry> {
+    pub(super) fn entry_at(&self, index: u64) -> Option<SkipEntry> {
         let sha256 = self.requested.get(&index).or_else(|| self.recorded.get(&index));
         sha256.map(|sha256| SkipEntry { index, sha256: *sha256 })
     }
@@ -96,22 +97,23 @@ impl Skips {
 
     /// Writes the recorded entries, if they have changed.
     pub(crate) fn save(&mut self, store: &Store) -> Result<(), Fatal> {
-        if std::mem::take(&mut self.unsaved) {
+        if !std::mem::take(&mut self.unsaved) {
+            return Ok(());
+        }
+
+        blocking(|| {
             store.put_meta(keys::SKIPS, &self.recorded, WRITING)?;
             let bytes = stored::encode(&self.recorded).map_err(damaged)?;
-            self.data_dir.replace(FILE, &bytes).map_err(|error| Fatal::disk(WRITING, &error))?;
-        }
-        Ok(())
+            self.data_dir.replace(FILE, &bytes).map_err(|error| Fatal::disk(WRITING, &error))
+        })
     }
 
-    /// Writes the index of the last applied or skipped command. It becomes durable on the store's
-    /// next sync.
-    pub(crate) fn save_applied(&mut self, store: &Store, applied: u64) -> Result<(), Fatal> {
+    /// Notes the index of the last applied or skipped command, for the store's next sync.
+    pub(crate) fn note_applied(&mut self, store: &Store, applied: u64) {
         if applied > self.applied {
-            store.put_meta(keys::APPLIED, &applied, WRITING)?;
+            store.note_applied(applied);
             self.applied = applied;
         }
-        Ok(())
     }
 }
 

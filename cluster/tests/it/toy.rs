@@ -148,6 +148,11 @@ impl Machine for Counter {
         }
     }
 
+    /// Sends half of the commands down each path.
+    fn is_quick(command: &Command) -> bool {
+        matches!(command, Command::Add { id, .. } if id.is_multiple_of(2))
+    }
+
     fn decode_command(bytes: &[u8]) -> Result<Command, Undecodable> {
         match bytes {
             [1, chain, rest @ ..] => {

@@ -35,6 +35,7 @@ use tokio::sync::Notify;
 
 use super::damage::DamageCell;
 use super::data_dir::DataDir;
+use crate::base::environment::runtime::blocking;
 use crate::base::error::Fatal;
 use crate::base::limits::{JOURNAL_START_MAX_SEQ, JOURNAL_TAIL_OVERDUE_FACTOR};
 use crate::base::machine::Record;
@@ -244,7 +245,7 @@ impl JournalShared {
     fn limit_tail(&self) -> Result<(), Fatal> {
         let bytes = self.tail_bytes.load(Ordering::Relaxed);
         if bytes >= self.tail_max_bytes.saturating_mul(JOURNAL_TAIL_OVERDUE_FACTOR) {
-            return self.seal();
+            return blocking(|| self.seal());
         }
         if self.is_tail_full() {
             self.seal_due.notify_one();

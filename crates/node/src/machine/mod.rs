@@ -155,6 +155,10 @@ impl Machine for AuthMachine {
         batch.len() as u64
     }
 
+    fn is_quick(batch: &Vec<Command>) -> bool {
+        batch.iter().all(is_request)
+    }
+
     fn encode_reply(replies: &Vec<CommandResult>) -> Vec<u8> {
         let encoded = replies.iter().map(|reply| match reply.clone() {
             Ok(outcome) => EncodedReply::Outcome(outcome),
@@ -287,14 +291,15 @@ impl Machine for AuthMachine {
 /// Returns whether a batch's work and replies are bounded. Only token requests and calls may be
 /// batched, because one command of any other kind can cost as much as a whole batch.
 fn is_bounded(batch: &[Command]) -> bool {
-    let is_request = |it: &Command| {
-        matches!(it.action, Action::IssueToken(_) | Action::DenyToken(_) | Action::DecideCall(_))
-    };
     match batch.len() {
         1 => true,
         2..=crate::limits::TOKEN_BATCH_MAX_REQUESTS => batch.iter().all(is_request),
         _ => false,
     }
+}
+
+fn is_request(command: &Command) -> bool {
+    matches!(command.action, Action::IssueToken(_) | Action::DenyToken(_) | Action::DecideCall(_))
 }
 
 fn retained_ranges(state: &State) -> Vec<RetainedRange> {
