@@ -4,7 +4,10 @@
 //! It never signs or waits for a commit, so each message takes only a few microseconds.
 
 use std::{
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
+    },
     time::{Duration, Instant},
 };
 
@@ -33,8 +36,8 @@ pub(in crate::actors) enum AgentsMessage {
     /// Admitted and evaluated calls that arrived in one request.
     Calls(Vec<PendingRequest>),
     Change(Box<Change>),
-    /// A batch with this many requests has finished.
-    BatchEnded(usize),
+    /// A batch has finished while requests were waiting.
+    BatchEnded,
     Measured(Load),
 }
 
@@ -66,9 +69,7 @@ pub(in crate::actors) struct AgentsState {
     queue: RoundRobin<OrgId, Box<PendingRequest>>,
     /// When the queue grew beyond one batch, unless it has been empty since.
     backlog_since: Option<Instant>,
-    /// The number of in-flight batches, and of requests in them.
-    batches: usize,
-    in_flight: usize,
+    in_flight: Arc<InFlight>,
     last_batch_at: Instant,
     /// `None` while requests do not have to wait.
     interval: Option<Interval>,
@@ -97,8 +98,7 @@ impl Actor for AgentsActor {
             admission,
             queue: RoundRobin::default(),
             backlog_since: None,
-            batches: 0,
-            in_flight: 0,
+            in_flight: Arc::default(),
             last_batch_at: Instant::now(),
             interval: None,
         })
@@ -118,12 +118,15 @@ impl Actor for AgentsActor {
                 }
             }
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),
-            AgentsMessage::BatchEnded(requests) => state.end_batch(requests),
+            AgentsMessage::BatchEnded => {}
             AgentsMessage::Measured(load) => {
                 state.end_interval(&myself, load);
                 state.shed();
             }
         }
+
+        // Set before reading the counts, so that a batch that ends in between sends a message.
+        state.in_flight.is_awaited.store(true, SeqCst);
         while !state.queue.is_empty()
             && let most @ 1.. = state.batch_size()
         {
@@ -131,6 +134,7 @@ impl Actor for AgentsActor {
         }
 
         if state.queue.is_empty() {
+            state.in_flight.is_awaited.store(false, SeqCst);
             state.backlog_since = None;
         } else if state.interval.is_none() {
             state.start_interval(&myself, None);
@@ -143,12 +147,12 @@ impl AgentsState {
     /// Returns the maximum size of the next batch, or 0 if it must wait.
     fn batch_size(&self) -> usize {
         let gap_max = Duration::from_millis(limits::TOKEN_BATCH_GAP_MAX_MS);
-        if self.batches >= limits::TOKEN_BATCHES_IN_FLIGHT && self.last_batch_at.elapsed() < gap_max
-        {
+        let batches = self.in_flight.batches.load(SeqCst);
+        if batches >= limits::TOKEN_BATCHES_IN_FLIGHT && self.last_batch_at.elapsed() < gap_max {
             return 0;
         }
 
-        let mut room = limits::TOKENS_IN_FLIGHT_MAX - self.in_flight;
+        let mut room = limits::TOKENS_IN_FLIGHT_MAX - self.in_flight.requests.load(SeqCst);
         if let Some(Interval { started, allowed: Some(allowed) }) = self.interval {
             room = room.min(allowed - started);
         }
@@ -167,20 +171,15 @@ impl AgentsState {
         if let Some(interval) = &mut self.interval {
             interval.started += requests.len();
         }
-        self.batches += 1;
-        self.in_flight += requests.len();
         self.last_batch_at = Instant::now();
-        let in_flight = InFlight { actor, requests: requests.len() };
-        let (node, keys) = (Arc::clone(&self.node), self.keys.clone());
+
+        let running = RunningBatch::new(actor, Arc::clone(&self.in_flight), requests.len());
+        let node = Arc::clone(&self.node);
+        let keys = self.keys.clone();
         tokio::spawn(async move {
             batch::issue(&node, &keys, requests).await;
-            drop(in_flight);
+            drop(running);
         });
-    }
-
-    fn end_batch(&mut self, requests: usize) {
-        self.batches -= 1;
-        self.in_flight -= requests;
     }
 
     fn start_interval(&mut self, actor: &ActorRef<AgentsMessage>, allowed: Option<usize>) {
@@ -218,17 +217,40 @@ impl AgentsState {
     }
 }
 
-/// Notifies the actor when a batch finishes, even if its task panics.
+/// Counts the running batches. They update it themselves, so that a lone request's reply does not
+/// compete with a message to the actor.
+#[derive(Default)]
 struct InFlight {
+    batches: AtomicUsize,
+    requests: AtomicUsize,
+    /// Whether the actor has requests that wait for a batch to end.
+    is_awaited: AtomicBool,
+}
+
+/// Counts a batch until it finishes, even if its task panics.
+struct RunningBatch {
     actor: ActorRef<AgentsMessage>,
+    in_flight: Arc<InFlight>,
     requests: usize,
 }
 
-impl Drop for InFlight {
+impl RunningBatch {
+    fn new(actor: ActorRef<AgentsMessage>, in_flight: Arc<InFlight>, requests: usize) -> Self {
+        in_flight.batches.fetch_add(1, SeqCst);
+        in_flight.requests.fetch_add(requests, SeqCst);
+        Self { actor, in_flight, requests }
+    }
+}
+
+impl Drop for RunningBatch {
     fn drop(&mut self) {
-        // Fails if the actor has stopped, which is fine: a restarted actor is not tracking this
-        // batch.
-        let _ = self.actor.send_message(AgentsMessage::BatchEnded(self.requests));
+        self.in_flight.batches.fetch_sub(1, SeqCst);
+        self.in_flight.requests.fetch_sub(self.requests, SeqCst);
+
+        if self.in_flight.is_awaited.load(SeqCst) {
+            // Fails if the actor has stopped. A restarted actor does not wait for this batch.
+            let _ = self.actor.send_message(AgentsMessage::BatchEnded);
+        }
     }
 }
 
