@@ -252,7 +252,7 @@ pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
 /// requests would pay the latency of a distant node or slow disk twice.
 pub const TOKEN_BATCH_GAP_MAX_MS: u64 = 10;
 /// With this many batches in flight, new requests wait and form a larger batch.
-pub const TOKEN_BATCHES_IN_FLIGHT: usize = 3;
+pub const TOKEN_BATCHES_IN_FLIGHT: usize = 2;
 /// A batch is full once its encoded requests and evaluations reach this size.
 pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
 /// Maximum token requests across all in-flight batches.
