@@ -263,6 +263,10 @@ impl State {
             settled.extend(new.into_iter().flat_map(|new| &new.restrictions));
         } else {
             withdrawn = loosened(new, old);
+            if let Some(removed) = old.filter(|_| new.is_none()) {
+                // Its ID never returns, so nothing would settle this term.
+                withdrawn.remove(&removed.permit_to_be_on());
+            }
 
             // Files may adopt a new policy and edit its rules, unless it replaces one of theirs.
             let record = self.withdrawals.get(event.chain, object);
