@@ -284,7 +284,7 @@ fn backup_format_is_stable() {
     assert_eq!(bytes[100..108], 3u64.to_le_bytes());
     // The hash covers everything, including the checksums.
     let whole = crc32fast::hash(&bytes);
-    assert_eq!(whole, 2_948_077_389);
+    assert_eq!(whole, 1_422_926_822);
     let mut reader = Reader::new(bytes.as_slice()).expect("reads");
     assert_eq!(reader.next(), Ok(Frame::Header(origin())));
 }

@@ -2497,6 +2497,12 @@ export interface components {
             /** @description The token to consume. */
             token: string;
         };
+        ContainActorParams: {
+            /** @description The ID of the API key or person, as in the organization's audit log. */
+            actor: string;
+            /** @description The earliest time at which it may have been compromised. By default, nothing is spared. */
+            since?: string | null;
+        };
         ContainApiKeyParams: {
             /**
              * @description The earliest time at which the key may have leaked. Spares what it did before then, except
@@ -2531,9 +2537,9 @@ export interface components {
         Containment: {
             /** @description What is suspended. */
             contains: components["schemas"]["Contained"];
-            /** @description The key's ID. */
+            /** @description The ID of the key, or of the person that an operator contained. */
             id: string;
-            /** @description The key's name. */
+            /** @description Its name. */
             name: string;
             /** @description What ends with the key. */
             revokes: components["schemas"]["RevokedAccess"];
@@ -8317,6 +8323,7 @@ export type ConfiguredWebhook = components['schemas']['ConfiguredWebhook'];
 export type ConfirmedClock = components['schemas']['ConfirmedClock'];
 export type ConsistencyProof = components['schemas']['ConsistencyProof'];
 export type ConsumeTokenParams = components['schemas']['ConsumeTokenParams'];
+export type ContainActorParams = components['schemas']['ContainActorParams'];
 export type ContainApiKeyParams = components['schemas']['ContainApiKeyParams'];
 export type Contained = components['schemas']['Contained'];
 export type Containment = components['schemas']['Containment'];

@@ -1057,6 +1057,18 @@ export class Me extends Resource {
 
 export class Organizations extends Resource {
   /**
+   * Contain a key or person in an organization.
+   *
+   * Deletes the API key or offboards the person, and suspends everything that derives from it, as an
+   * administrator's containment does. Use it when a thief keeps deleting or disabling the responders'
+   * keys: it needs no credential in the organization, so the thief cannot interfere. You can repeat the
+   * request.
+   */
+  containActor(id: string, params: m.ContainActorParams, options?: RequestOptions): Promise<m.Containment> {
+    return this.api.call({ method: "POST", path: "/v1/organizations/{id}/contain", retry: "always", ids: [id], params }, options);
+  }
+
+  /**
    * Create an organization.
    *
    * Creates an organization. To give it access, create its first API key.

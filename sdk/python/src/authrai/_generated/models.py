@@ -6486,9 +6486,9 @@ class Containment(Model):
     contains: Contained
     """What is suspended."""
     id: str
-    """The key's ID."""
+    """The ID of the key, or of the person that an operator contained."""
     name: str
-    """The key's name."""
+    """Its name."""
     revokes: RevokedAccess
     """What ends with the key."""
     secrets_seen: SeenSecrets

@@ -65,6 +65,13 @@ class CheckTrustedIssuerParams(TypedDict):
     """A JWT from the issuer, in compact form."""
 
 
+class ContainActorParams(TypedDict):
+    actor: str
+    """The ID of the API key or person, as in the organization's audit log."""
+    since: NotRequired[datetime | str | None]
+    """The earliest time at which it may have been compromised. By default, nothing is spared."""
+
+
 class ContainApiKeyParams(TypedDict):
     since: NotRequired[datetime | str | None]
     """

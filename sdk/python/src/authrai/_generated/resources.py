@@ -1477,6 +1477,22 @@ class Me(_Resource):
 
 
 class Organizations(_Resource):
+    def contain_actor(self, id: str, *, timeout: float | None = None, **params: Unpack[p.ContainActorParams]) -> m.Containment:
+        """Contain a key or person in an organization.
+
+        Deletes the API key or offboards the person, and suspends everything that derives from it, as an
+        administrator's containment does. Use it when a thief keeps deleting or disabling the responders'
+        keys: it needs no credential in the organization, so the thief cannot interfere. You can repeat the
+        request.
+
+        Args:
+            id: The organization's ID.
+            actor: The ID of the API key or person, as in the organization's audit log.
+            since: The earliest time at which it may have been compromised. By default, nothing is spared.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("POST", "/v1/organizations/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
+
     def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreateOrganizationParams]) -> m.Organization:
         """Create an organization.
 
