@@ -57,6 +57,24 @@ test("an export plans no changes, and a file is checked, replayed and applied", 
   await expect(plan).toContainText("No changes.");
 });
 
+test("a manual change is undone only after choosing to overwrite it", async ({ page, api: root, visit }) => {
+  const key = await root.newOrganization("Responders");
+  const api = root.as(key);
+  const mailer = await api.post("/agents", { name: "mailer", owner: "sales" });
+  await api.send("PATCH", `/agents/${mailer.id}`, { owner: "quarantine" });
+
+  await visit("/configuration?only=agents", { key });
+  await open(page, "agents: [{name: mailer, owner: sales}]");
+  const apply = page.getByRole("button", { name: "Apply…" });
+  await expect(region(page, "Plan")).toContainText("undo a change to its owner");
+  await expect(apply).toBeDisabled();
+
+  await page.getByRole("button", { name: "Overwrite" }).click();
+  await apply.click();
+  await page.getByRole("button", { name: "Apply changes" }).click();
+  await expect.poll(async () => (await api.get(`/agents/${mailer.id}`)).owner).toBe("sales");
+});
+
 test("applying never does more than the plan showed", async ({ page, api: root, visit }) => {
   const key = await root.newOrganization("Racers");
   const api = root.as(key);
