@@ -196,6 +196,18 @@ fn one_survivor_seeds_a_new_cluster_with_every_audit_event() {
 }
 
 #[test]
+fn a_leader_without_a_quorum_does_not_keep_emptied_nodes_waiting() {
+    let failure = "
+        until leader=$(authrai cluster status --json | jq -e .leader); do sleep 0.05; done
+        followers=$(seq 3 | grep -vx $leader)
+        for n in $followers; do stop $n -KILL; rm -r node-$n; done
+        for n in $followers; do authrai serve --config node-$n.toml >> served.log 2>&1 & done
+        until grep -q 'on a survivor' served.log; do sleep 0.05; done
+        for n in 1 2 3; do stop $n -KILL; done";
+    follow_text(&read("docs/runbooks/start-over.md"), failure, "");
+}
+
+#[test]
 fn nodes_that_were_emptied_one_after_another_say_how_to_start_over() {
     let failure = "
         restart_empty() {

@@ -45,6 +45,13 @@ impl<M: Machine> Core<M> {
             let elsewhere = self.leader_elsewhere();
             return JoinResponse::NotLeader(elsewhere.map(|leader| (leader.node, leader.address)));
         }
+
+        // Without a quorum, no operator could admit the node. A member's new address may restore one.
+        let member = metrics.membership_config.membership().get_node(&join.node);
+        if member.is_none_or(|member| member.directory != join.directory) && self.lacks_quorum() {
+            return JoinResponse::NotLeader(None);
+        }
+
         let Ok(_turn) = self.changes.try_lock() else { return JoinResponse::Busy };
         if !has_applied_earlier_terms(&metrics) {
             return JoinResponse::Busy;
