@@ -137,6 +137,45 @@ async fn a_namesake_does_not_let_an_apply_resume_an_agent() {
 }
 
 #[tokio::test]
+async fn a_namesake_does_not_let_an_apply_restore_a_scope() {
+    let node = configured().await;
+    let api = &node.api;
+    let path = newest(api, "/v1/agents").await;
+    let narrowed = api.patch(&path, &json!({"allowed_scope": ["a"]})).await.expect(200);
+    api.agent("agents").await;
+    let namesake = newest(api, "/v1/agents").await;
+    for change in
+        [json!({"allowed_scope": ["b"]}), json!({"name": "other"}), json!({"name": "agents"})]
+    {
+        api.patch(&namesake, &change).await.expect(200);
+    }
+
+    let mut agent = files()["agents"][0].take();
+    agent["id"] = narrowed["id"].clone();
+    let rejected = apply(api, &json!({"agents": [agent]}), &[]).await;
+    assert!(rejected.text.contains("undo a change to its allowed_scope"), "{}", rejected.text);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn files_regain_control_of_what_was_restored_by_hand() {
+    let node = configured().await;
+    let api = &node.api;
+    let path = newest(api, "/v1/agents").await;
+    let scopes = [json!(["a"]), json!(["a", "b"])];
+    for scope in &scopes {
+        api.patch(&path, &json!({"allowed_scope": scope})).await.expect(200);
+    }
+
+    let mut files = files();
+    for scope in scopes {
+        files["agents"][0]["allowed_scope"] = scope;
+        apply(api, &files, &[]).await.expect(200);
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn unchanged_files_undo_no_deletion() {
     let node = configured().await;
     let api = &node.api;

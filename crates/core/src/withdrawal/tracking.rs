@@ -247,7 +247,7 @@ impl State {
         {
             // The record follows the object, and files may still have the old name.
             let inherited = self.withdrawn(event.chain, old.object).iter().copied().collect();
-            self.revise(event.chain, new.object, false, &new.permits, inherited);
+            self.revise(event.chain, new.object, false, &BTreeMap::new(), inherited);
             self.track(event, Some(old), None);
         }
         self.track(event, old.as_ref(), new.as_ref());
@@ -261,7 +261,16 @@ impl State {
         if event.is_from_apply {
             // The files contain these restrictions, so they may also remove them.
             settled.extend(new.into_iter().flat_map(|new| &new.restrictions));
+
+            // What the files' object has is no longer withdrawn. A pruned one may be a namesake.
+            if let Some(updated) = old.filter(|_| new.is_some()) {
+                settled.extend(&updated.permits);
+            }
         } else {
+            // The record may be a namesake's, and only this term is tied to an ID.
+            let own_term = new.map(Terms::permit_to_be_on);
+            settled.retain(|term, _| Some(*term) == own_term);
+
             withdrawn = loosened(new, old);
             if let Some(removed) = old.filter(|_| new.is_none()) {
                 // Its ID never returns, so nothing would settle this term.
@@ -272,9 +281,6 @@ impl State {
             let record = self.withdrawals.get(event.chain, object);
             if old.is_none() && !record.is_some_and(|record| record.is_gone) {
                 withdrawn.retain(|_, field| *field == IS_ACTIVE);
-
-                // Any record belongs to a namesake, which regains nothing.
-                settled.clear();
             }
         }
 
