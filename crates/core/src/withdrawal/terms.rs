@@ -1,4 +1,7 @@
 //! Reduces an object to what it permits and what it restricts.
+//!
+//! Each object is destructured without `..`, so that a new field compiles only once it is
+//! classified. A field is ignored only if files cannot change it, or if it is a mere label.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +11,8 @@ use serde::Serialize;
 use super::records::{Fingerprint, ObjectKey, ObjectKind, fingerprint};
 use crate::{
     State,
-    agent::{Agent, AgentStatus},
-    organization::{DefaultEffect, Settings},
+    agent::{Agent, AgentStatus, ClientSettings},
+    organization::{Clients, DefaultEffect, Settings},
     policy::{Effect, Policy, Rule},
     protected_resource::{AllowedPeople, ProtectedResource, Tool, folded_name},
     trust::{Identity, TrustedIssuer},
@@ -74,37 +77,68 @@ impl Terms {
     /// Adds the fields that policies can read. Any value may be what a rule allows, and any metadata
     /// key what it denies.
     fn add_attributes(&mut self, agent: &Agent, other: Option<&Agent>) {
+        let Agent {
+            name,
+            owner,
+            description,
+            model_provider,
+            model_name,
+            framework,
+            metadata,
+            // `agent` adds these.
+            status: _,
+            require_signature: _,
+            public_key: _,
+            secret_hash: _,
+            client: _,
+            // Files cannot change these.
+            id: _,
+            tenant: _,
+            token_epoch: _,
+            key_epoch: _,
+            created_at: _,
+            updated_at: _,
+            revoked_at: _,
+            is_host: _,
+            document_redirects: _,
+            secret_set_by: _,
+            keys_set_by: _,
+        } = agent;
         let Some(other) = other else {
-            self.permit("owner", [&agent.owner]);
+            self.permit("owner", [owner]);
             return;
         };
 
-        self.permit_if_changed("name", &agent.name, &other.name);
-        self.permit_if_changed("owner", &agent.owner, &other.owner);
-        self.permit_if_changed("description", &agent.description, &other.description);
-        self.permit_if_changed("model_provider", &agent.model_provider, &other.model_provider);
-        self.permit_if_changed("model_name", &agent.model_name, &other.model_name);
-        self.permit_if_changed("framework", &agent.framework, &other.framework);
+        self.permit_if_changed("name", name, &other.name);
+        self.permit_if_changed("owner", owner, &other.owner);
+        self.permit_if_changed("description", description, &other.description);
+        self.permit_if_changed("model_provider", model_provider, &other.model_provider);
+        self.permit_if_changed("model_name", model_name, &other.model_name);
+        self.permit_if_changed("framework", framework, &other.framework);
 
-        if agent.metadata != other.metadata {
-            self.permit("metadata", &agent.metadata);
-            self.restrict("metadata", agent.metadata.keys());
+        if *metadata != other.metadata {
+            self.permit("metadata", metadata);
+            self.restrict("metadata", metadata.keys());
         }
     }
 
-    /// Permits each tool's schema, or its lack of one, where the other side has a different schema.
-    fn permit_schemas(&mut self, tools: &[Tool], others: &[Tool]) {
-        let schemas: BTreeMap<_, _> = others
-            .iter()
-            .filter(|tool| tool.signature.is_some())
-            .map(|tool| (&tool.name, &tool.signature))
-            .collect();
+    /// Adds a tool, with the fields that decide what rules, reviewers and auditors see of a call.
+    fn add_tool(&mut self, tool: &Tool, other: Option<&Tool>) {
+        let Tool { name, scope, hidden, signature, units, summary, audit_arguments, title: _ } =
+            tool;
+        self.permit("tools", (!hidden).then_some((name, scope)));
 
-        for tool in tools {
-            if schemas.get(&tool.name).is_some_and(|schema| **schema != tool.signature) {
-                self.permit("input_schema", [(&tool.name, &tool.signature)]);
-            }
+        let Some(other) = other else { return };
+        if other.signature.is_some() {
+            self.permit_if_changed("input_schema", &(name, signature), &(name, &other.signature));
         }
+        self.permit_if_changed("units", &(name, units), &(name, &other.units));
+        self.permit_if_changed("summary", &(name, summary), &(name, &other.summary));
+        self.permit_if_changed(
+            "audit_arguments",
+            &(name, audit_arguments),
+            &(name, &other.audit_arguments),
+        );
     }
 
     /// Permits each item of a list. Having no list is a permit of its own.
@@ -156,15 +190,30 @@ pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Term
         return terms;
     }
 
+    let ClientSettings {
+        ref keys,
+        ref allowed_scope,
+        ref default_scope,
+        max_delegation_depth,
+        ref redirect_uris,
+        public_client,
+        ref metadata_url,
+    } = *client;
+
     // A leaked key is the same under any `kid`.
-    terms.permit("jwks", client.keys.iter().map(|named| &named.key));
-    terms.permit("redirect_uris", &client.redirect_uris);
-    terms.permit_if("public_client", client.public_client);
-    terms.permit_list("allowed_scope", client.allowed_scope.as_deref());
+    terms.permit("jwks", keys.iter().map(|named| &named.key));
+    terms.permit("redirect_uris", redirect_uris);
+    terms.permit("metadata_url", metadata_url);
+    terms.permit_if("public_client", public_client);
+    terms.permit_list("allowed_scope", allowed_scope.as_deref());
     terms.no_wider_if("allowed_scope", other.is_some_and(|other| has_scopes_of(other, agent)));
 
+    if let Some(other) = other.map(|other| &other.client) {
+        terms.permit_if_changed("default_scope", default_scope, &other.default_scope);
+    }
+
     let other_depth = other.map(|other| other.client.max_delegation_depth);
-    terms.permit_up_to("max_delegation_depth", client.max_delegation_depth, other_depth);
+    terms.permit_up_to("max_delegation_depth", max_delegation_depth, other_depth);
 
     if namesake.is_none() {
         for identity in state.identities.list(&agent.id) {
@@ -180,42 +229,85 @@ fn has_scopes_of(agent: &Agent, other: &Agent) -> bool {
     wanted.iter().all(|wanted| allowed.iter().any(|allowed| scope::covers(allowed, wanted)))
 }
 
-pub(super) fn issuer(issuer: &TrustedIssuer, other: Option<&TrustedIssuer>) -> Terms {
-    let object = ObjectKey::new(ObjectKind::TrustedIssuer, &issuer.issuer);
-    let mut terms = Terms::new(object, &issuer.name, Some(issuer.id.to_string()));
+pub(super) fn issuer(trusted: &TrustedIssuer, other: Option<&TrustedIssuer>) -> Terms {
+    let TrustedIssuer {
+        id,
+        ref name,
+        ref issuer,
+        ref audiences,
+        ref keys,
+        ref jwks_uri,
+        ref algorithms,
+        max_age_s,
+        single_use,
+        enabled,
+        dedicated,
+        tenant: _,
+        kind: _,
+        epoch: _,
+        created_at: _,
+        updated_at: _,
+        skipped_keys: _,
+        set_by: _,
+    } = *trusted;
+    let object = ObjectKey::new(ObjectKind::TrustedIssuer, issuer);
+    let mut terms = Terms::new(object, name, Some(id.to_string()));
 
-    terms.permit_if_on("enabled", issuer.enabled);
-    terms.permit("jwks", issuer.keys.iter().map(|named| &named.key));
-    terms.permit("jwks_uri", issuer.keys.is_empty().then_some(&issuer.jwks_uri));
-    terms.permit("audiences", &issuer.audiences);
-    terms.permit("algorithms", &issuer.algorithms);
-    terms.permit_if("single_use", !issuer.single_use);
-    terms.permit_if("dedicated", issuer.dedicated);
-    terms.permit_up_to("max_age_seconds", issuer.max_age_s, other.map(|other| other.max_age_s));
+    terms.permit_if_on("enabled", enabled);
+    terms.permit("jwks", keys.iter().map(|named| &named.key));
+    terms.permit("jwks_uri", keys.is_empty().then_some(jwks_uri));
+    terms.permit("audiences", audiences);
+    terms.permit("algorithms", algorithms);
+    terms.permit_if("single_use", !single_use);
+    terms.permit_if("dedicated", dedicated);
+    terms.permit_up_to("max_age_seconds", max_age_s, other.map(|other| other.max_age_s));
     terms
 }
 
 pub(super) fn resource(resource: &ProtectedResource, other: Option<&ProtectedResource>) -> Terms {
-    let object = ObjectKey::new(ObjectKind::Resource, &folded_name(&resource.name));
-    let mut terms = Terms::new(object, &resource.name, Some(resource.id.to_string()));
+    let ProtectedResource {
+        id,
+        ref key,
+        ref name,
+        ref scopes,
+        ref default_scope,
+        token_format,
+        agent,
+        token_ttl_s,
+        ref person_claims,
+        ref tools,
+        ref allowed_people,
+        tenant: _,
+        identifier: _,
+        documentation: _,
+        moves: _,
+        created_at: _,
+        updated_at: _,
+    } = *resource;
+    let object = ObjectKey::new(ObjectKind::Resource, &folded_name(name));
+    let mut terms = Terms::new(object, name, Some(id.to_string()));
 
-    terms.permit("identifier", [&resource.key]);
-    terms.permit("agent", resource.agent);
-    terms.permit("scopes", resource.scopes.iter().map(|scope| &scope.name));
-    terms.permit("person_claims", &resource.person_claims);
-    terms.permit_up_to("token_ttl", resource.token_ttl_s, other.map(|other| other.token_ttl_s));
+    terms.permit("identifier", [key]);
+    terms.permit("agent", agent);
+    terms.permit("scopes", scopes.iter().map(|scope| &scope.name));
+    terms.permit("person_claims", person_claims);
+    terms.permit_up_to("token_ttl", token_ttl_s, other.map(|other| other.token_ttl_s));
 
-    let callable = resource.tools.iter().flatten().filter(|tool| !tool.hidden);
-    terms.permit("tools", callable.map(|tool| (&tool.name, &tool.scope)));
-    terms.permit_if("tools", resource.tools.is_none());
-    terms.no_wider_if("tools", other.is_some_and(|other| other.tools.is_none()));
-    if let Some(tools) = &resource.tools
-        && let Some(others) = other.and_then(|other| other.tools.as_ref())
-    {
-        terms.permit_schemas(tools, others);
+    if let Some(other) = other {
+        terms.permit_if_changed("default_scope", default_scope, &other.default_scope);
+        terms.permit_if_changed("token_format", &token_format, &other.token_format);
     }
 
-    match &resource.allowed_people {
+    terms.permit_if("tools", tools.is_none());
+    terms.no_wider_if("tools", other.is_some_and(|other| other.tools.is_none()));
+
+    let other_tools = other.and_then(|other| other.tools.as_deref()).unwrap_or_default();
+    let by_name: BTreeMap<_, _> = other_tools.iter().map(|tool| (&tool.name, tool)).collect();
+    for tool in tools.iter().flatten() {
+        terms.add_tool(tool, by_name.get(&tool.name).copied());
+    }
+
+    match allowed_people {
         AllowedPeople::Nobody(()) => {}
         AllowedPeople::Everyone(()) => terms.permit_list("allowed_people", None),
         AllowedPeople::Groups(groups) => terms.permit("allowed_people", groups),
@@ -227,24 +319,37 @@ pub(super) fn resource(resource: &ProtectedResource, other: Option<&ProtectedRes
 }
 
 pub(super) fn policy(policy: &Policy, other: Option<&Policy>) -> Terms {
-    let object = ObjectKey::new(ObjectKind::Policy, &policy.name);
-    let mut terms = Terms::new(object, &policy.name, Some(policy.id.to_string()));
+    let Policy {
+        id,
+        ref name,
+        priority,
+        ref rules,
+        is_active,
+        tenant: _,
+        description: _,
+        steps: _,
+        created_at: _,
+        updated_at: _,
+        revision: _,
+    } = *policy;
+    let object = ObjectKey::new(ObjectKind::Policy, name);
+    let mut terms = Terms::new(object, name, Some(id.to_string()));
 
     let (allowing, restricting): (Vec<&Rule>, Vec<&Rule>) =
-        policy.rules.iter().partition(|rule| matches!(rule.effect, Effect::Allow(_)));
-    let allows = policy.is_active && !allowing.is_empty();
-    let restricts = policy.is_active && !restricting.is_empty();
+        rules.iter().partition(|rule| matches!(rule.effect, Effect::Allow(_)));
+    let allows = is_active && !allowing.is_empty();
+    let restricts = is_active && !restricting.is_empty();
     terms.no_wider_if(EXISTENCE, !allows);
     terms.permit_if(IS_ACTIVE, allows);
-    terms.restrict(IS_ACTIVE, restricts.then_some(policy.id));
+    terms.restrict(IS_ACTIVE, restricts.then_some(id));
 
-    let is_priority_wider = other
-        .is_some_and(|other| if policy.priority > other.priority { allows } else { restricts });
-    terms.permit("priority", [policy.priority]);
+    let is_priority_wider =
+        other.is_some_and(|other| if priority > other.priority { allows } else { restricts });
+    terms.permit("priority", [priority]);
     terms.no_wider_if("priority", !is_priority_wider);
 
     // Rules can be large, so hash them only if they change.
-    if other.is_none_or(|other| other.rules != policy.rules) {
+    if other.is_none_or(|other| other.rules != *rules) {
         terms.permit("rules", allowing);
         terms.restrict("rules", restricting);
     }
@@ -252,33 +357,65 @@ pub(super) fn policy(policy: &Policy, other: Option<&Policy>) -> Terms {
 }
 
 pub(super) fn webhook(webhook: &Webhook, other: Option<&Webhook>) -> Terms {
-    let id = webhook.id.to_string();
-    let name = webhook.name.as_ref().unwrap_or(&id);
+    let Webhook {
+        id,
+        ref name,
+        ref url,
+        format,
+        include_arguments,
+        ref events,
+        ref secret,
+        disabled,
+        tenant: _,
+        past: _,
+        description: _,
+        previous: _,
+        created_at: _,
+        updated_at: _,
+        missed: _,
+        url_set_by: _,
+        secret_set_by: _,
+    } = *webhook;
+    let id = id.to_string();
+    let name = name.as_ref().unwrap_or(&id);
     let mut terms = Terms::new(ObjectKey::new(ObjectKind::Webhook, name), name, Some(id.clone()));
 
-    let is_turned_off = matches!(webhook.disabled, Some((DisabledReason::Requested, _)));
+    let is_turned_off = matches!(disabled, Some((DisabledReason::Requested, _)));
     terms.permit_if_on("enabled", !is_turned_off);
-    terms.permit_if("include_arguments", webhook.include_arguments);
+    terms.permit_if("include_arguments", include_arguments);
 
-    if !webhook.format.is_chat() {
-        terms.permit("url", [&webhook.url]);
+    if let Some(other) = other {
+        terms.permit_if_changed("events", events, &other.events);
+    }
+
+    if !format.is_chat() {
+        terms.permit("url", [url]);
     } else if other.is_some() {
         // The URL is sealed, so an old one cannot be recognized. Protect its replacement instead.
-        terms.restrict("url", [webhook.secret.version]);
+        terms.restrict("url", [secret.version]);
     }
     terms
 }
 
 pub(super) fn settings(settings: &Settings) -> Terms {
+    let Settings {
+        default_effect,
+        verify_requires_target,
+        registered_resources_only,
+        ref clients,
+        record_client_address,
+    } = *settings;
     let name = ObjectKind::Settings.as_str();
     let mut terms = Terms::new(ObjectKey::new(ObjectKind::Settings, name), name, None);
 
-    terms.permit_if("default_effect", settings.default_effect == DefaultEffect::Allow);
-    terms.permit_if("verify_requires_target", !settings.verify_requires_target);
-    terms.permit_if("registered_resources_only", !settings.registered_resources_only);
-    terms.permit_if("record_client_address", !settings.record_client_address);
-    terms.permit_if("clients.dynamic_registration", settings.clients.dynamic_registration);
-    terms.permit_list("clients.documents", settings.clients.documents.as_deref());
-    terms.permit_list("clients.redirects", settings.clients.redirects.as_deref());
+    terms.permit_if("default_effect", default_effect == DefaultEffect::Allow);
+    terms.permit_if("verify_requires_target", !verify_requires_target);
+    terms.permit_if("registered_resources_only", !registered_resources_only);
+    terms.permit_if("record_client_address", !record_client_address);
+
+    let Clients { documents, dynamic_registration, redirects } = clients;
+    terms.permit_if("clients.dynamic_registration", *dynamic_registration);
+    terms.permit_list("clients.documents", documents.as_deref());
+    terms.permit_list("clients.redirects", redirects.as_deref());
     terms
 }
