@@ -26,6 +26,7 @@ pub fn secret(operation: &Operation) -> Option<(&'static str, &'static str)> {
         "createOperatorKey" => ("key", "operator key"),
         "createWebhook" | "rotateWebhookSecret" => ("secret", "signing secret"),
         "createScimSecret" => ("secret", "SCIM secret"),
+        "createGatewaySecret" => ("secret", "gateway secret"),
         "createPerson" | "createSignInLink" => ("sign_in_url", "sign-in link"),
         _ => return None,
     })
@@ -139,6 +140,9 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
         "deleteScimSecret" => {
             "Deleted the SCIM secret of {}. The provider can no longer report that a person has left."
         }
+        "deleteGatewaySecret" => {
+            "Deleted the gateway secret of {}. Its gateway gets no more upstream tokens."
+        }
         "removeAgentIdentity" => {
             "Removed the identity {}. Tokens that its workloads already have stay valid."
         }
@@ -149,7 +153,7 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
         "deletePolicy" => {
             "Deleted the policy {}. Its rules no longer apply to new tokens and calls."
         }
-        "deleteResource" => "Deleted the resource {}. Its tokens stay valid until they expire.",
+        "deleteResource" => "Deleted the resource {}, and revoked its tokens and grants.",
         "deleteWebhook" => "Deleted the webhook {}. Pending events will not be sent.",
         "deleteDomain" => "Deleted the domain {}. Token verifications no longer list it.",
         "approveApproval" if response["status"] == "pending" => &format!(
@@ -208,6 +212,7 @@ fn change(operation: &Operation, response: &Value) -> Option<String> {
         ("createOrganizationApiKey", _) => "Created the API key {}.",
         ("createOperatorKey", _) => "Created the operator key {}.",
         ("createScimSecret", _) => "Created a SCIM secret for {}.",
+        ("createGatewaySecret", _) => "Created a gateway secret for {}.",
         ("createSignInLink", _) => "Created a sign-in link for {}. It works once.",
         ("retryDelivery", _) => "Retried the delivery {}.",
         ("updateSettings" | "updateClusterSettings", _) => "Updated the settings.",
