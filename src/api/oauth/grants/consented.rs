@@ -110,7 +110,7 @@ impl Consented {
         if !AllowedClients::of(&settings.clients, app.any_client_document).allows(client, agent) {
             return Err(invalid_grant(
                 "The organization no longer allows this client. An administrator can allow it in the \
-                 clients setting.",
+                 clients setting, or in its agent's redirect_uris.",
             ));
         }
         if client.id.starts_with(REGISTERED_PREFIX)

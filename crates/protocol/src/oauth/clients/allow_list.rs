@@ -4,12 +4,14 @@
 //! segments. Entries for known MCP hosts are stricter, because their sites also serve user-created
 //! pages.
 
-use authrai_core::{agent::Agent, grant::GrantClient, organization::Clients};
+use authrai_core::{
+    agent::Agent, grant::GrantClient, limits::REDIRECT_URIS_MAX, organization::Clients,
+};
 use url::Url;
 
 use super::{
     plain_url::{is_loopback, plain_url},
-    redirect::redirect_url,
+    redirect::{Redirect, redirect_url},
 };
 
 /// The prefix of every registered client's id.
@@ -69,10 +71,21 @@ impl AllowedClients {
         }
         // An agent's own redirect URIs override the allowlists.
         match agent.client.redirect_uris.as_slice() {
-            [] => client.id.contains(':') && is_allowed(&self.documents, &client.id),
-            _ => true,
+            [] => {
+                client.id.contains(':')
+                    && is_allowed(&self.documents, &client.id)
+                    && may_be_from_document(&client.redirect_uri, agent)
+            }
+            own => Redirect::among(own, &client.redirect_uri).is_some(),
         }
     }
+}
+
+/// Tells a document's redirect URI from one that the agent listed for a while. Only the newest of the
+/// document's are remembered.
+fn may_be_from_document(redirect_uri: &str, agent: &Agent) -> bool {
+    let seen = &agent.document_redirects;
+    seen.len() == REDIRECT_URIS_MAX || Redirect::among(seen, redirect_uri).is_some()
 }
 
 /// Checks that a URL is a valid entry.
