@@ -124,3 +124,18 @@ pub const APPROVAL_INTERVAL_S: u64 = 5;
 
 /// How often a write is checked while other writes keep changing the policies or resources.
 pub const CHECK_ATTEMPTS_MAX: usize = 20;
+
+/// Maximum size of an upstream's access token, refresh token or API key.
+pub const UPSTREAM_TOKEN_MAX_BYTES: usize = 12 * 1024;
+/// Maximum size of a client ID, client secret or scope that an upstream returns.
+pub const UPSTREAM_FIELD_MAX_BYTES: usize = 2 * 1024;
+/// How long before its expiry an upstream token is refreshed, up to half of its lifetime.
+pub const REFRESH_MARGIN_MS: u64 = 60_000;
+/// How long a gateway's request waits for a refresh.
+pub const REFRESH_WAIT_MAX_S: u64 = 20;
+/// How often a node checks for another node's refresh, or retries storing its own.
+pub const REFRESH_POLL_MS: u64 = 50;
+/// How long a node keeps trying to store the result of a refresh.
+pub const REFRESH_COMMIT_MAX_S: u64 = 3_600;
+/// How long the page for a declined upstream consent is shown before it returns to the client.
+pub const DECLINED_PAGE_S: u64 = 8;

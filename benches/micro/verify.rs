@@ -197,6 +197,7 @@ fn agent(number: usize) -> Agent {
         document_redirects: Vec::new(),
         secret_set_by: Default::default(),
         keys_set_by: Default::default(),
+        redirects_set_by: Default::default(),
         created_at: 0,
         updated_at: 0,
         revoked_at: None,

@@ -57,6 +57,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(verify)
         .merge(routes::tokens::calls::router())
         .merge(routes::tokens::call_batch::router())
+        .merge(routes::tokens::upstream::router())
         .merge(routes::policies::router())
         .merge(routes::organization::settings::router())
         .merge(routes::configuration::router())

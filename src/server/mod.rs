@@ -28,6 +28,7 @@ use authrai_http::{
         rate::{AddressRates, KeyRates},
         signature_checks::SignatureChecks,
         tarpit::Tarpit,
+        upstreams::UpstreamRequests,
     },
     app::{App, Parts, rounds::ReadRounds, views::PublishedViews},
     metrics::metrics_router,
@@ -57,7 +58,7 @@ use authrai_node::{
 use authrai_sys::{descriptors, secrets::KeyHash, variables};
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
-use tracing::info;
+use tracing::{info, warn};
 
 use self::open::Opened;
 pub use self::open::{BootstrapMode, SIGNING_KEYS};
@@ -169,6 +170,10 @@ impl Server {
             issuer,
             root: config.oauth.root_organization,
             trusted_keys: TrustedKeys::new(fetcher),
+            upstreams: UpstreamRequests::new(
+                Guard::of_system(config.oauth.private_hosts.clone()),
+                &network,
+            ),
             provider_failures: FailureLog::default(),
             client_documents: FetchCache::new(OnFailure::Retry),
             any_client_document: config.oauth.any_client_document,
@@ -315,6 +320,7 @@ impl Server {
                 closed.await;
             }
         }
+        finish_refreshes(&self.app, self.grace).await;
         self.supervisor.stop().await;
         drop(self.app);
         self.node.shutdown().await
@@ -348,6 +354,17 @@ fn archive_config(audit: &config::Audit, network: &Network) -> ArchiveConfig {
     ArchiveConfig {
         every: Duration::from_secs(audit.archive_every.0),
         client: network.unguarded_client(connect_within),
+    }
+}
+
+/// Waits for running refreshes, each of which may hold an account's only valid refresh token.
+async fn finish_refreshes(app: &App, grace: Duration) {
+    let refreshes = &app.upstreams.refreshes;
+    refreshes.close();
+
+    if tokio::time::timeout(grace, refreshes.wait()).await.is_err() {
+        let count = refreshes.len();
+        warn!(count, "stopping with unfinished upstream refreshes: people may have to reconnect");
     }
 }
 

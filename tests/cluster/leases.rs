@@ -151,6 +151,7 @@ async fn oauth_requests(api: &Caller) -> Vec<Request<'_>> {
     let (renamed, strict) = (json!({"name": "n"}), json!({"registered_resources_only": true}));
     let rows = [
         ("CreateResource", api, Method::POST, "/v1/resources".into(), Some(resource("new"))),
+        ("SetGatewaySecret", api, Method::POST, format!("{changed_resource}/gateway-secret"), None),
         ("UpdateResource", api, Method::PATCH, changed_resource, Some(renamed.clone())),
         ("DeleteResource", api, Method::DELETE, deleted_resource, None),
         ("UpdateTrustedIssuer", api, Method::PATCH, changed_issuer, Some(renamed)),
@@ -235,6 +236,7 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     requests.extend(provider.lease_requests(&api).await);
     requests.extend(crate::api::people::scim::lease_requests(&api).await);
     requests.extend(crate::api::people::grants::requests_for_every_node(&api).await);
+    requests.extend(crate::testkit::personal_account::lease_requests(&api).await);
 
     let everywhere = Action::VISIBLE.iter().filter(|(_, visible)| *visible == Visible::Everywhere);
     // No API request proposes the command that replaces a lost operator key.
@@ -257,7 +259,8 @@ async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node()
     let (responses, other) = tokio::join!(responses, other);
     signal(&cluster, paused, "-CONT");
     for (command, answer, waited) in responses {
-        let is_reported = command == "ReportReuse" && answer.text.contains("invalid_grant");
+        let is_reported = command == "ReportReuse" && answer.text.contains("invalid_grant")
+            || command == "DisconnectAccount" && answer.text.contains("account_disconnected");
         let is_repeated = command.starts_with("EndScim") && answer.status == 404;
         assert!(
             answer.status.is_success() || answer.status == 303 || is_reported || is_repeated,

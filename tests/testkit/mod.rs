@@ -7,6 +7,7 @@ pub mod harness;
 pub mod http2;
 pub mod identity_provider;
 pub mod mcp_host;
+pub mod personal_account;
 pub mod process;
 pub mod receiver;
 pub mod tool_caller;

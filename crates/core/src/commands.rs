@@ -52,6 +52,10 @@ use super::{
     trust::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
+    upstream::{
+        ClaimCallback, ClaimRefresh, DisconnectAccount, FinishRefresh, LinkAccount,
+        ReleaseUpstreamToken, SetGatewaySecret,
+    },
     webhook::{
         CreateWebhook, DeleteWebhook, RecordDeliveries, RetryDelivery, RotateWebhookSecret,
         UpdateWebhook,
@@ -330,6 +334,9 @@ commands! { command;
             if command.only_sets_limits() { AtDouble } else { AtQuota };
     162 DeleteResource: &[KeyWithBoth(ResourcesWrite, PoliciesWrite)], Everywhere,
             Deletes(Resource::ProtectedResource(command.0)), Never;
+    163 SetGatewaySecret: &[KeyWithAll], Everywhere,
+            if command.secret_hash.is_some() { RestoresAccess } else { Harmless },
+            if command.secret_hash.is_some() { AtDouble } else { Never };
     // An issuer's keys are a credential for every agent that trusts it.
     170 CreateTrustedIssuer: &[KeyWithBoth(TrustedIssuersWrite, AgentsWrite)],
             Committed, Harmless, AtQuota;
@@ -382,6 +389,12 @@ commands! { command;
     212 RevokeRefreshToken: &[Key(TokensRevoke), Agent], Everywhere,
         Deletes(Resource::Grant(command.0)), Never;
     213 ReportReuse: &[Agent], Everywhere, Deletes(Resource::Grant(command.0.grant)), Never;
+    214 ClaimCallback: &[Person], Committed, Harmless, AtQuota;
+    215 LinkAccount: &[Person], Everywhere, Harmless, AtQuota;
+    216 ClaimRefresh: &[Node], Committed, Harmless, AtDouble;
+    217 FinishRefresh: &[Node], Committed, Harmless, Never;
+    218 DisconnectAccount: &[Node], Everywhere, Harmless, Never;
+    219 ReleaseUpstreamToken: &[Node], Committed, Harmless, AtQuota;
 
     220 RecordClusterOperation: if command.operation.is_node_initiated() { &[Node] } else { &[Operator] },
             Committed, Harmless, Never;
@@ -415,7 +428,13 @@ impl Action {
                 | Self::CreateSignInLink(_)
                 | Self::CreateIdentityProvider(_)
                 | Self::SetScimSecret(SetScimSecret { secret_hash: Some(_), .. })
+                | Self::SetGatewaySecret(SetGatewaySecret { secret_hash: Some(_), .. })
         ) || matches!(self, Self::UpdateIdentityProvider(it) if !it.changes.only_disables())
+    }
+
+    /// Whether a node proposes the command for a gateway, whose organization's quotas apply.
+    pub(super) const fn is_for_gateway(&self) -> bool {
+        matches!(self, Self::ClaimRefresh(_) | Self::ReleaseUpstreamToken(_))
     }
 
     /// Returns the agent whose tokens the command revokes in bulk.

@@ -15,7 +15,7 @@ use super::{
     reply::Outcome,
     text,
 };
-use crate::limits;
+use crate::{Fact, limits, protected_resource::ProtectedResourceEvent};
 
 impl State {
     /// Computes the effect of `command` at `at` without changing the state. `at` must not be
@@ -46,6 +46,11 @@ impl State {
                 credential.check_can_get_secret(caller, rotation)?;
             }
             let mut decision = action.decide(self, at, caller)?;
+            if let Some(credential) = credential
+                && decision.events.iter().any(sets_upstream)
+            {
+                credential.check_can_get_secret(caller, rotation)?;
+            }
             if let Some(epoch) = command.checked_in
                 && !decision.events.is_empty()
                 && epoch != self.policies.epoch(caller.tenant()?)
@@ -67,9 +72,10 @@ impl State {
         let checked = sizes::check(self, &decision.events).and_then(|grows| {
             charges::check(self, at, &decision.events)?;
             let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
-            // For a sign-in, take the organization from the events.
-            let signs_in = decision.events.first().filter(|_| caller.signing_in().is_ok());
-            let tenant = caller.tenant().ok().or(signs_in.map(|event| event.chain));
+            // For a sign-in or a gateway, take the organization from the events.
+            let acts_for_tenant = caller.signing_in().is_ok() || action.is_for_gateway();
+            let first = decision.events.first().filter(|_| acts_for_tenant);
+            let tenant = caller.tenant().ok().or(first.map(|event| event.chain));
             let Some(tenant) = tenant else { return Ok(()) };
 
             check_quotas(self, at, tenant, action, grows, is_audited)?;
@@ -80,6 +86,16 @@ impl State {
             Err(rejection) => decision.reject(rejection),
         }
     }
+}
+
+/// Whether the event chooses where people's credentials are sent, which is as good as a lasting secret.
+/// A command does not show this: an apply repeats unchanged settings.
+fn sets_upstream(event: &Event) -> bool {
+    let Fact::Resource(event) = &event.fact else { return false };
+    if let ProtectedResourceEvent::Updated(new, old, _) = event {
+        return new.upstream.is_some() && new.upstream != old.upstream;
+    }
+    matches!(event, ProtectedResourceEvent::Created(new) if new.upstream.is_some())
 }
 
 /// Checks the storage and daily audit event quotas. A retried command changes nothing, so a full

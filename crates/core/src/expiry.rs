@@ -16,7 +16,6 @@ use super::{
     authority::caller::Caller,
     billing::BillingEvent,
     call::CallEvent,
-    grant::GrantEvent,
     id::Tenant,
     idempotency::IdempotencyEvent,
     policy::PolicyEvent,
@@ -75,7 +74,8 @@ impl State {
         let webhooks = self.webhooks.due(at).take(most_large);
         let webhooks = webhooks.map(|webhook| WebhookEvent::PreviousSecretForgotten(webhook.id));
         let sessions = self.sessions.due(at).map(|it| SessionEvent::Forgotten(it.id));
-        let grants = self.grants.due(at).take(most_large).map(|it| GrantEvent::Forgotten(it.id));
+        let grants =
+            self.grants.due(at).take(most_large).map(move |grant| self.sweep_grant(grant, at));
         let users = self.scim_users.orphans().take(most_large).map(ScimUserEvent::Forgotten);
         let budgets = self.budgets.expired(at).copied().map(BillingEvent::BudgetForgotten);
         let targets = self.revoked_targets.all.expired(at).map(|(tenant, key)| {
@@ -103,8 +103,8 @@ impl State {
             .chain(self.orphaned_key_removals(at).take(most_large).map(system))
             .chain(approvals)
             .chain(agents.map(system))
-            // The purge must come after approvals, because expiring an approval writes it back to
-            // the state.
+            // The purge must come after approvals and grants, because expiring or sweeping one
+            // writes it back to the state.
             .chain(self.purge_steps(at).take(most_large).map(system))
     }
 

@@ -133,6 +133,7 @@ ids! {
     /// A domain: `dom_…`.
     DomainId = "dom",
     /// A protected resource: `res_…`.
+    #[derive(Default)]
     ResourceId = "res",
     /// A trusted issuer: `tis_…`.
     #[derive(Default)]

@@ -60,6 +60,7 @@ mod text;
 pub mod token;
 pub mod trust;
 mod units;
+pub mod upstream;
 pub mod verify;
 mod version;
 pub mod webhook;
@@ -73,7 +74,7 @@ pub use crate::authority::role::{Role, Roles};
 pub use crate::authority::secret_holders::{Leak, Party, SecretHolders, Sponsor};
 pub use crate::rejection::{
     BudgetSpent, EventsSpent, GrantRejection, LimitReached, PersonRejection, Rejection,
-    ResourceKind,
+    ResourceKind, UpstreamRejection,
 };
 pub(crate) use audited::Text;
 pub use audited::{Data, Subject, origin_only, without_secrets};

@@ -68,6 +68,28 @@ stored_tags! {
     }
 }
 
+stored_tags! {
+    /// Why a personal account cannot be linked or used.
+    pub enum UpstreamRejection {
+        /// The gateway named a URL that is not the resource's upstream.
+        1 => Mismatch,
+        /// The caller's token is invalid, or its grant has ended.
+        2 => Disconnected,
+        /// The token is valid, but does not come directly from a grant for this resource.
+        3 => NotConnected,
+        /// The resource's upstream is not the one that the person consented to.
+        4 => Changed,
+        /// The grant is not waiting for this callback in this session.
+        5 => NotPending,
+    }
+}
+
+impl From<UpstreamRejection> for Rejection {
+    fn from(reason: UpstreamRejection) -> Self {
+        Self::UpstreamRejected(reason)
+    }
+}
+
 /// A system limit was reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitReached {
@@ -190,6 +212,7 @@ stored_enum! {
         61 => ProofRejected(()),
         62 => PersonRejected(PersonRejection),
         63 => GrantRejected(GrantRejection),
+        65 => UpstreamRejected(UpstreamRejection),
         /// The organization has reached its daily audit event quota.
         200 => EventsSpent(EventsSpent),
         201 => BudgetSpent(BudgetSpent),

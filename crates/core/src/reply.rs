@@ -70,8 +70,10 @@ macro_rules! replies {
 
         impl Outcome {
             /// Whether the reply is stored in an idempotency record and replayed on retry.
-            pub(super) const fn is_kept(&self) -> bool {
+            pub(super) fn is_kept(&self) -> bool {
                 match self {
+                    // A copy of the account would outlive its grant.
+                    Self::Grant(grant) if grant.account.is_some() => false,
                     Self::TokenDenied(_)
                     | Self::TokenThrottled(_)
                     // The retry must be able to collect the token.

@@ -22,6 +22,13 @@ capacities! {
     /// Memory for unsent responses to unauthenticated requests.
     ANONYMOUS_RESPONSE_BYTES { total: 64 * MIB, per_key: 8 * MIB }
 
+    /// In-flight requests to upstreams' authorization servers. Excess requests wait.
+    UPSTREAM_REQUESTS { total: 256, per_key: 64 }
+    /// The same requests, keyed by resource. Only their share is meant to limit them.
+    RESOURCE_UPSTREAM_REQUESTS { total: 4_096, per_key: 16 }
+    /// Gateway requests waiting for an upstream token to be refreshed.
+    REFRESH_WAITERS { total: 2_048, per_key: 512 }
+
     /// Authenticated requests waiting for a read-index round or a log index.
     ROUND_WAITERS { total: 4_096, per_key: 1_024 }
     /// Unauthenticated requests waiting for a read-index round or a log index.
@@ -131,6 +138,14 @@ pub const REFUSAL_DELAY_MS: u64 = 500;
 
 /// Maximum sign-ins, consents and refreshes per minute for one person or grant, per node.
 pub const OWN_WRITES_PER_MINUTE: u32 = 120;
+/// Maximum clients that one person can have a node register at one upstream, which often allows
+/// only 20 for everyone.
+pub const UPSTREAM_REGISTRATIONS_PER_HOUR: u32 = 5;
+/// Timeout for a request to an upstream's authorization server. It is generous because abandoning a
+/// refresh can sign the person out.
+pub const UPSTREAM_TIMEOUT_S: u64 = 15;
+/// How long such a request waits for a slot.
+pub const UPSTREAM_SLOT_WAIT_S: u64 = 5;
 /// How long a page's form can be submitted.
 pub const FORM_TOKEN_TTL_S: u64 = 600;
 

@@ -62,6 +62,20 @@ pub fn refuse_huge_pages() -> io::Result<()> {
     Ok(())
 }
 
+/// Makes this process non-dumpable: it writes no core dump, and only root can read its memory or
+/// its environment. Does nothing outside Linux.
+///
+/// # Errors
+///
+/// Fails if the system call does.
+pub fn hide_memory() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if is_linux() {
+        rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
+    }
+    Ok(())
+}
+
 /// Makes the kernel drop incoming SYN packets, so that no client connects to a listener that is
 /// about to close. By the time the client retransmits, the port is closed or belongs to the next
 /// process. Other systems have no such filter, and reset late connections instead.

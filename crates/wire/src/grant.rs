@@ -15,7 +15,7 @@ use authrai_http::{
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{AN_AGENT_ID, schema, time};
+use super::{AN_AGENT_ID, resource::upstream::UpstreamAccount, schema, time};
 
 /// A person's consent for a client to get tokens for one resource.
 #[derive(Debug, Serialize, ToSchema)]
@@ -46,6 +46,9 @@ pub struct Grant {
     pub scope: Vec<String>,
     /// Scopes that the tokens do not carry, and that need an approval for each use.
     pub on_approval: Vec<String>,
+    /// The person's account at the resource's upstream, or null. Revoking the grant disconnects it.
+    #[schema(required)]
+    pub upstream_account: Option<UpstreamAccount>,
     /// When the person consented.
     pub created_at: schema::Timestamp,
     /// When the last token was issued or, if none was, when the person consented.
@@ -57,6 +60,8 @@ pub struct Grant {
 impl Grant {
     /// Describes a grant, with names from `state`.
     pub fn new(state: &State, grant: &grant::Grant) -> Self {
+        let upstream = state.resource_of(grant).and_then(|resource| resource.upstream.as_ref());
+
         Self {
             id: schema::GrantId(grant.id.to_string()),
             environment: schema::Environment(grant.tenant.environment.as_str()),
@@ -69,6 +74,7 @@ impl Grant {
             resource_name: state.resources.get(&grant.resource).map(|it| it.name.clone()),
             scope: grant.scope.clone(),
             on_approval: grant.on_approval.clone(),
+            upstream_account: upstream.map(|upstream| UpstreamAccount::from(&upstream.settings)),
             created_at: time(grant.created_at),
             last_used_at: time(grant.last_used_at),
             expires_at: time(grant.expires_at),

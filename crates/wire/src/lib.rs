@@ -26,6 +26,7 @@ pub mod review;
 pub mod search;
 pub mod token;
 pub mod trust;
+pub mod upstream_token;
 pub mod webhook;
 
 use std::fmt;

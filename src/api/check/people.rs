@@ -5,9 +5,11 @@ use authrai_core::{
     grant::{ClientProof, Consent, GrantClient, GrantUse, Presented},
     id::{AgentId, GrantId, PersonId, ProviderId, ResourceId, SessionId},
     identity_provider::{CreateIdentityProvider, ProviderSettings},
+    key_file::Sealed,
     limits::GRANT_TTL_MAX_S,
     person::{Account, UnknownGroups, UpdatePerson},
     session::{NewSession, SignIn},
+    upstream::NewAccount,
 };
 use authrai_node::actors::{CommandError, Sandbox};
 use authrai_wire::configuration::test_case::TestPerson;
@@ -73,6 +75,7 @@ impl People {
             ttl_s: GRANT_TTL_MAX_S,
             code_hash,
             document_redirects: Vec::new(),
+            account: upstream_account(sandbox, resource),
         };
         let credential = Credential::Session((session, Sandbox::TENANT.environment));
         sandbox.run(Actor::Person(person_id), Some(credential), consent)?;
@@ -95,6 +98,12 @@ impl People {
         self.0.push((person.clone(), id));
         id
     }
+}
+
+/// Returns an account that is linked at once, because tests never reach the upstream.
+fn upstream_account(sandbox: &Sandbox, resource: ResourceId) -> Option<NewAccount> {
+    let upstream = sandbox.state().resources.get(&resource)?.upstream.as_ref()?.settings.digest();
+    Some(NewAccount { upstream, sealed: Sealed::default(), state_hash: None })
 }
 
 fn sign_in(

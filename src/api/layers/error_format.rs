@@ -69,6 +69,7 @@ impl ErrorFormat {
 pub fn is_page(path: &str) -> bool {
     path.starts_with("/sign-in")
         || path.starts_with("/approvals/")
+        || path.starts_with("/upstreams/")
         || path.ends_with("/oauth/authorize")
 }
 

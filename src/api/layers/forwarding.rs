@@ -110,9 +110,9 @@ fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
     headers.into_iter().map(header).collect()
 }
 
-/// Routes that cannot be forwarded: the audit stream never ends, and the clock is specific to this
-/// node.
-const NOT_FORWARDED: [&str; 2] = ["/v1/audit/stream", "/v1/cluster/clock"];
+/// Routes that cannot be forwarded: the audit stream never ends, the clock is specific to this node,
+/// and a learner must not see upstream tokens.
+const NOT_FORWARDED: [&str; 3] = ["/v1/audit/stream", "/v1/cluster/clock", "/v1/upstream-tokens"];
 
 /// Whether a learner handles a request locally: reads, verifications, and confirming its own clock.
 /// Pages, SCIM and requests with a key cookie are forwarded, because only voters have the key file.
@@ -129,6 +129,7 @@ fn is_local(method: &Method, path: &str, has_key_cookie: bool) -> bool {
         || path.starts_with("/v1/tokens/verify")
         || path.starts_with("/v1/forward-auth")
         || path == "/v1/cluster/clock"
+        || path == "/v1/upstream-tokens"
 }
 
 /// Learner middleware that forwards requests to a voter.
@@ -392,6 +393,8 @@ mod tests {
             (Method::GET, "/oauth/authorize", false),
             (Method::GET, "/sign-in", false),
             (Method::GET, "/approvals/x", false),
+            (Method::GET, "/upstreams/x/callback", false),
+            (Method::POST, "/v1/upstream-tokens", true),
             (Method::GET, "/scim/v2/x/Users", false),
             (Method::POST, "/v1/cluster/clock", true),
             (Method::POST, "/v1/cluster/keys/rotate", false),

@@ -70,6 +70,8 @@ const TABLE: &[(u16, &str, &[Code])] = &[
             Code::VERIFICATION_UNAVAILABLE,
             Code::INDEX_NOT_REACHED,
             Code::ISSUER_UNREACHABLE,
+            Code::UPSTREAM_UNAVAILABLE,
+            Code::VOTER_REQUIRED,
             Code::OVERLOADED,
             Code::CLUSTER_FULL,
             Code::SEND_ALONE,

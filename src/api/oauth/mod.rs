@@ -61,10 +61,13 @@ pub(super) fn router() -> Router<App> {
         })
         .layer(middleware::from_fn(allow_browsers));
     // These pages are for people, so they get no CORS headers.
-    for_programs.route("/oauth/authorize", get(consent::authorize).post(consent::authorize)).route(
-        &format!("{tenant}/oauth/authorize"),
-        get(consent::authorize).post(consent::authorize),
-    )
+    for_programs
+        .route("/upstreams/{id}/callback", get(consent::callback))
+        .route("/oauth/authorize", get(consent::authorize).post(consent::authorize))
+        .route(
+            &format!("{tenant}/oauth/authorize"),
+            get(consent::authorize).post(consent::authorize),
+        )
 }
 
 /// Returns the endpoints for issuers whose path matches `base`.

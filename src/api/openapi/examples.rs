@@ -35,6 +35,9 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
         }),
         "decideCallBatch" => json!({"calls": [{"token": TOKEN, "call": body_of("decideCall")}]}),
         "verifyTokenBatch" => json!({"tokens": [TOKEN], "required_scope": ["db.write"]}),
+        "releaseUpstreamToken" => {
+            json!({"token": TOKEN, "upstream_url": "https://mcp.notes.example/mcp"})
+        }
         "searchSecret" => json!({"q": TOKEN}),
         "revokeToken" => json!({"token": TOKEN}),
         "createPerson" => {

@@ -106,6 +106,7 @@ pub fn described() -> OpenApiRouter<App> {
     for (name, description) in [
         ("api_key", "An API key, `rai_pk_live_…` or `rai_pk_test_…`."),
         ("access_token", "The access token of whoever calls a tool."),
+        ("gateway_secret", "A resource's gateway secret, `rai_gw_…`."),
         ("operator_key", "An operator key, `rai_op_…`."),
     ] {
         let mut scheme = Http::new(HttpAuthScheme::Bearer);

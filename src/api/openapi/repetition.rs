@@ -22,6 +22,7 @@ const REPEATABLE_POSTS: &[&str] = &[
     "offboardPerson",
     "planConfiguration",
     "raiseVersion",
+    "releaseUpstreamToken",
     "revokeAgentTokens",
     "revokePersonTokens",
     "revokeSigningKey",

@@ -57,7 +57,7 @@ pub enum RedeemError {
 }
 
 /// The errors with which token endpoints reject a client: RFC 6749's, then Slack's and GitHub's.
-const CLIENT_ERRORS: [&str; 5] = [
+pub const CLIENT_ERRORS: [&str; 5] = [
     "invalid_client",
     "unauthorized_client",
     "invalid_client_id",
@@ -138,9 +138,17 @@ impl ProviderClient<'_> {
             "it offers no client authentication method that this server supports",
             "the token endpoint offers neither client_secret_basic nor client_secret_post".into(),
         )));
+        let redirect_uri = redirect_uri(&self.app.public_url, self.provider);
+        let fields = [
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", verifier),
+            ("redirect_uri", redirect_uri.as_str()),
+        ];
+
         for method in self.metadata.client_methods(secret.is_some()) {
             let secret = secret.as_deref().map_or("", String::as_str);
-            let fill = |request| self.token_request(request, method, secret, code, verifier);
+            let fill = |request| token_request(request, method, self.client_id, secret, &fields);
             result = read_tokens(self.call(Method::POST, &url, fill).await);
             if !matches!(result, Err(RedeemError::WrongClient(_))) {
                 break;
@@ -170,40 +178,6 @@ impl ProviderClient<'_> {
         self.app.trusted_keys.fetcher().call(method, url.as_str(), fill).await
     }
 
-    fn token_request(
-        &self,
-        mut request: RequestBuilder,
-        method: ClientMethod,
-        secret: &str,
-        code: &str,
-        verifier: &str,
-    ) -> RequestBuilder {
-        let mut form = form_urlencoded::Serializer::new(String::new());
-        form.extend_pairs([
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("code_verifier", verifier),
-            ("redirect_uri", &redirect_uri(&self.app.public_url, self.provider)),
-        ]);
-        // RFC 6749, section 2.3.1.
-        let encoded =
-            |text: &str| String::from_iter(form_urlencoded::byte_serialize(text.as_bytes()));
-        match method {
-            ClientMethod::Basic => {
-                request = request.basic_auth(encoded(self.client_id), Some(encoded(secret)));
-            }
-            ClientMethod::Post => {
-                form.extend_pairs([("client_id", self.client_id), ("client_secret", secret)]);
-            }
-            ClientMethod::Public => {
-                form.append_pair("client_id", self.client_id);
-            }
-        }
-        request
-            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(form.finish())
-    }
-
     fn endpoint(&self, name: &str, url: Option<&str>) -> Result<Url, FetchFailure> {
         let url = url.ok_or_else(|| "is missing".to_owned());
         url.and_then(|url| check_url(url, self.app.trusted_keys.private_hosts())).map_err(|why| {
@@ -222,6 +196,35 @@ impl ProviderClient<'_> {
             )),
         }
     }
+}
+
+/// Adds a token request's form and client authentication (RFC 6749, section 2.3.1).
+pub fn token_request(
+    mut request: RequestBuilder,
+    method: ClientMethod,
+    client_id: &str,
+    secret: &str,
+    fields: &[(&str, &str)],
+) -> RequestBuilder {
+    let mut form = form_urlencoded::Serializer::new(String::new());
+    form.extend_pairs(fields);
+
+    match method {
+        ClientMethod::Basic => {
+            request = request.basic_auth(form_encoded(client_id), Some(form_encoded(secret)));
+        }
+        ClientMethod::Post => {
+            form.extend_pairs([("client_id", client_id), ("client_secret", secret)]);
+        }
+        ClientMethod::Public => {
+            form.append_pair("client_id", client_id);
+        }
+    }
+    request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.finish())
+}
+
+fn form_encoded(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 fn read_tokens(response: Result<(StatusCode, Value), FetchError>) -> Result<Tokens, RedeemError> {

@@ -15,4 +15,5 @@ pub mod resources;
 pub mod search;
 pub mod tokens;
 pub mod trusted_issuers;
+mod upstream_settings;
 pub mod webhooks;

@@ -28,7 +28,7 @@ use axum::{
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::checked::CheckedWrite;
+use super::{checked::CheckedWrite, upstream_settings};
 use crate::api::oauth::{allow_browsers, is_of_another};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
@@ -38,6 +38,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(create, list))
         .routes(routes!(get, update, delete))
         .merge(for_browsers)
+        .merge(upstream_settings::router())
 }
 
 /// Register a resource
@@ -50,7 +51,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 ///
 /// Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
 /// `agent_id` also requires the `agents:write` permission, because that agent can exchange the
-/// resource's tokens.
+/// resource's tokens. Setting `upstream` requires all permissions in the live environment.
 #[utoipa::path(
     post, path = "/v1/resources", tag = "Resources", operation_id = "createResource",
     responses((status = 201, description = "The new resource.", body = Resource)),
@@ -61,10 +62,13 @@ async fn create(
     Json(body): Json<CreateResource>,
 ) -> WriteResult<Resource> {
     caller.check_unread_responses()?;
-    let create = body.into_command(ResourceId::from_ulid(mint::ulid()));
+    let id = ResourceId::from_ulid(mint::ulid());
+    let upstream = body.upstream.as_ref().map(|new| upstream_settings::seal(&caller.app, id, new));
+    let create = body.into_command(id, upstream.transpose()?);
     check_identifier(&caller.view().state, caller.org(), &create.key)?;
+
     let completed = CheckedWrite::once(&caller).propose(create).await?;
-    Ok(Reply::created(completed.map(|resource| resource.as_ref().into())))
+    Ok(Reply::created(completed.map(|resource| Resource::new(&resource, &caller.app.public_url))))
 }
 
 /// Rejects a normalized URL that `org` may not register.
@@ -91,7 +95,14 @@ async fn list(
     Query(span): Query<Span<ResourceId>>,
 ) -> ApiResult<Response> {
     let tenant = caller.tenant();
-    caller.page::<Resource, _, _>(span, move |state| state.resources.page(&[tenant], span)).await
+    let public_url = caller.app.public_url.clone();
+
+    caller
+        .list(move |state| {
+            let found = state.resources.page(&[tenant], span);
+            List::of(&span, found, |resource| Resource::new(&resource, &public_url))
+        })
+        .await
 }
 
 /// Get a resource
@@ -108,7 +119,8 @@ async fn get(
     Id(id): Id<ResourceId>,
 ) -> ApiResult<Json<Resource>> {
     let find = |state: &State| state.resources.find(caller.tenant(), id).cloned();
-    Ok(Json(caller.find(ResourceId::KIND, find).await?.as_ref().into()))
+    let resource = caller.find(ResourceId::KIND, find).await?;
+    Ok(Json(Resource::new(&resource, &caller.app.public_url)))
 }
 
 /// Update a resource
@@ -120,6 +132,7 @@ async fn get(
 ///
 /// Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
 /// only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
+/// Changing `upstream` requires all permissions in the live environment.
 #[utoipa::path(
     patch, path = "/v1/resources/{id}", tag = "Resources", operation_id = "updateResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
@@ -132,15 +145,18 @@ async fn update(
     Json(body): Json<PatchResource>,
 ) -> WriteResult<UpdatedResource> {
     caller.check_unread_responses()?;
-    let update = body.into_update(id);
+    let upstream = body.upstream.as_ref().and_then(Option::as_ref);
+    let upstream = upstream.map(|new| upstream_settings::seal(&caller.app, id, new));
+    let update = body.into_update(id, upstream.transpose()?);
     if let Some(identifier) = &update.identifier {
         check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
     }
 
     let (completed, warnings) = CheckedWrite::new(&caller).propose_with_warnings(update).await?;
-    Ok(Reply::ok(
-        completed.map(|resource| UpdatedResource { resource: resource.as_ref().into(), warnings }),
-    ))
+    Ok(Reply::ok(completed.map(|resource| UpdatedResource {
+        resource: Resource::new(&resource, &caller.app.public_url),
+        warnings,
+    })))
 }
 
 /// Delete a resource

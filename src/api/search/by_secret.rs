@@ -69,6 +69,7 @@ fn of_key(sight: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMat
             let provider = providers.find(|it| it.scim_secret_hash == Some(*hash))?;
             sight.object(Object::IdentityProvider(provider))?
         }
+        KeyKind::Gateway => sight.object(Object::Resource(state.resources.by_secret(hash)?))?,
         KeyKind::Operator | KeyKind::Session | KeyKind::SignInLink => return None,
     };
     Some(SecretMatch::Found(found))

@@ -167,8 +167,14 @@ async fn every_route_accepts_only_the_callers_in_its_description() {
     let invalid = invalid_callers(&node).await;
     let (mut cells, mut routes) = (0, 0);
     for route in route_table() {
-        let Access { permissions, any_api_key, operator, any_person: _, access_token } =
-            &route.access;
+        let Access {
+            permissions,
+            any_api_key,
+            operator,
+            any_person: _,
+            access_token,
+            gateway_secret,
+        } = &route.access;
         // This route verifies a token, so its errors describe the token rather than the caller.
         if route.path == "/v1/forward-auth" {
             call(&nobody, &route).await.expect_problem(401, "missing_token");
@@ -176,6 +182,12 @@ async fn every_route_accepts_only_the_callers_in_its_description() {
         }
         if route.access.is_public() {
             assert_admitted(&nobody, &route, "no key").await;
+            continue;
+        }
+        if *gateway_secret {
+            for caller in [&nobody, &node.api, &node.operator] {
+                call(caller, &route).await.expect_problem(401, "invalid_api_key");
+            }
             continue;
         }
         if *access_token {

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::testkit::{
     harness::{Caller, TestNode, free_address, text},
     mcp_host::open_resource,
+    personal_account,
     process::{authrai, run_to_end},
 };
 
@@ -27,6 +28,7 @@ const ORDER: &[(&str, &str)] = &[
     ("revokeToken", ""),
     ("decideCall", ""),
     ("decideCallBatch", ""),
+    ("releaseUpstreamToken", ""),
     ("createResource", ""),
     ("updateResource", "createResource"),
     ("createTrustedIssuer", ""),
@@ -157,6 +159,11 @@ async fn every_example_of_the_openapi_document_succeeds() {
         let id = responses.get(parent).map_or_else(String::new, |made| text(made, "id"));
         let caller: Caller = match operation {
             "decideCall" => holder(&node.api, &responses["createAgent"], &body).await,
+            "releaseUpstreamToken" => {
+                let gateway = personal_account::gateway(&node.api).await;
+                body["token"] = personal_account::connect(&node.api, "a-key").await["token"].take();
+                gateway
+            }
             "approveApproval" => node.key("live", &["approvals:write"]).await,
             _ if by_operator => node.operator.clone(),
             _ => node.api.clone(),

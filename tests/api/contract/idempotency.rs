@@ -87,6 +87,9 @@ async fn create_requests_with_the_same_key_run_once_and_get_the_same_response() 
     let with_scim = text(&node.api.post("/v1/identity-providers", &other).await.expect(201), "id");
     let person = json!({"name": "Sam", "roles": ["member"]});
     let with_link = text(&node.api.post("/v1/people", &person).await.expect(201), "id");
+    let proxied =
+        json!({"name": "g", "identifier": "https://g.example", "scopes": [{"name": "a"}]});
+    let with_gateway = text(&node.api.post("/v1/resources", &proxied).await.expect(201), "id");
     let mut tried = BTreeSet::new();
     for (caller, route, id, body) in [
         (&node.api, "/v1/agents", "", Some(an_agent())),
@@ -96,6 +99,7 @@ async fn create_requests_with_the_same_key_run_once_and_get_the_same_response() 
         (&node.api, "/v1/api-keys", "", Some(key.clone())),
         (&node.api, "/v1/webhooks", "", Some(hook)),
         (&node.api, "/v1/resources", "", Some(resource)),
+        (&node.api, "/v1/resources/{id}/gateway-secret", with_gateway.as_str(), None),
         (&node.api, "/v1/trusted-issuers", "", Some(issuer)),
         (&node.api, "/v1/identity-providers", "", Some(provider)),
         (&node.api, "/v1/identity-providers/{id}/scim-secret", with_scim.as_str(), None),

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use crate::testkit::{
     cluster::{Script, caller},
     harness::{Caller, TIMEOUT, TestResponse, text, until},
+    personal_account::gateway_of,
     process::authrai,
     tool_caller::{ToolCaller, in_tenant, outcomes},
 };
@@ -170,6 +171,7 @@ impl Callers {
         }
         let caller = match path {
             "/v1/calls" => self.holder_of_every_scope(&body["target_service"]).await,
+            "/v1/upstream-tokens" => gateway_of(&self.api, &format!("/v1/resources/{id}")).await,
             "/v1/approvals/{id}/approve" => self.reviewer().await,
             _ if case.by_operator => self.operator.clone(),
             _ => self.api.clone(),

@@ -16,6 +16,7 @@ use crate::{
     testkit::{
         cluster::{Script, caller},
         harness::{Caller, TestNode, TestResponse, text, until_true},
+        personal_account,
         process::Node,
         tool_caller::ToolCaller,
     },
@@ -36,6 +37,7 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
     let objects = |count: usize| format!(r#"{{"token":[{}{{}}]}}"#, "{},".repeat(count));
     let deep = |levels| format!("{}0{}", r#"{"":"#.repeat(levels), "}".repeat(levels));
     let (mut routes, holder) = (0, ToolCaller::of(&node.api, &node.api.agent("a").await).await);
+    let gateway = personal_account::gateway(&node.api).await;
     for (path, item) in document["paths"].as_object().expect("paths") {
         for (method, operation) in item.as_object().expect("methods") {
             if operation["requestBody"]["content"].get("application/json").is_none() {
@@ -43,7 +45,11 @@ async fn no_route_reads_more_values_or_levels_than_it_can_use() {
             }
             let is_for_operators = operation["security"][0].get("operator_key").is_some();
             let caller = if is_for_operators { &node.operator } else { &node.api };
-            let caller = if path == "/v1/calls" { &holder.http } else { caller };
+            let caller = match path.as_str() {
+                "/v1/calls" => &holder.http,
+                "/v1/upstream-tokens" => &gateway,
+                _ => caller,
+            };
             let id = operation["parameters"].as_array().into_iter().flatten();
             let id = id.filter_map(|it| it["schema"]["$ref"].as_str()).find_map(|reference| {
                 document.pointer(&format!("{}/examples/0", &reference[1..]))?.as_str()

@@ -271,6 +271,8 @@ async fn urgent_requests(api: &Caller) -> Vec<Row> {
         delete("EndGrant", ended.grant_path()),
         act("SetScimSecret", &of_scim, "scim-secret"),
         delete("SetScimSecret", format!("{of_scim}/scim-secret")),
+        act("SetGatewaySecret", &resource, "gateway-secret"),
+        delete("SetGatewaySecret", format!("{resource}/gateway-secret")),
         act("DenyApproval", &approval, "deny"),
         act("RotateApiKey", &key, "rotate"),
         act("RotateAgentKey", &agent, "rotate-key"),

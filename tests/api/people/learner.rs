@@ -6,6 +6,8 @@ use super::scim::Scim;
 use crate::testkit::{
     browser::Person,
     cluster::{Script, caller},
+    mcp_host::Host,
+    personal_account,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,6 +21,11 @@ async fn a_learner_signs_people_in_and_out_and_sees_revocations_immediately() {
     let agent = ada.browser.caller("test").agent("forwarded").await;
     ada.browser.caller("test").get(&format!("/v1/agents/{agent}")).await.expect(200);
     assert_eq!(ada.browser.get(&format!("/sign-in/{}", ada.org)).await.status, 200);
+
+    let gateway = personal_account::gateway(&learner).await;
+    gateway.post("/v1/upstream-tokens", &json!({})).await.expect_problem(503, "voter_required");
+    let key_page = Host::register(&learner).await.authorize_url(&personal_account::REQUEST);
+    assert!(ada.browser.get(&key_page).await.text.contains("voter_required"));
 
     let second = ada.another_browser(&learner).await;
     let stolen = second.copy();

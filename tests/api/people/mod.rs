@@ -22,3 +22,4 @@ pub mod scim;
 mod scim_people;
 mod sessions;
 mod sign_in;
+mod upstream_tokens;

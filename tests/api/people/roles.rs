@@ -44,6 +44,11 @@ async fn every_route_admits_exactly_the_roles_with_its_permissions() {
             };
             for route in route_table().iter().filter(|it| !it.access.is_public() && is_for_keys(it))
             {
+                if route.access.gateway_secret {
+                    assert_eq!(status(&caller, route).await, 401, "{role}: {}", route.path);
+                    continue;
+                }
+
                 let needed = &route.access.permissions;
                 // `status` exports only agents, and plans or applies no section.
                 let has_sections = route.method == "POST" || held.contains(&"agents:read");

@@ -12,7 +12,7 @@ use clap::{ArgMatches, Command};
 use futures_util::{FutureExt, future::LocalBoxFuture};
 
 pub use self::api::{
-    access::Access,
+    access::{Access, Key},
     client::Client,
     contexts::Contexts,
     flags::{with_connection, with_output},

@@ -72,6 +72,11 @@ impl Decide for CreateAgent {
             } else {
                 caller.holders_of_change(state, created_at)
             },
+            redirects_set_by: if self.client.redirect_uris.is_empty() {
+                SecretHolders::default()
+            } else {
+                caller.holders_of_change(state, created_at).bounded_for_sharing()?
+            },
             secret_set_by: set_by,
             ..Agent::new(self.id, tenant, self.public_key, created_at)
         };
@@ -277,6 +282,10 @@ impl Decide for UpdateAgent {
                 .fold(caller.holders_of_change(state, at), SecretHolders::and)
                 .bounded()?;
         }
+        if changed.contains(&"redirect_uris") || changed.contains(&"public_client") {
+            let author = caller.holders_of_change(state, at);
+            agent.redirects_set_by = redirects_set_by(old, &agent.client, &author)?;
+        }
         if !changed.is_empty() {
             agent.updated_at = at;
             facts.push(
@@ -295,6 +304,23 @@ impl Decide for UpdateAgent {
         }
         Ok(Decision::all(agent.tenant, facts, Arc::new(agent)))
     }
+}
+
+/// Returns [`Agent::redirects_set_by`] after `author` replaces the settings of `old`.
+fn redirects_set_by(
+    old: &Agent,
+    new: &ClientSettings,
+    author: &SecretHolders,
+) -> Result<SecretHolders, Rejection> {
+    let kept =
+        new.redirect_uris.iter().filter(|uri| old.client.redirect_uris.contains(uri)).count();
+    let holders = if kept > 0 { old.redirects_set_by.clone() } else { SecretHolders::default() };
+
+    let becomes_public = new.public_client && !old.client.public_client;
+    if kept < new.redirect_uris.len() || (kept > 0 && becomes_public) {
+        return holders.and(author).bounded_for_sharing();
+    }
+    Ok(holders)
 }
 
 /// Changes to the OAuth client settings. `None` leaves a field unchanged; `Some(None)` clears it.

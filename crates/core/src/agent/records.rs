@@ -76,6 +76,8 @@ pub struct Agent {
     pub secret_set_by: SecretHolders,
     /// The parties who set [`ClientSettings::keys`].
     pub keys_set_by: SecretHolders,
+    /// The parties who added a redirect URI or made the client public, and so chose who gets people's codes.
+    pub redirects_set_by: SecretHolders,
 }
 
 impl Agent {
@@ -125,6 +127,7 @@ impl Agent {
             document_redirects: Vec::new(),
             secret_set_by: SecretHolders::default(),
             keys_set_by: SecretHolders::default(),
+            redirects_set_by: SecretHolders::default(),
         }
     }
 

@@ -134,12 +134,7 @@ pub(super) fn of(
 /// uses the resource's identifier if it still exists, and the id otherwise.
 pub fn of_grant(state: &State, fact: &Fact) -> Option<Vec<u8>> {
     let Fact::Grant(event) = fact else { return None };
-    let id = match event {
-        GrantEvent::Created(it) | GrantEvent::Revoked(it) | GrantEvent::ReuseDetected(it) => {
-            it.resource
-        }
-        GrantEvent::Used(_) | GrantEvent::Forgotten(_) => return None,
-    };
+    let id = event.audited()?.resource;
     Some(match state.resources.get(&id) {
         Some(resource) => resource_tag(&resource.identifier),
         None => resource_tag(&id.to_string()),
@@ -226,12 +221,8 @@ fn approval_access(event: &ApprovalEvent) -> Vec<Vec<u8>> {
 }
 
 fn grant_access(event: &GrantEvent) -> Vec<Vec<u8>> {
-    match event {
-        GrantEvent::Created(it) | GrantEvent::Revoked(it) | GrantEvent::ReuseDetected(it) => {
-            access_tags("", &[it.scope.as_slice(), it.on_approval.as_slice()].concat())
-        }
-        GrantEvent::Used(_) | GrantEvent::Forgotten(_) => Vec::new(),
-    }
+    let Some(grant) = event.audited() else { return Vec::new() };
+    access_tags("", &[grant.scope.as_slice(), grant.on_approval.as_slice()].concat())
 }
 
 fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {

@@ -53,8 +53,8 @@ impl Credential {
         }
         Err(Rejection::forbidden(
             "this key has been rotated. The old secret is valid until its grace period ends, but \
-             cannot create or rotate API keys, issue sign-in links or set up identity providers. \
-             Nothing was changed. Use the new secret",
+             cannot create or rotate API keys, issue sign-in links or set up identity providers or \
+             gateways. Nothing was changed. Use the new secret",
         ))
     }
 }

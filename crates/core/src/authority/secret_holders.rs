@@ -138,6 +138,11 @@ impl SecretHolders {
         self
     }
 
+    /// Returns whether every leak that reaches `other` also reaches these holders.
+    pub fn derives_from(&self, other: &Self) -> bool {
+        other.provenance.iter().all(|(&party, &since)| Leak { party, since }.reaches(self))
+    }
+
     /// Keeps only the provenance that `other` has too.
     pub(crate) fn with_only_sources_of(mut self, other: &Self) -> Self {
         self.provenance.retain(|party, _| other.provenance.contains_key(party));

@@ -91,6 +91,8 @@ impl Fact {
         ) = self
         {
             Some(denial.writer())
+        } else if let Self::Grant(GrantEvent::UpstreamTokenReleased(grant, _)) = self {
+            Some(Writer::new(grant.agent, Some(grant.person)))
         } else if let Self::Approval(ApprovalEvent::Requested(approval, _)) = self {
             let on_behalf_of = approval.source.as_ref().and_then(|source| source.on_behalf_of);
             Some(Writer::new(approval.agent, on_behalf_of.map(|authority| authority.person)))

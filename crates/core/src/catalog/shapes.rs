@@ -257,9 +257,17 @@ shapes! {
         default_scope: TEXTS_OR_NULL, token_format: Text, token_ttl: Integer, person_claims: TEXTS,
         tools: Nullable(&List(&Record(&DescribedTool))), agent_id: TEXT_OR_NULL, documentation: TEXT_OR_NULL,
         allowed_people: Nullable(&Schema("AllowedPeople")),
+        upstream: Nullable(&Record(&DescribedUpstream)), has_gateway_secret: Boolean,
+    }
+    /// The service behind a resource, at which each person uses their own account.
+    DescribedUpstream {
+        type: Text, url: Text, issuer: TEXT_OR_NULL, authorization_endpoint: TEXT_OR_NULL, token_endpoint: TEXT_OR_NULL,
+        registration_endpoint: TEXT_OR_NULL, scopes: TEXTS_OR_NULL, client_id: TEXT_OR_NULL, has_client_secret: Boolean,
+        resource: TEXT_OR_NULL, iss_parameter: Nullable(&Boolean), parameters: Nullable(&Object),
+        token_endpoint_auth_method: TEXT_OR_NULL,
     }
     /// The resource fields that changed.
-    ResourceUpdated { resource_id: Text, name: Text, changes: Changes(&Resource) }
+    ResourceUpdated { resource_id: Text, name: Text, has_gateway_secret: Boolean, changes: Changes(&Resource) }
 
     /// A platform whose tokens agents can authenticate with.
     TrustedIssuer {
@@ -308,6 +316,10 @@ shapes! {
     }
     /// A grant that was revoked, along with all its tokens.
     GrantEnded about AN_AGENT extends Person { grant_id: Text, resource_id: Text }
+    /// A grant whose person connected their account at the resource's upstream.
+    AccountLinked about AN_AGENT extends Person { grant_id: Text, resource_id: Text }
+    /// A token that the resource's gateway exchanged for the person's upstream token.
+    UpstreamTokenReleased about A_TOKEN extends Person { grant_id: Text, resource_id: Text }
 
     /// A new organization.
     OrganizationCreated extends Organization { plan: Text }

@@ -96,6 +96,12 @@ event_types! {
         "grant.created": GrantCreated,
             sentence(consent, Neutral, "{data.person_id} connected {agent_id} to {data.resource_id}[ with {data.scope:code}]"),
             ocsf(AssignPrivileges, Low, "let {agent_id} act for {person_id} at {resource_id}");
+        "grant.account_linked": AccountLinked,
+            sentence(consent, Neutral, "{data.person_id} let {agent_id} use their own account at {data.resource_id}"),
+            ocsf(Other("Link Account"), Low, "linked an upstream account of {person_id} to the grant {grant_id}");
+        "grant.upstream_token_released": UpstreamTokenReleased,
+            sentence(consent, Neutral, "The gateway of {data.resource_id} got the upstream token of {data.person_id} for {agent_id}"),
+            ocsf(Other("Release Credential"), Low, "released the upstream token of {person_id} to the gateway of {resource_id}");
         "grant.revoked": GrantEnded,
             sentence(revoked, Bad, "{actor} disconnected [{agent_id:other}|itself] from {data.resource_id}[ for {data.person_id:other}]"),
             ocsf(Other("Revoke Privileges"), Low, "revoked the grant {grant_id} from {person_id} to {agent_id}");

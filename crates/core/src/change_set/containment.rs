@@ -7,7 +7,7 @@ use crate::{
     codec::stored_enum,
     id::{
         AgentId, ApiKeyId, ApprovalId, Environment, GrantId, IdentityId, OrgId, PersonId,
-        ProviderId, SessionId, TokenId, TrustedIssuerId, WebhookId,
+        ProviderId, ResourceId, SessionId, TokenId, TrustedIssuerId, WebhookId,
     },
 };
 
@@ -30,6 +30,9 @@ stored_enum! {
         11 => RemoveIdentity((AgentId, IdentityId)),
         12 => PauseAgent(AgentId),
         13 => DisableWebhook(WebhookId),
+        19 => RemoveGatewaySecret(ResourceId),
+        /// Also revokes the resource's grants.
+        20 => RemoveUpstream(ResourceId),
         14 => CancelApproval(ApprovalId),
         15 => RevokeAgentTokens(AgentId),
         16 => RevokeToken(TokenId),

@@ -18,9 +18,11 @@ use crate::{
     limits,
     organization::{Organization, OrganizationEvent},
     person::{OffboardPerson, Person, PersonEvent, UpdatePerson},
+    protected_resource::UpdateResource,
     session::SessionEvent,
     token::{RevokeToken, TokenRef},
     trust::{RemoveIdentity, UpdateTrustedIssuer},
+    upstream::SetGatewaySecret,
     webhook::UpdateWebhook,
 };
 
@@ -147,6 +149,12 @@ fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> 
         }
         Suspension::DisableWebhook(id) => {
             Effect::command(UpdateWebhook { id, enabled, ..Default::default() })
+        }
+        Suspension::RemoveGatewaySecret(id) => {
+            Effect::command(SetGatewaySecret { id, secret_hash: None })
+        }
+        Suspension::RemoveUpstream(id) => {
+            Effect::command(UpdateResource { id, upstream: Some(None), ..Default::default() })
         }
         Suspension::CancelApproval(id) => {
             let open = state.approvals.find(tenant, id).filter(|found| found.status.is_open())?;

@@ -11,7 +11,10 @@ use crate::{
     limits,
     policy::*,
     protected_resource::*,
-    testing::{call_samples::*, client_samples::*, people_samples::*, samples::*, world::*},
+    testing::{
+        call_samples::*, client_samples::*, people_samples::*, samples::*, upstream_samples::*,
+        world::*,
+    },
     token::*,
     trust::*,
     webhook::*,
@@ -268,8 +271,12 @@ fn leaked() -> (World, Vec<Suspension>, Vec<Suspension>) {
     world.events(ALICE, new_person(2, &[Role::Admin]).into());
     world.accepts(&by_person(1, new_consent(1)));
     ask(&mut world, ALICE, source());
+    world.events(ALICE, upstream_resource().into());
+    world.events(ALICE, set_gateway_secret(Some(GATEWAY_SECRET)));
 
     live.extend([
+        Suspension::RemoveGatewaySecret(res(8)),
+        Suspension::RemoveUpstream(res(8)),
         Suspension::CancelApproval(apr(1)),
         Suspension::RemoveSignInLink(usr(2)),
         Suspension::EndSession((usr(1), ses(1))),
@@ -303,6 +310,8 @@ fn is_in_effect(world: &World, suspension: Suspension) -> bool {
         Suspension::RemoveScimSecret(id) => {
             state.identity_providers[&id].scim_secret_hash.is_none()
         }
+        Suspension::RemoveGatewaySecret(id) => state.resources[&id].gateway_secret.is_none(),
+        Suspension::RemoveUpstream(id) => state.resources[&id].upstream.is_none(),
         Suspension::DisableIssuer(id) => !state.trusted_issuers[&id].enabled,
         Suspension::RemoveIdentity((_, id)) => !state.identities.contains(&id),
         Suspension::PauseAgent(id) => state.agents[&id].status == AgentStatus::Paused,

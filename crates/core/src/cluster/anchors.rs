@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::TrustAnchor;
 use crate::{
     Rejection, ResourceKind, State,
-    id::{AgentId, OrgId, Tenant},
+    id::{AgentId, OrgId, ResourceId, Tenant},
     protected_resource::ProtectedResource,
     webhook::DisabledReason,
 };
@@ -74,6 +74,18 @@ impl State {
                 || self.resources.list(&tenant).any(|it| self.serves(agent, it)))
     }
 
+    /// Rejects a resource that a restore suspended: its upstream or gateway secret may have been
+    /// removed after the backup.
+    pub fn check_upstream_reinstated(&self, id: ResourceId) -> Result<(), Rejection> {
+        if self.is_suspended(TrustAnchor::Resource(id)) {
+            return Err(Rejection::forbidden(format!(
+                "a restore from backup suspended the resource {id}. An operator must review its \
+                 upstream and gateway secret, and lift the suspension"
+            )));
+        }
+        Ok(())
+    }
+
     fn serves(&self, agent: AgentId, resource: &ProtectedResource) -> bool {
         resource.agent == Some(agent) && !self.is_suspended(TrustAnchor::Resource(resource.id))
     }
@@ -92,7 +104,11 @@ impl State {
     /// Returns every anchor that a restore suspends. A webhook that was disabled for another reason
     /// stays disabled.
     pub(super) fn anchors(&self) -> impl Iterator<Item = TrustAnchor> {
-        let services = self.resources.values().filter(|resource| resource.agent.is_some());
+        let services = self.resources.values().filter(|resource| {
+            resource.agent.is_some()
+                || resource.upstream.is_some()
+                || resource.gateway_secret.is_some()
+        });
         let webhooks = self.webhooks.values().filter(|webhook| {
             webhook.disabled.is_none_or(|(reason, _)| reason == DisabledReason::Restored)
         });

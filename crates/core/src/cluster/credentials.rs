@@ -34,6 +34,7 @@ credentials! {
     Grant = "grants": "permanently revoked, with their codes and refresh tokens";
     Identity = "identities": "suspended: workloads cannot authenticate with them";
     Resource = "resources with an `agent_id`": "suspended: the agent cannot act as the resource";
+    Upstream = "upstreams and gateway secrets": "suspended with their resource: no account is connected or used";
     Domain = "domains": "suspended: no verdict shows them; verified ones are looked up again";
     Webhook = "webhooks": "suspended: disabled with the reason `restored`";
     Approval = "approvals": "expired if they were pending, or approved and not collected";

@@ -14,6 +14,7 @@ use crate::{
     tests::golden_policy::an_approval,
     token::*,
     trust::*,
+    upstream::SetGatewaySecret,
     webhook::*,
     *,
 };
@@ -30,6 +31,7 @@ fn complete() -> World {
     world.events(ALICE, new_identity(2, 1, 2).into());
     world.events(ALICE, new_identity(1, 1, 1).into());
     world.events(ALICE, CreateResource { agent: Some(agent(1)), ..new_resource(1) }.into());
+    world.events(ALICE, SetGatewaySecret { id: res(1), secret_hash: Some(hash(8)) }.into());
     world.accepts(&by_person(1, new_consent(1)));
     world.events(ALICE, new_webhook(1).into());
     let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![3] };
@@ -90,6 +92,7 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
             state.is_service_at(ALICE_TENANT, SERVICE, agent(1))
                 || state.is_service(ALICE_TENANT, agent(1))
         }
+        CredentialKind::Upstream => state.resource_of_gateway(&hash(8)).is_ok(),
         CredentialKind::Domain => state.shown_domains(org(1)).next().is_some(),
         CredentialKind::Webhook => state.webhooks[&wh(1)].disabled.is_none(),
         CredentialKind::Approval => {
@@ -122,6 +125,7 @@ fn each_trust_anchor_is_reinstated_individually() {
         (TrustAnchor::Provider(idp(1)), CredentialKind::IdentityProvider),
         (TrustAnchor::Person(usr(2)), CredentialKind::LocalPerson),
         (TrustAnchor::Resource(res(1)), CredentialKind::Resource),
+        (TrustAnchor::Resource(res(1)), CredentialKind::Upstream),
         (TrustAnchor::Domain(dom(1)), CredentialKind::Domain),
         (TrustAnchor::Webhook(wh(1)), CredentialKind::Webhook),
     ] {

@@ -7,14 +7,15 @@ use serde::{Deserialize, Serialize};
 use super::{ClientProof, Grant, GrantClient, GrantEvent, GrantUse};
 use crate::{
     Decide, Decided, Decision, Event, Fact, GrantRejection, Hash, Millis, Permission, Rejection,
-    ResourceKind, Seconds, State,
+    ResourceKind, Seconds, SecretHolders, State, UpstreamRejection,
     agent::{self, Agent, AgentEvent},
     authority::caller::Caller,
-    id::{AgentId, GrantId, PersonId, ResourceId},
+    id::{AgentId, GrantId, PersonId, ResourceId, SessionId},
     jwk, limits,
     protected_resource::ProtectedResource,
     reply::Deleted,
     text::{self, invalid},
+    upstream::{Account, NewAccount},
 };
 
 const KIND: ResourceKind = ResourceKind::Grant(());
@@ -47,10 +48,26 @@ pub struct Consent {
     pub on_approval: Vec<String>,
     /// The lifetime of the grant.
     pub ttl_s: Seconds,
-    /// SHA-256 of the code.
+    /// SHA-256 of the code. A pending grant gets another when its account is linked.
     pub code_hash: Hash,
     /// The redirect URIs in the client's metadata document, if the node has fetched one.
     pub document_redirects: Vec<String>,
+    /// Must be set exactly if the resource has an upstream.
+    pub account: Option<NewAccount>,
+}
+
+impl State {
+    /// Returns the parties who let this client's codes go to its redirect URI.
+    pub fn redirect_allowed_by<'a>(
+        &'a self,
+        client: &GrantClient,
+        agent: &'a Agent,
+    ) -> &'a SecretHolders {
+        if client.is_registered() || agent.client.redirect_uris.is_empty() {
+            return &self.organizations.settings(agent.tenant).clients_set_by;
+        }
+        &agent.redirects_set_by
+    }
 }
 
 impl Decide for Consent {
@@ -72,6 +89,7 @@ impl Decide for Consent {
         let holders = state
             .provenance_of_person(session.person)
             .and(&session.link_issuers)
+            .and_provenance_of(state.redirect_allowed_by(&self.client, &agent))
             .and_provenance_of(&state.provenance_of_issuing_key(&session.sponsors));
         let grant = Arc::new(Grant {
             id: self.id,
@@ -95,11 +113,15 @@ impl Decide for Consent {
             created_at: at,
             last_used_at: at,
             expires_at: at.saturating_add(self.ttl_s * 1000),
+            account: self.account(state, at, session.id, resource)?.map(Arc::new),
         });
+
+        let is_linked = grant.account.is_some() && !grant.is_pending();
         let facts = created
             .into_iter()
             .chain(self.note_redirects(&agent))
-            .chain([GrantEvent::Created(Arc::clone(&grant)).into()]);
+            .chain([GrantEvent::Created(Arc::clone(&grant)).into()])
+            .chain(is_linked.then(|| Fact::from(GrantEvent::AccountLinked(Arc::clone(&grant)))));
         let mut decision = Decision::all(tenant, facts, grant);
         decision.events.extend(make_room(state, at, session.person));
         Ok(decision)
@@ -144,6 +166,24 @@ impl Consent {
             ClientProof::Keys(keys) => jwk::check(keys, limits::TRUSTED_KEYS_MAX),
             ClientProof::KeysAt(url) => text::filled("jwks_uri", url, limits::ISSUER_MAX_CHARS),
         }
+    }
+
+    /// Returns the grant's account, provided that the person saw the resource's current upstream.
+    fn account(
+        &self,
+        state: &State,
+        at: Millis,
+        session: SessionId,
+        resource: &ProtectedResource,
+    ) -> Result<Option<Account>, Rejection> {
+        let current = resource.upstream.as_ref().map(|upstream| upstream.settings.digest());
+        if current != self.account.as_ref().map(|account| account.upstream) {
+            return Err(UpstreamRejection::Changed.into());
+        }
+
+        let Some(new) = &self.account else { return Ok(None) };
+        state.check_upstream_reinstated(resource.id)?;
+        Account::new(new, session, at).map(Some)
     }
 
     /// Returns the event that records new redirect URIs, so that revoking the host blocks them too.

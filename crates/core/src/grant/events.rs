@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::Grant;
 use crate::{
-    Data, Millis, State,
+    Data, Millis, State, Subject,
     agent::AgentStatus,
     audited::{events, object, only, time},
     capacity::stored::Size,
-    id::GrantId,
+    id::{GrantId, TokenId},
     protected_resource::ProtectedResource,
 };
 
@@ -23,10 +23,19 @@ events! {
         Revoked(grant: Arc<Grant>) = "grant.revoked" about grant.agent, ids(grant);
         /// The grant was revoked because its code or an old refresh token was reused.
         ReuseDetected(grant: Arc<Grant>) = "grant.reuse_detected" about grant.agent, ids(grant);
+        /// The person connected their account at the resource's upstream.
+        AccountLinked(grant: Arc<Grant>) = "grant.account_linked" about grant.agent, ids(grant);
+        /// The resource's gateway exchanged this token for the account's access token.
+        UpstreamTokenReleased(grant: Arc<Grant>, token: TokenId) = "grant.upstream_token_released"
+            about Subject { token: Some(*token), ..Subject::from(grant.agent) }, ids(grant);
     }
     bookkeeping {
         /// The client obtained a token.
         Used(Arc<Grant>);
+        /// A node claimed the right to refresh the account.
+        RefreshClaimed(Arc<Grant>);
+        /// A callback arrived, a refresh ended, or a sweep kept the account.
+        AccountChanged(Arc<Grant>);
         /// The grant was removed after expiring or being revoked with its person or agent.
         Forgotten(GrantId);
     }
@@ -48,35 +57,81 @@ fn ids(grant: &Grant) -> Data {
 }
 
 impl GrantEvent {
+    /// Returns the grant, unless the event is bookkeeping.
+    pub(crate) fn audited(&self) -> Option<&Arc<Grant>> {
+        match self {
+            Self::Created(grant)
+            | Self::Revoked(grant)
+            | Self::ReuseDetected(grant)
+            | Self::AccountLinked(grant)
+            | Self::UpstreamTokenReleased(grant, _) => Some(grant),
+            Self::Used(_)
+            | Self::RefreshClaimed(_)
+            | Self::AccountChanged(_)
+            | Self::Forgotten(_) => None,
+        }
+    }
+
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(grant) => Size::new("scope", grant),
-            Self::Revoked(_) | Self::ReuseDetected(_) | Self::Used(_) | Self::Forgotten(_) => None,
+            // A refresh can enlarge the account, but its result must never be rejected. So quotas
+            // apply to its claim instead.
+            Self::AccountLinked(grant) | Self::RefreshClaimed(grant) => {
+                Size::new("upstream_account", grant)
+            }
+            Self::Revoked(_)
+            | Self::ReuseDetected(_)
+            | Self::UpstreamTokenReleased(..)
+            | Self::Used(_)
+            | Self::AccountChanged(_)
+            | Self::Forgotten(_) => None,
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Created(grant) | Self::Used(grant) => state.grants.insert(Arc::clone(grant)),
+            Self::Created(grant)
+            | Self::AccountLinked(grant)
+            | Self::Used(grant)
+            | Self::RefreshClaimed(grant)
+            | Self::AccountChanged(grant) => state.grants.insert(Arc::clone(grant)),
             Self::Revoked(grant) | Self::ReuseDetected(grant) => state.grants.remove(grant.id),
             Self::Forgotten(id) => state.grants.remove(*id),
+            Self::UpstreamTokenReleased(..) => {}
         }
     }
 }
 
 impl State {
-    /// Returns the grant's resource, unless it was moved or deleted since the consent.
-    pub(crate) fn resource_of(&self, grant: &Grant) -> Option<&Arc<ProtectedResource>> {
+    /// Returns the grant's resource, unless it was moved, deleted or given another upstream since
+    /// the consent.
+    pub fn resource_of(&self, grant: &Grant) -> Option<&Arc<ProtectedResource>> {
         self.resources
             .get(&grant.resource)
             .filter(|resource| resource.moves == grant.resource_moves)
     }
 
-    /// Whether the grant is unexpired at `at` and has not been revoked along with its person, its
-    /// agent, the agent's tokens or its resource.
+    /// Whether the grant is neither pending, expired at `at`, nor revoked.
     pub fn is_live(&self, grant: &Grant, at: Millis) -> bool {
-        at < grant.ends_at()
-            && self.holds(&grant.on_behalf_of())
+        at < grant.ends_at() && !grant.is_pending() && self.grant_holds(grant)
+    }
+
+    /// Returns what a tick does with a grant that is due. Revoking a person, agent or resource does
+    /// not touch its grants, so those with an account are checked periodically.
+    pub(crate) fn sweep_grant(&self, grant: &Grant, at: Millis) -> GrantEvent {
+        match &grant.account {
+            Some(account) if at < grant.removed_at() && self.grant_holds(grant) => {
+                GrantEvent::AccountChanged(Arc::new(grant.with_account(account.swept(at))))
+            }
+            Some(_) | None => GrantEvent::Forgotten(grant.id),
+        }
+    }
+
+    /// Whether the grant has not been revoked along with its person, its agent, the agent's tokens or
+    /// its resource.
+    pub(crate) fn grant_holds(&self, grant: &Grant) -> bool {
+        self.holds(&grant.on_behalf_of())
             && self.resource_of(grant).is_some()
             && self.agents.get(&grant.agent).is_some_and(|it| {
                 it.status != AgentStatus::Revoked && it.token_epoch == grant.agent_epoch

@@ -13,6 +13,7 @@ use crate::{
     id::{AgentId, GrantId, OrgId, PersonId, ResourceId, Tenant},
     limits,
     person::OnBehalfOf,
+    upstream::Account,
 };
 
 stored_enum! {
@@ -80,7 +81,8 @@ pub struct Grant {
     /// The person's epoch at consent time.
     pub epoch: u64,
     /// The parties who saw the sign-in link for the session in which the person consented. Its
-    /// provenance also has whoever readmitted the person or assigned their roles.
+    /// provenance also has whoever readmitted the person, assigned their roles or chose the client's
+    /// redirect URIs.
     pub link_issuers: SecretHolders,
     /// That link's sponsors. Revoking any of them revokes the grant.
     pub sponsors: Vec<Sponsor>,
@@ -108,12 +110,14 @@ pub struct Grant {
     pub key_versions: [u32; 2],
     /// The generation of the current refresh token; 0 until the code is used.
     pub generation: u64,
-    /// When the current generation began.
+    /// When the current generation began. For generation 0, when the code was issued.
     pub generation_since: Millis,
     pub created_at: Millis,
     /// When the last token was issued, or the consent time if none has been.
     pub last_used_at: Millis,
     pub expires_at: Millis,
+    /// The person's account at the resource's upstream.
+    pub account: Option<Arc<Account>>,
 }
 
 impl Grant {
@@ -124,11 +128,27 @@ impl Grant {
 
     /// Returns when the grant stops yielding tokens. If the code is never redeemed, the grant
     /// expires with it.
-    pub const fn ends_at(&self) -> Millis {
-        match self.generation {
-            0 => self.created_at.saturating_add(limits::CODE_TTL_S * 1000),
-            _ => self.expires_at,
+    pub fn ends_at(&self) -> Millis {
+        if self.generation > 0 {
+            return self.expires_at;
         }
+
+        let ttl_s = if self.is_pending() { limits::ACCOUNT_LINK_TTL_S } else { limits::CODE_TTL_S };
+        self.generation_since.saturating_add(ttl_s * 1000).min(self.expires_at)
+    }
+
+    /// Returns when an expired grant is removed. It outlives its token records.
+    pub(super) fn removed_at(&self) -> Millis {
+        self.ends_at().saturating_add(2 * limits::EXPIRY_MARGIN_S * 1000)
+    }
+
+    /// Whether the person has yet to sign in at the upstream. Until then, the grant has no code.
+    pub fn is_pending(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.pending.is_some())
+    }
+
+    pub(crate) fn with_account(&self, account: Account) -> Self {
+        Self { account: Some(Arc::new(account)), ..self.clone() }
     }
 
     /// Returns whether `hash` identifies the grant's code or its refresh tokens.
@@ -140,7 +160,7 @@ impl Grant {
     /// key file must not be enough to forge one.
     pub fn has_issued(&self, used: &GrantUse) -> bool {
         match used.presented {
-            Presented::Code(()) => used.presented_hash == self.code_hash,
+            Presented::Code(()) => !self.is_pending() && used.presented_hash == self.code_hash,
             Presented::RefreshToken(generation) => {
                 let oldest_key = match self.generation.checked_sub(generation) {
                     None => return false,
@@ -207,9 +227,9 @@ impl Record for Grant {
         (self.tenant, self.id)
     }
 
-    /// The grant record outlives its token records.
     fn due_at(&self) -> Option<Millis> {
-        Some(self.ends_at().saturating_add(2 * limits::EXPIRY_MARGIN_S * 1000))
+        let sweep_at = self.account.as_ref().map_or(Millis::MAX, |account| account.sweep_at);
+        Some(self.removed_at().min(sweep_at))
     }
 
     fn quota(&self) -> (OrgId, u64) {

@@ -12,5 +12,5 @@ mod tests;
 
 pub use commands::{ActivateKeyVersion, ResealSecrets, ReserveKeyVersion};
 pub use events::KeyFileEvent;
-pub use records::{KeyVersions, SecretOwner};
+pub use records::{KeyVersions, Sealed, SecretOwner};
 pub use sealed::{Resealed, SecretLocation, StoredSecret};

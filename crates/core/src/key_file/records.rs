@@ -1,10 +1,12 @@
 //! The key versions in the state, and the owners of encrypted secrets.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis,
-    id::{ProviderId, Tenant, WebhookId},
+    Hash, Millis,
+    id::{GrantId, ProviderId, ResourceId, Tenant, WebhookId},
 };
 
 /// The cluster's key file versions.
@@ -24,6 +26,16 @@ impl Default for KeyVersions {
     }
 }
 
+/// Bytes encrypted with the key file. `Debug` shows only their length.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sealed(pub Vec<u8>);
+
+impl fmt::Debug for Sealed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Sealed({} bytes)", self.0.len())
+    }
+}
+
 /// What an encrypted secret in the state belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretOwner {
@@ -33,6 +45,10 @@ pub enum SecretOwner {
     Webhook(Tenant, WebhookId, u32),
     /// The identity provider that issued this client secret.
     Provider(ProviderId),
+    /// A resource's preregistered client, at the upstream whose settings have this digest.
+    UpstreamClient(ResourceId, Hash),
+    /// A grant's account, at the upstream whose settings have this digest.
+    Account(Tenant, GrantId, Hash),
 }
 
 impl SecretOwner {
@@ -45,6 +61,12 @@ impl SecretOwner {
                 [label, &tenant.chain_key(), &id.0, &version.to_be_bytes()].concat()
             }
             Self::Provider(id) => [b"client secret".as_slice(), &id.0].concat(),
+            Self::UpstreamClient(id, upstream) => {
+                [b"upstream client secret".as_slice(), &id.0, &upstream].concat()
+            }
+            Self::Account(tenant, id, upstream) => {
+                [b"upstream account".as_slice(), &tenant.chain_key(), &id.0, &upstream].concat()
+            }
         }
     }
 }

@@ -2,15 +2,17 @@
 //!
 //! Idempotency records hold copies of other records, so all records are handled as an [`Outcome`].
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::SecretOwner;
+use super::{Sealed, SecretOwner};
 use crate::{
     Hash, State,
     codec::{self, stored_enum},
-    id::{ProviderId, WebhookId},
+    grant::Grant,
+    id::{GrantId, ProviderId, ResourceId, WebhookId},
+    protected_resource::ProtectedResource,
     reply::Outcome,
     webhook::Webhook,
 };
@@ -24,6 +26,8 @@ stored_enum! {
         3 => Provider(ProviderId),
         /// An idempotency record.
         4 => Reply(Hash),
+        5 => Resource(ResourceId),
+        6 => Grant(GrantId),
     }
 }
 
@@ -36,12 +40,18 @@ pub struct StoredSecret {
 }
 
 /// A new ciphertext for an unchanged secret.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resealed {
     pub location: SecretLocation,
     pub old: Vec<u8>,
     /// The same length as `old`, so that no record grows.
     pub new: Vec<u8>,
+}
+
+impl fmt::Debug for Resealed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Resealed").field("location", &self.location).finish_non_exhaustive()
+    }
 }
 
 /// Returns the encrypted secrets in a record.
@@ -61,6 +71,17 @@ fn secrets_in(record: &mut Outcome) -> Vec<(SecretOwner, &mut Vec<u8>)> {
             let secret = &mut Arc::make_mut(provider).settings.sealed_client_secret;
             secret.iter_mut().map(|sealed| (owner, sealed)).collect()
         }
+        Outcome::Resource(resource) => {
+            let ProtectedResource { id, upstream, .. } = Arc::make_mut(resource);
+            let Some(upstream) = upstream.as_mut().map(Arc::make_mut) else { return Vec::new() };
+            let owner = upstream.settings.client_secret_owner(*id);
+            upstream.client_secret.iter_mut().map(|Sealed(bytes)| (owner, bytes)).collect()
+        }
+        Outcome::Grant(grant) => {
+            let Grant { tenant, id, account, .. } = Arc::make_mut(grant);
+            let Some(account) = account.as_mut().map(Arc::make_mut) else { return Vec::new() };
+            vec![(SecretOwner::Account(*tenant, *id, account.upstream), &mut account.sealed.0)]
+        }
         _ => Vec::new(),
     }
 }
@@ -68,9 +89,14 @@ fn secrets_in(record: &mut Outcome) -> Vec<(SecretOwner, &mut Vec<u8>)> {
 impl State {
     /// Returns all encrypted secrets. This decodes every idempotency record, so it can be slow.
     pub fn stored_secrets(&self) -> impl Iterator<Item = StoredSecret> {
+        let resources = self.resources.values().filter(|resource| resource.upstream.is_some());
+        let grants = self.grants.values().filter(|grant| grant.account.is_some());
+
         std::iter::once(SecretLocation::LogKeys(()))
             .chain(self.webhooks.values().map(|it| SecretLocation::Webhook(it.id)))
             .chain(self.identity_providers.values().map(|it| SecretLocation::Provider(it.id)))
+            .chain(resources.map(|resource| SecretLocation::Resource(resource.id)))
+            .chain(grants.map(|grant| SecretLocation::Grant(grant.id)))
             .chain(self.replies.records.iter().map(|(id, _)| SecretLocation::Reply(*id)))
             .flat_map(|location| self.secrets_at(location))
     }
@@ -88,6 +114,8 @@ impl State {
             SecretLocation::LogKeys(()) => Arc::clone(&self.log_keys).into(),
             SecretLocation::Webhook(id) => Arc::clone(self.webhooks.get(&id)?).into(),
             SecretLocation::Provider(id) => Arc::clone(self.identity_providers.get(&id)?).into(),
+            SecretLocation::Resource(id) => Arc::clone(self.resources.get(&id)?).into(),
+            SecretLocation::Grant(id) => Arc::clone(self.grants.get(&id)?).into(),
             SecretLocation::Reply(id) => self.replies.get(&id)?.reply.outcome().ok()?,
         })
     }
@@ -108,6 +136,8 @@ impl State {
             (_, Outcome::IdentityProvider(provider)) => {
                 self.identity_providers.insert(provider);
             }
+            (_, Outcome::Resource(resource)) => self.resources.insert(resource),
+            (_, Outcome::Grant(grant)) => self.grants.insert(grant),
             _ => return None,
         }
         Some(())

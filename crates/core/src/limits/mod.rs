@@ -4,6 +4,7 @@
 
 mod capacity;
 mod policies;
+mod upstreams;
 
 // These limits are defined alongside their formats, which other programs also read.
 pub use authrai_token::{
@@ -123,6 +124,11 @@ pub use policies::{
     SUSPENSIONS_MAX, THROTTLE_LIMIT_MAX, THROTTLE_WINDOW_MAX_S, THROTTLES_PER_EVALUATION_MAX,
     WARNINGS_MAX,
 };
+pub use upstreams::{
+    ACCOUNT_LINK_TTL_S, ACCOUNT_SEALED_MAX_BYTES, ACCOUNT_SWEEP_S, FORCED_REFRESH_INTERVAL_S,
+    REFRESH_BACKOFF_DOUBLINGS_MAX, REFRESH_BACKOFF_MAX_S, REFRESH_CLAIM_S, REFRESH_INTERVAL_MIN_MS,
+    UPSTREAM_PARAMETERS_MAX, UPSTREAM_TEXT_MAX_CHARS,
+};
 
 /// How long a signed request remains valid.
 pub const SIGNATURE_WINDOW_S: u64 = 60;
@@ -181,7 +187,8 @@ pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 /// Maximum secret holders (keys and people) for one credential, or for the requests behind one
 /// approval.
 pub const SECRET_HOLDERS_MAX: usize = 400;
-/// Maximum secret holders for a trusted issuer, an identity provider, a role or a reactivation.
+/// Maximum secret holders for a trusted issuer, an identity provider, a role, a reactivation or an
+/// agent's redirect URIs.
 pub const SHARED_SECRET_HOLDERS_MAX: usize = 100;
 /// Maximum reviewers a rule can require.
 pub const REVIEWERS_MAX: u8 = 3;

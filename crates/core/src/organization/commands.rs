@@ -142,7 +142,7 @@ impl UpdateSettings {
 impl Decide for UpdateSettings {
     type Reply = Settings;
 
-    fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Settings> {
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Settings> {
         let tenant = caller.tenant()?;
         let old = state.organizations.settings(tenant);
         let mut new = old.clone();
@@ -164,6 +164,17 @@ impl Decide for UpdateSettings {
         if changed.is_empty() {
             return Ok(Decision::unchanged(new));
         }
+
+        let old_entries = old.clients.entries();
+        let new_entries = new.clients.entries();
+        if new_entries.is_disjoint(&old_entries) {
+            new.clients_set_by = Arc::default();
+        }
+        if !new_entries.is_subset(&old_entries) {
+            let author = caller.holders_of_change(state, at);
+            new.clients_set_by = Arc::new(author.and(&new.clients_set_by).bounded_for_sharing()?);
+        }
+
         let event = OrganizationEvent::Configured(tenant, new.clone(), old.clone(), changed);
         Ok(Decision::one(tenant, event, new))
     }

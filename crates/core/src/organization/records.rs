@@ -1,7 +1,7 @@
 //! Organization records.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, LazyLock},
 };
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Deletions;
 use crate::{
-    Leak, Millis, Rejection, ResourceKind,
+    Leak, Millis, Rejection, ResourceKind, SecretHolders,
     codec::stored_tags,
     collections::{Counts, Record, Table, deref_to_table},
     id::{OrgId, Tenant},
@@ -79,6 +79,8 @@ pub struct Settings {
     pub clients: Clients,
     /// Whether events include the client's IP address.
     pub record_client_address: bool,
+    /// The parties who added to the lists in `clients`, and so chose who can get people's codes.
+    pub clients_set_by: Arc<SecretHolders>,
 }
 
 /// The clients people may consent to, in addition to agents. `None` selects a list's default.
@@ -90,6 +92,15 @@ pub struct Clients {
     pub dynamic_registration: bool,
     /// Allowed URL prefixes for registered clients' redirect URIs.
     pub redirects: Option<Vec<String>>,
+}
+
+impl Clients {
+    /// Returns the entries that replace a default, each with the name of its list.
+    pub(super) fn entries(&self) -> BTreeSet<(&str, &String)> {
+        let documents = self.documents.iter().flatten().map(|url| ("documents", url));
+        let redirects = self.redirects.iter().flatten().map(|url| ("redirects", url));
+        documents.chain(redirects).collect()
+    }
 }
 
 impl Default for Clients {

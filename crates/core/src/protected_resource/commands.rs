@@ -10,7 +10,8 @@ use super::{
     TokenFormat, Tool, folded_name, tools,
 };
 use crate::{
-    Decide, Decided, Decision, Millis, Permission, Rejection, ResourceKind, Seconds, State, agent,
+    Decide, Decided, Decision, Millis, Permission, Rejection, ResourceKind, Seconds, SecretHolders,
+    State, agent,
     audited::{set, without_secrets},
     authority::caller::Caller,
     id::{AgentId, ResourceId},
@@ -18,6 +19,7 @@ use crate::{
     reply::Deleted,
     text::{self, invalid},
     token::ANY_TARGET,
+    upstream::Upstream,
 };
 
 const KIND: ResourceKind = ResourceKind::ProtectedResource(());
@@ -50,6 +52,8 @@ pub struct CreateResource {
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: AllowedPeople,
+    /// The service at which each person uses their own account.
+    pub upstream: Option<Arc<Upstream>>,
 }
 
 impl Decide for CreateResource {
@@ -59,7 +63,7 @@ impl Decide for CreateResource {
         let tenant = caller.tenant()?;
         let known = state.resources.get(&self.id);
         let created_at = known.map_or(at, |known| known.created_at);
-        let resource = ProtectedResource {
+        let mut resource = ProtectedResource {
             id: self.id,
             tenant,
             identifier: self.identifier.as_str().into(),
@@ -77,6 +81,9 @@ impl Decide for CreateResource {
             moves: 0,
             created_at,
             updated_at: created_at,
+            upstream: self.upstream.clone(),
+            upstream_set_by: known.map(|known| known.upstream_set_by.clone()).unwrap_or_default(),
+            gateway_secret: known.and_then(|known| known.gateway_secret.clone()),
         };
         if let Some(known) = known {
             let changed_since = known.updated_at != created_at;
@@ -85,6 +92,11 @@ impl Decide for CreateResource {
         }
         if self.agent.is_some() {
             caller.check_can_vouch_for_agents("agent_id")?;
+        }
+        if let Some(upstream) = &self.upstream {
+            check_can_change_upstream(caller)?;
+            upstream.check(None)?;
+            resource.upstream_set_by = caller.holders_of_change(state, at).bounded()?;
         }
         check_identifier(state, &resource)?;
         check(state, caller, &resource)?;
@@ -206,7 +218,7 @@ pub struct Identifier {
 }
 
 /// Updates a protected resource. `None` leaves a field unchanged; `Some(None)` clears it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateResource {
     pub id: ResourceId,
     /// Moves the resource, which revokes the earlier tokens, grants and approvals at both URLs.
@@ -226,10 +238,14 @@ pub struct UpdateResource {
     pub person_claims: Option<BTreeSet<PersonClaim>>,
     pub tools: Option<Option<Vec<Tool>>>,
     pub allowed_people: Option<AllowedPeople>,
+    /// Different settings revoke the resource's tokens, grants and approvals. The same settings
+    /// without a client secret keep the stored one.
+    pub upstream: Option<Option<Arc<Upstream>>>,
 }
 
 impl UpdateResource {
-    /// Whether the command only changes the resource's agent or its token limits.
+    /// Whether the command only changes the resource's agent or its token limits, or removes its
+    /// upstream.
     pub(crate) fn only_sets_limits(&self) -> bool {
         let Self {
             id: _,
@@ -244,8 +260,13 @@ impl UpdateResource {
             name,
             token_format,
             documentation,
+            upstream,
         } = self;
-        identifier.is_none() && name.is_none() && token_format.is_none() && documentation.is_none()
+        identifier.is_none()
+            && name.is_none()
+            && token_format.is_none()
+            && documentation.is_none()
+            && !matches!(upstream, Some(Some(_)))
     }
 }
 
@@ -275,11 +296,18 @@ impl Decide for UpdateResource {
         set(&mut new.person_claims, &self.person_claims, "person_claims", &mut changed);
         set(&mut new.tools, &self.tools, "tools", &mut changed);
         set(&mut new.allowed_people, &self.allowed_people, "allowed_people", &mut changed);
+        if let Some(upstream) = &self.upstream
+            && !keeps_upstream(old.upstream.as_deref(), upstream.as_deref())
+        {
+            check_can_change_upstream(caller)?;
+            replace_upstream(&mut new, upstream.clone(), &caller.holders_of_change(state, at))?;
+            changed.push("upstream");
+        }
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
 
-        let is_moved = new.moves != old.moves;
+        let is_moved = new.identifier != old.identifier;
         if is_moved || new.name != old.name || !only_hides(old, &new) {
             check_can_change_rules(caller)?;
         }
@@ -295,6 +323,45 @@ impl Decide for UpdateResource {
         let event = |it| ProtectedResourceEvent::Updated(it, Arc::clone(old), changed);
         Ok(Decision::storing(new.tenant, new, event))
     }
+}
+
+fn keeps_upstream(old: Option<&Upstream>, new: Option<&Upstream>) -> bool {
+    let (Some(old), Some(new)) = (old, new) else { return old == new };
+
+    old == new || old.settings == new.settings && new.client_secret.is_none()
+}
+
+fn replace_upstream(
+    resource: &mut ProtectedResource,
+    new: Option<Arc<Upstream>>,
+    author: &SecretHolders,
+) -> Result<(), Rejection> {
+    let old = resource.upstream.as_deref();
+    resource.upstream_set_by = match &new {
+        Some(new) => {
+            new.check(old)?;
+            // Editing one setting does not vouch for an endpoint that someone else chose.
+            resource.upstream_set_by.clone().and(author).bounded()?
+        }
+        None => SecretHolders::default(),
+    };
+
+    // Rotating the client secret redirects nothing, so it signs nobody out.
+    if old.map(|old| &old.settings) != new.as_ref().map(|new| &new.settings) {
+        resource.moves = resource.moves.wrapping_add(1);
+    }
+    resource.upstream = new;
+    Ok(())
+}
+
+fn check_can_change_upstream(caller: Caller<'_>) -> Result<(), Rejection> {
+    if caller.is_administrator() {
+        return Ok(());
+    }
+    Err(Rejection::forbidden(
+        "changing a resource's upstream requires all permissions in the live environment, because \
+         it decides where people's credentials are sent",
+    ))
 }
 
 /// Whether the tools of `new` are those of `old`, except that more may be hidden.

@@ -11,6 +11,7 @@ use crate::{
     capacity::stored::Size,
     cluster::TrustAnchor,
     id::{ResourceId, Tenant},
+    upstream::Upstream,
 };
 
 events! {
@@ -21,7 +22,7 @@ events! {
         Created(resource: Arc<ProtectedResource>) = "resource.created", data(resource);
         /// The listed fields were updated.
         Updated(resource: Arc<ProtectedResource>, old: Arc<ProtectedResource>, changed: Vec<&'static str>) =
-            "resource.updated", change(data(old), data(resource), changed, &["resource_id", "name"]);
+            "resource.updated", change(data(old), data(resource), changed, &["resource_id", "name", "has_gateway_secret"]);
         /// The resource was deleted.
         Deleted(resource: Arc<ProtectedResource>) = "resource.deleted", data(resource);
     }
@@ -49,6 +50,8 @@ fn data(resource: &ProtectedResource) -> Data {
         "allowed_people": resource.allowed_people.to_json(),
         "agent_id": resource.agent.map(|agent| agent.to_string()),
         "documentation": resource.documentation.as_deref().map(without_secrets),
+        "upstream": resource.upstream.as_deref().map(Upstream::to_json),
+        "has_gateway_secret": resource.gateway_secret.is_some(),
     }))
 }
 
@@ -83,7 +86,7 @@ impl ProtectedResourceEvent {
         match self {
             Self::Created(resource) | Self::Deleted(resource) => vec![&resource.key],
             Self::Updated(new, old, _) if new.key != old.key => vec![&old.key, &new.key],
-            Self::Updated(new, old, _) if new.identifier != old.identifier => vec![&new.key],
+            Self::Updated(new, old, _) if new.moves != old.moves => vec![&new.key],
             Self::Updated(..) | Self::Forgotten(_) | Self::RevocationForgotten(..) => Vec::new(),
         }
     }

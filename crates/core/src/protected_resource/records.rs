@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{AllowedPeople, Exclusion, Tool};
 use crate::{
-    Millis, Seconds,
+    Hash, Millis, Seconds, SecretHolders,
     codec::{self, stored_tags},
     collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, OrgId, ResourceId, Tenant},
     limits,
     person::PersonFacts,
+    upstream::{GatewaySecret, Upstream},
 };
 
 stored_tags! {
@@ -73,12 +74,18 @@ pub struct ProtectedResource {
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: AllowedPeople,
-    /// How often its identifier has changed. Each change revokes its grants.
+    /// How often its identifier or its upstream's settings have changed.
+    /// Each change revokes its grants.
     pub moves: u32,
     /// When the resource was created.
     pub created_at: Millis,
     /// When the resource was last updated.
     pub updated_at: Millis,
+    /// The service at which each person uses their own account.
+    pub upstream: Option<Arc<Upstream>>,
+    /// The parties who have changed `upstream` since it was last unset.
+    pub upstream_set_by: SecretHolders,
+    pub gateway_secret: Option<GatewaySecret>,
 }
 
 impl ProtectedResource {
@@ -104,6 +111,10 @@ impl Record for ProtectedResource {
 
     fn place(&self) -> (Self::List, Self::Id) {
         (self.tenant, self.id)
+    }
+
+    fn secrets(&self) -> [Option<Hash>; 2] {
+        [self.gateway_secret.as_ref().map(|secret| secret.hash), None]
     }
 
     fn quota(&self) -> (OrgId, u64) {

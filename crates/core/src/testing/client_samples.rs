@@ -50,6 +50,7 @@ pub fn new_resource(n: u8) -> CreateResource {
         person_claims: BTreeSet::new(),
         tools: None,
         allowed_people: AllowedPeople::Everyone(()),
+        upstream: None,
     }
 }
 
@@ -67,6 +68,7 @@ pub fn update_resource(n: u128) -> UpdateResource {
         person_claims: None,
         tools: None,
         allowed_people: None,
+        upstream: None,
     }
 }
 

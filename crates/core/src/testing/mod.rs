@@ -8,4 +8,5 @@ pub mod people_samples;
 pub mod samples;
 pub mod shapes;
 mod shortcuts;
+pub mod upstream_samples;
 pub mod world;

@@ -177,6 +177,7 @@ pub fn new_consent(n: u128) -> Consent {
         ttl_s: 86_400,
         code_hash: CODE_HASH,
         document_redirects: Vec::new(),
+        account: None,
     }
 }
 

@@ -25,7 +25,7 @@ use crate::{
     signing_key::*,
     testing::{
         audit_samples::*, call_samples::*, client_samples::*, people_samples::*, samples::*,
-        world::*,
+        upstream_samples::*, world::*,
     },
     token::*,
     trust::*,
@@ -207,6 +207,13 @@ fn rows_of_people() -> Vec<Row> {
         row(EndGrant(grt(1)), &[GrantsWrite], &[PERSON]),
         row(RevokeRefreshToken(grt(1), CODE_HASH), &[TokensRevoke], &[AGENT]),
         row(ReportReuse(use_of(1, Presented::Code(()))), &[], &[AGENT]),
+        row(set_gateway_secret(None), &ALL, &[]),
+        row(claim_callback(1), &[], &[PERSON]),
+        row(link_account(1), &[], &[PERSON]),
+        row(claim_refresh(a_release_request(), 1), &[], &[NODE]),
+        row(finish_refresh(1), &[], &[NODE]),
+        row(disconnect_account(1), &[], &[NODE]),
+        row(upstream::ReleaseUpstreamToken(a_release_request()), &[], &[NODE]),
     ]
 }
 
@@ -315,7 +322,7 @@ fn a_test_key_cannot_change_resources_of_the_whole_organization() {
         assert_eq!(result.is_ok(), is_allowed, "{command:?}: {result:?}");
         assert_eq!(is_forbidden(&result), !is_allowed, "{command:?}: {result:?}");
     }
-    assert_eq!(organization_wide, 17);
+    assert_eq!(organization_wide, 18);
 }
 
 /// Whether a role grants a permission, according to the documentation.

@@ -88,6 +88,8 @@ fn the_tags_of_changes_and_suspensions_are_stable() {
         Suspension::RevokeToken(tok(1)),
         Suspension::LiftQuarantine(leak),
         Suspension::CutOff(leak.party),
+        Suspension::RemoveGatewaySecret(res(1)),
+        Suspension::RemoveUpstream(res(1)),
     ];
     for (tag, suspension) in (1u8..).zip(suspensions) {
         assert_eq!(codec::encode(&suspension)[1], tag, "{suspension:?}");

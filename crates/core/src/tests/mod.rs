@@ -14,6 +14,7 @@ pub(crate) mod golden_clients;
 pub(crate) mod golden_people;
 pub(crate) mod golden_plans;
 pub(crate) mod golden_policy;
+mod golden_upstreams;
 pub(crate) mod golden_webhook;
 mod output;
 mod privacy;

@@ -13,7 +13,10 @@ use crate::{
     protected_resource::*,
     scim_user::*,
     session::*,
-    testing::{call_samples::*, client_samples::*, people_samples::*, samples::*, world::*},
+    testing::{
+        call_samples::*, client_samples::*, people_samples::*, samples::*,
+        upstream_samples::CONNECTING, world::*,
+    },
     token::*,
     *,
 };
@@ -108,18 +111,22 @@ fn world() -> World {
 
 #[test]
 fn no_event_shows_a_name_an_address_a_subject_a_group_of_a_person_or_arguments() {
-    let (mut world, mut seen) = (world(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
     let unblock: Step = |_| command(ALICE, UnblockPerson(usr(1)).into());
-    for step in lives().into_iter().chain([unblock]) {
-        let command = step(&world);
-        let decision = world.state.decide(T0, &command).expect("accepted");
-        for event in decision.events.iter().filter(|event| event.fact.name().is_some()) {
-            let text = data_of(&event.fact).to_string();
-            for personal in [PERSONAL, "finance", &hex::encode(account(1).mac)] {
-                assert!(!text.contains(personal), "{text}");
+    let stories =
+        [(world(), [lives(), vec![unblock]].concat()), (World::with_people(), CONNECTING.to_vec())];
+    for (mut world, steps) in stories {
+        for step in steps {
+            let command = step(&world);
+            let decision = world.state.decide(T0, &command).expect("accepted");
+            for event in decision.events.iter().filter(|event| event.fact.name().is_some()) {
+                let text = data_of(&event.fact).to_string();
+                for personal in [PERSONAL, "finance", &hex::encode(account(1).mac)] {
+                    assert!(!text.contains(personal), "{text}");
+                }
             }
+            seen.extend(world.accepts(&command));
         }
-        seen.extend(world.accepts(&command));
     }
     let is_of_people = |name: &&&str| {
         ["person.", "grant.", "scim_user.", "token.consumed"].iter().any(|it| name.starts_with(it))

@@ -36,7 +36,7 @@ pub struct Exchange<'a> {
 
 impl State {
     /// Returns the token with this id, if it belongs to `tenant` and is valid at `now`.
-    pub(super) fn presented(
+    pub(crate) fn presented(
         &self,
         now: Seconds,
         tenant: Tenant,

@@ -103,6 +103,7 @@ impl Terms {
             document_redirects: _,
             secret_set_by: _,
             keys_set_by: _,
+            redirects_set_by: _,
         } = agent;
         let Some(other) = other else {
             self.permit("owner", [owner]);
@@ -277,6 +278,9 @@ pub(super) fn resource(resource: &ProtectedResource, other: Option<&ProtectedRes
         ref person_claims,
         ref tools,
         ref allowed_people,
+        ref upstream,
+        upstream_set_by: _,
+        gateway_secret: _,
         tenant: _,
         identifier: _,
         documentation: _,
@@ -289,6 +293,7 @@ pub(super) fn resource(resource: &ProtectedResource, other: Option<&ProtectedRes
 
     terms.permit("identifier", [key]);
     terms.permit("agent", agent);
+    terms.permit("upstream", upstream.iter().map(|upstream| &upstream.settings));
     terms.permit("scopes", scopes.iter().map(|scope| &scope.name));
     terms.permit("person_claims", person_claims);
     terms.permit_up_to("token_ttl", token_ttl_s, other.map(|other| other.token_ttl_s));
@@ -404,6 +409,7 @@ pub(super) fn settings(settings: &Settings) -> Terms {
         registered_resources_only,
         ref clients,
         record_client_address,
+        clients_set_by: _,
     } = *settings;
     let name = ObjectKind::Settings.as_str();
     let mut terms = Terms::new(ObjectKey::new(ObjectKind::Settings, name), name, None);

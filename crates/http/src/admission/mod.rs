@@ -10,3 +10,4 @@ pub mod purpose;
 pub mod rate;
 pub mod signature_checks;
 pub mod tarpit;
+pub mod upstreams;

@@ -31,7 +31,7 @@ pub enum Purpose {
 }
 
 /// Final path segments of urgent POST routes.
-const URGENT_POSTS: [&str; 9] = [
+const URGENT_POSTS: [&str; 10] = [
     "/contain",
     "/offboard",
     "/revoke",
@@ -41,10 +41,12 @@ const URGENT_POSTS: [&str; 9] = [
     "/rotate-key",
     "/rotate-secret",
     "/scim-secret",
+    "/gateway-secret",
 ];
 
 /// Path suffixes of urgent DELETE routes.
-const URGENT_DELETES: [&str; 4] = ["id}", "/block", "/scim-secret", "/v1/session"];
+const URGENT_DELETES: [&str; 5] =
+    ["id}", "/block", "/scim-secret", "/gateway-secret", "/v1/session"];
 
 /// Fields of agents, resources, trusted issuers, identity providers and people that restrict
 /// access.
@@ -85,7 +87,7 @@ impl Purpose {
     /// Returns a route's purpose when it does not depend on the body.
     fn of_route(method: &Method, route: &str) -> Self {
         match *method {
-            _ if route.starts_with("/v1/calls") => Self::Call,
+            _ if route.starts_with("/v1/calls") || route == "/v1/upstream-tokens" => Self::Call,
             Method::POST if route.ends_with("/oauth/introspect") => Self::Introspection,
             Method::POST => Self::urgent_if(URGENT_POSTS.iter().any(|end| route.ends_with(end))),
             // Identity providers use any of these to deprovision a person.
@@ -115,6 +117,7 @@ fn is_urgent_patch(patch: &Value) -> bool {
         "is_active" => value.is_boolean(),
         "rules" => is_denial(patch),
         "revision" => true,
+        "upstream" => value.is_null(),
         "default_effect" => value == "deny",
         "clients" => value["dynamic_registration"] != true,
         "require_signature" | "verify_requires_target" | "registered_resources_only" => {

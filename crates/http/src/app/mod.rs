@@ -27,7 +27,9 @@ use super::admission::{
     signature_checks::SignatureChecks,
 };
 use crate::{
-    admission::{cpu_pool::CpuPool, planning::PlanQueue, tarpit::Tarpit},
+    admission::{
+        cpu_pool::CpuPool, planning::PlanQueue, tarpit::Tarpit, upstreams::UpstreamRequests,
+    },
     app::{rounds::ReadRounds, views::PublishedViews},
     peers::{failure_log::FailureLog, wrong_secrets::WrongSecrets},
 };
@@ -86,6 +88,8 @@ pub struct Parts {
     pub root: RootOrganization,
     /// Trusted issuers' keys.
     pub trusted_keys: TrustedKeys,
+    /// Requests to upstreams' authorization servers.
+    pub upstreams: UpstreamRequests,
     /// Recent sign-in and SCIM failures on this node.
     pub provider_failures: FailureLog,
     /// Cached client ID metadata documents.

@@ -31,7 +31,8 @@ const OF_KEY: &str = "authrai_session";
 const OF_PERSON: &str = "authrai_person_";
 
 /// The paths that read a person's cookie.
-const PERSON_PATHS: [&str; 5] = ["/v1", "/sign-in", "/approvals", "/oauth/authorize", "/o"];
+const PERSON_PATHS: [&str; 6] =
+    ["/v1", "/sign-in", "/approvals", "/oauth/authorize", "/o", "/upstreams"];
 
 /// Who a cookie signs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -99,6 +99,7 @@ impl<'a> Credential<'a> {
                 "the secret of a sign-in link, which must be opened in a browser"
             }
             KeyKind::Scim => "a SCIM secret, which an identity provider uses to call /scim/v2",
+            KeyKind::Gateway => "a gateway secret, which is accepted only at /v1/upstream-tokens",
         };
         Err(invalid_key(format!("This is {other}. To call this API, send an API key (rai_pk_…).")))
     }

@@ -5,6 +5,7 @@ pub mod anyone;
 pub mod caller;
 pub mod cookies;
 pub mod credential;
+pub mod gateway;
 pub mod observer;
 pub mod permissions;
 pub mod principal;

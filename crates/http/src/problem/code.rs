@@ -107,6 +107,10 @@ codes! {
         "Ask an administrator for a new one: `authrai person sign-in-link ID`.";
     403 FORM_EXPIRED = "form_expired", "The page was open for too long",
         "Go back, reload the page, and try again.";
+    403 ACCOUNT_DISCONNECTED = "account_disconnected", "The caller's token or grant has ended",
+        "Reconnect the host, so that the person can sign in at the upstream again.";
+    403 ACCOUNT_NOT_CONNECTED = "account_not_connected", "The caller has no account at the upstream",
+        "Use a token that comes directly from a person's consent for this resource.";
     404 NOT_FOUND = "not_found", "Not found",
         "Check the ID. A key can access only its own organization, and a test key only the test \
          environment.";
@@ -168,6 +172,8 @@ codes! {
     409 AGENT_SUSPENDED = "agent_suspended", "The agent is suspended after a restore",
         "The cluster was restored from a backup. An operator must lift the suspension; see \
          docs/runbooks/restore.md.";
+    409 UPSTREAM_MISMATCH = "upstream_mismatch", "The URL is not the resource's upstream",
+        "Apply the gateway's file, and give the gateway this resource's secret.";
     410 AUDIT_PRUNED = "audit_pruned", "The events are no longer on the nodes",
         "Events before `first_seq` are past their retention. Continue from there, and read \
          earlier events from the archive named in `detail`; see docs/audit-retention.md.";
@@ -214,6 +220,10 @@ codes! {
          as invalid. See `reason` for the cause.";
     503 ISSUER_UNREACHABLE = "issuer_unreachable", "A trusted issuer's keys are unavailable",
         "Retry shortly. `authrai issuer check` shows why this node cannot fetch them.";
+    503 UPSTREAM_UNAVAILABLE = "upstream_unavailable", "The upstream token could not be refreshed",
+        "Retry after the delay in `Retry-After`. The account is still connected.";
+    503 VOTER_REQUIRED = "voter_required", "Learners do not handle upstream credentials",
+        "Send the request directly to a voter.";
     503 INDEX_NOT_REACHED = "index_not_reached", "This node did not catch up in time",
         "Retry, or send the request to the node that handled the write.";
     503 OVERLOADED = "overloaded", "This node is overloaded",

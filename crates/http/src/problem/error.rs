@@ -6,8 +6,8 @@ mod capacity;
 mod quotas;
 
 use authrai_core::{
-    GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, agent::AgentStatus,
-    approval::ApprovalStatus, limits, policy::RuleRef, reply::Throttled,
+    GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, UpstreamRejection,
+    agent::AgentStatus, approval::ApprovalStatus, limits, policy::RuleRef, reply::Throttled,
 };
 use authrai_node::actors::CommandError;
 use authrai_sys::log_limit::log_limited;
@@ -228,6 +228,7 @@ impl From<Rejection> for Problem {
             ),
             Rejection::PersonRejected(why) => person_refused(why),
             Rejection::GrantRejected(why) => grant_refused(why),
+            Rejection::UpstreamRejected(why) => upstream_rejected(why),
             Rejection::CallerSuspended(()) => api_key_suspended(),
             Rejection::OrganizationSuspended(()) => organization_suspended(),
             Rejection::OrganizationDeleted(()) => Code::ORGANIZATION_DELETED.problem(
@@ -333,6 +334,30 @@ fn grant_refused(why: GrantRejection) -> Problem {
         }
     };
     Code::GRANT_NOT_VALID.problem(format!("{cause}. Ask the person to connect the client again."))
+}
+
+fn upstream_rejected(why: UpstreamRejection) -> Problem {
+    match why {
+        UpstreamRejection::Mismatch => Code::UPSTREAM_MISMATCH.problem(
+            "The resource that this gateway secret belongs to has no upstream with exactly this \
+             URL. Apply the gateway's file, and check that the secret is this resource's.",
+        ),
+        UpstreamRejection::Disconnected => Code::ACCOUNT_DISCONNECTED.problem(
+            "The token is not valid, or its grant has ended. Ask the person to connect again.",
+        ),
+        UpstreamRejection::NotConnected => Code::ACCOUNT_NOT_CONNECTED.problem(
+            "This upstream needs a person's own account. Use a token that comes directly from \
+             their consent for this resource, not an agent's own, delegated or single-use token.",
+        ),
+        UpstreamRejection::Changed => Code::CONFLICT.problem(
+            "The service behind this resource has just changed. Go back to your application and \
+             connect again.",
+        ),
+        UpstreamRejection::NotPending => Code::FORBIDDEN.problem(
+            "This sign-in has expired, was already used, or began in another browser session. Go \
+             back to your application and connect again.",
+        ),
+    }
 }
 
 fn agent_not_active(status: AgentStatus) -> Problem {

@@ -16,6 +16,8 @@ pub struct Access {
     pub any_person: bool,
     /// Whether the route takes the access token of a tool's caller, and no other credential.
     pub access_token: bool,
+    /// Whether the route takes a resource's gateway secret, and no other credential.
+    pub gateway_secret: bool,
 }
 
 impl Access {
@@ -69,6 +71,7 @@ pub fn access(operation: &Value) -> Access {
         access.operator |= !requirement["operator_key"].is_null();
         access.any_person |= !requirement["session"].is_null();
         access.access_token |= !requirement["access_token"].is_null();
+        access.gateway_secret |= !requirement["gateway_secret"].is_null();
     }
     access
 }

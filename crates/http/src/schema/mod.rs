@@ -9,7 +9,7 @@ mod formats;
 
 use authrai_audit::Format;
 use authrai_cluster::lease;
-use authrai_core::{limits, verify};
+use authrai_core::{limits, upstream, verify};
 use authrai_node::{
     audit::{
         Order,
@@ -419,6 +419,15 @@ schemas! {
     PageUrl(String) = url(limits::DOCUMENTATION_URL_MAX_CHARS, "https://docs.example.com/mcp");
     /// An issuer URL, JWKS URL or audience.
     IssuerUrl(String) = url(limits::ISSUER_MAX_CHARS, "https://platform.example.com");
+    /// How people connect their accounts at an upstream.
+    UpstreamType(Word) = words(upstream::UpstreamKind::ALL.map(upstream::UpstreamKind::as_str));
+    UpstreamAuthMethod(Word) = words(upstream::AuthMethod::ALL.map(upstream::AuthMethod::as_str));
+    UpstreamEndpoint = url(limits::UPSTREAM_TEXT_MAX_CHARS, "https://notes.example.com/mcp");
+    UpstreamText = not_blank(limits::UPSTREAM_TEXT_MAX_CHARS, "notes");
+    UpstreamScopes = set(matching("^[!-~]+$", limits::UPSTREAM_TEXT_MAX_CHARS, "read"), limits::SCOPES_MAX).min_items(None);
+    UpstreamParameters = map(not_blank(limits::UPSTREAM_TEXT_MAX_CHARS, "prompt"), not_blank(limits::UPSTREAM_TEXT_MAX_CHARS, "consent"))
+        .max_properties(Some(limits::UPSTREAM_PARAMETERS_MAX))
+        .examples([json!({"prompt": "consent"})]);
     /// The format of a resource's tokens.
     TokenFormat(Word) = words(authrai_core::protected_resource::TokenFormat::ALL.map(authrai_core::protected_resource::TokenFormat::as_str));
     /// The claims about a person that a resource receives.

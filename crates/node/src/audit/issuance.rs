@@ -21,12 +21,13 @@ use super::{
 use crate::limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_ISSUANCE_MAX_RECORDS};
 
 /// The events with a `token_id`, except `token.issued`.
-const OTHER_EVENTS: [&str; 7] = [
+const OTHER_EVENTS: [&str; 8] = [
     "approval.canceled",
     "approval.consumed",
     "approval.denied",
     "call.allowed",
     "call.denied",
+    "grant.upstream_token_released",
     "token.consumed",
     "token.revoked",
 ];

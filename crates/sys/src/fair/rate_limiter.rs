@@ -1,4 +1,4 @@
-//! A token bucket (GCRA) per key, which holds one second or one minute of requests.
+//! A token bucket (GCRA) per key, which holds one second, minute or hour of requests.
 
 use std::{
     hash::Hash,
@@ -31,6 +31,11 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
     /// Allows each key this many requests per minute, but at least one.
     pub fn per_minute(requests: u32) -> Self {
         Self::new(Quota::per_minute(NonZeroU32::new(requests).unwrap_or(NonZeroU32::MIN)))
+    }
+
+    /// Allows each key this many requests per hour, but at least one.
+    pub fn per_hour(requests: u32) -> Self {
+        Self::new(Quota::per_hour(NonZeroU32::new(requests).unwrap_or(NonZeroU32::MIN)))
     }
 
     fn new(quota: Quota) -> Self {

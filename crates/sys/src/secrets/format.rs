@@ -33,10 +33,12 @@ pub enum KeyKind {
     SignInLink,
     /// `rai_scim_…`: an identity provider's SCIM secret.
     Scim,
+    /// `rai_gw_…`: the secret with which a resource's gateway gets upstream tokens.
+    Gateway,
 }
 
 impl KeyKind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::ApiLive,
         Self::ApiTest,
         Self::AgentLive,
@@ -45,6 +47,7 @@ impl KeyKind {
         Self::Session,
         Self::SignInLink,
         Self::Scim,
+        Self::Gateway,
     ];
 
     /// The prefix for keys of this kind.
@@ -58,6 +61,7 @@ impl KeyKind {
             Self::Session => "rai_ses_",
             Self::SignInLink => "rai_link_",
             Self::Scim => "rai_scim_",
+            Self::Gateway => "rai_gw_",
         }
     }
 }

@@ -31,7 +31,7 @@ pub struct Restored {
     /// The number of agents that are still suspended. They cannot get tokens until an operator
     /// lifts their suspension.
     pub suspended_agents: u64,
-    /// The number of trusted issuers, identities, resources with an agent, domains, webhooks, identity
+    /// The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
     /// providers and local people that are still suspended.
     pub suspended_trust_anchors: u64,
 }

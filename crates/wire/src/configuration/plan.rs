@@ -16,7 +16,7 @@ pub struct ConfigurationPlan {
     /// Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
     /// unless this is empty.
     pub conflicts: Vec<PlanConflict>,
-    /// The number of secret URLs that the configuration does not supply, and that may differ.
+    /// The number of secret URLs and client secrets that the configuration does not supply, and that may differ.
     pub uncompared: usize,
     /// The number of objects that `prune` would delete. 0 if it is set.
     pub unlisted: usize,

@@ -30,6 +30,8 @@ pub struct SeenSecrets {
     pub identity_providers: Vec<SeenSecret>,
     /// Webhooks whose URL or signing secret it set.
     pub webhooks: Vec<SeenSecret>,
+    /// Resources whose `upstream` or gateway secret it set.
+    pub resources: Vec<SeenSecret>,
     /// People whose sign-in link it has seen, or who have a session or grant from such a link.
     pub sessions: Vec<SeenSecret>,
     /// People whom it assigned a role, reactivated or may have unblocked.
@@ -102,23 +104,32 @@ impl<'a> Footprint<'a> {
     /// Lists what to rotate or review.
     pub fn secrets_seen(self) -> SeenSecrets {
         let mut has_more = false;
-        let [api_keys, agents, trusted_issuers, identity_providers, webhooks, sessions, people] =
-            self.exposures().map(|mut all| {
-                // An object can have several such identities, sessions or roles.
-                all.dedup_by_key(|it| (it.object.ulid(), it.remedy));
-                let described = all.into_iter().map(|it| SeenSecret {
-                    object: AffectedObject::new(it.object, it.environment),
-                    remedy: it.remedy,
-                    contained: it.is_contained,
-                });
-                capped(described, &mut has_more)
+        let [
+            api_keys,
+            agents,
+            trusted_issuers,
+            identity_providers,
+            webhooks,
+            resources,
+            sessions,
+            people,
+        ] = self.exposures().map(|mut all| {
+            // An object can have several such identities, sessions or roles.
+            all.dedup_by_key(|it| (it.object.ulid(), it.remedy));
+            let described = all.into_iter().map(|it| SeenSecret {
+                object: AffectedObject::new(it.object, it.environment),
+                remedy: it.remedy,
+                contained: it.is_contained,
             });
+            capped(described, &mut has_more)
+        });
         SeenSecrets {
             api_keys,
             agents,
             trusted_issuers,
             identity_providers,
             webhooks,
+            resources,
             sessions,
             people,
             has_more,
@@ -134,13 +145,14 @@ impl<'a> Footprint<'a> {
     }
 
     /// Returns one list per field of [`SeenSecrets`].
-    pub(super) fn exposures(self) -> [Vec<Exposure<'a>>; 7] {
+    pub(super) fn exposures(self) -> [Vec<Exposure<'a>>; 8] {
         [
             self.api_keys().collect(),
             self.agents().collect(),
             self.trusted_issuers().collect(),
             self.identity_providers().collect(),
             self.webhooks().collect(),
+            self.resources().collect(),
             self.other_people().flat_map(|person| self.sign_ins(person)).collect(),
             self.people(),
         ]
@@ -166,6 +178,11 @@ impl<'a> Footprint<'a> {
                     pause,
                 ),
                 (set_jwks, "Replace every key in its jwks, and revoke its tokens.", pause),
+                (
+                    self.reaches(&agent.redirects_set_by),
+                    "Check that only you control its redirect_uris.",
+                    pause,
+                ),
             ];
             let identities = self.state.identities.list(&agent.id).flat_map(move |it| {
                 let remedy = "Remove any workload identity that you do not recognize or control.";
@@ -238,6 +255,24 @@ impl<'a> Footprint<'a> {
         })
     }
 
+    fn resources(self) -> impl Iterator<Item = Exposure<'a>> {
+        let all = self.tenants().flat_map(move |tenant| self.state.resources.list(&tenant));
+        all.flat_map(move |resource| {
+            let secret = resource.gateway_secret.as_ref();
+            let of_secret = (
+                secret.is_some_and(|secret| self.reaches(&secret.set_by)),
+                "Replace its gateway secret.",
+                Some(Suspension::RemoveGatewaySecret(resource.id)),
+            );
+            let of_upstream = (
+                self.reaches(&resource.upstream_set_by),
+                "Check its upstream's URL and endpoints, and replace any client secret.",
+                Some(Suspension::RemoveUpstream(resource.id)),
+            );
+            exposures((Object::Resource(resource), resource.tenant, true), [of_secret, of_upstream])
+        })
+    }
+
     /// Lists a person's link, sessions and grants that derive from the party.
     fn sign_ins(self, person: &'a Arc<Person>) -> Vec<Exposure<'a>> {
         let Self { state, at, .. } = self;
@@ -283,7 +318,7 @@ impl<'a> Footprint<'a> {
             .map(|sign_in| Exposure {
                 object: Object::Person(person),
                 environment: sign_in.environment,
-                remedy: "Revoke their tokens: their link or role came from an exposed credential.",
+                remedy: "Revoke their tokens: their link, role or client came from an exposed credential.",
                 is_contained: false,
                 suspension: Some(sign_in.end),
             })

@@ -34,6 +34,8 @@ pub struct Contained {
     pub identity_providers: usize,
     /// Webhooks that are disabled.
     pub webhooks: usize,
+    /// Resources that lose their gateway secret or their `upstream`. The latter revokes their grants.
+    pub resources: usize,
     /// People who lose a session, grant or sign-in link, or are suspended again.
     pub people: usize,
     /// Assigned roles that are removed.
@@ -58,6 +60,7 @@ impl Contained {
     /// Counts `suspensions` too.
     pub fn and(mut self, suspensions: &Suspensions) -> Self {
         let mut providers = BTreeSet::new();
+        let mut resources = BTreeSet::new();
         let mut people = BTreeSet::new();
         for (suspension, _) in &suspensions.all {
             match suspension {
@@ -74,6 +77,9 @@ impl Contained {
                 Suspension::DisableWebhook(_) => self.webhooks += 1,
                 Suspension::RemoveScimSecret(id) | Suspension::DisableProvider(id) => {
                     self.identity_providers += usize::from(providers.insert(id));
+                }
+                Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) => {
+                    self.resources += usize::from(resources.insert(id));
                 }
                 Suspension::RevokeAgentTokens(_)
                 | Suspension::RevokeToken(_)

@@ -32,7 +32,7 @@ fn short_text(value: Value) -> Checked<String> {
     rules::text(1..=limits::CLAIM_MAX_CHARS)(value)
 }
 
-fn secret(value: Value) -> Checked<SecretString> {
+pub(crate) fn secret(value: Value) -> Checked<SecretString> {
     match rules::text(1..=CLIENT_SECRET_MAX_BYTES)(value)? {
         text if text.is_ascii() => Ok(text.into()),
         _ => Err("must be ASCII".into()),

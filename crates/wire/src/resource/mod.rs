@@ -2,13 +2,15 @@
 
 pub mod allowed_people;
 mod tool;
+pub mod upstream;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_core::{
     id::AgentId,
     limits,
     protected_resource::{Identifier, PersonClaim, ProtectedResource, TokenFormat, UpdateResource},
+    upstream::Upstream as StoredUpstream,
 };
 use authrai_http::extract::{Checked, fields::object, request_body, rules};
 use authrai_protocol::oauth::resource_key;
@@ -17,7 +19,10 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use self::tool::{Tool, tools};
+use self::{
+    tool::{Tool, tools},
+    upstream::{NewUpstream, Upstream, redirect_uri},
+};
 use super::{
     AN_AGENT_ID, description, name, schema, time,
     token::{scopes, ttl},
@@ -117,14 +122,17 @@ request_body! {
         optional tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
         optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
+        /// The service behind the resource, at which each person uses their own account.
+        optional upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
 }
 
 impl CreateResource {
-    /// Builds the command, with the defaults filled in.
+    /// Builds the command, with the defaults filled in. `upstream` is the body's, checked and sealed.
     pub fn into_command(
         self,
         id: authrai_core::id::ResourceId,
+        upstream: Option<Arc<StoredUpstream>>,
     ) -> authrai_core::protected_resource::CreateResource {
         authrai_core::protected_resource::CreateResource {
             id,
@@ -141,6 +149,7 @@ impl CreateResource {
             person_claims: self.person_claims.unwrap_or_default(),
             tools: self.tools,
             allowed_people: AllowedPeople::stored(self.allowed_people),
+            upstream,
         }
     }
 }
@@ -175,12 +184,19 @@ request_body! {
         clearable tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody.
         clearable allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
+        /// The service at which each person uses their own account. Replaces the existing one, and
+        /// revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+        clearable upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
 }
 
 impl PatchResource {
-    /// Converts the patch to an update command for `id`.
-    pub fn into_update(self, id: authrai_core::id::ResourceId) -> UpdateResource {
+    /// Converts the patch to an update command for `id`. `upstream` is the body's, checked and sealed.
+    pub fn into_update(
+        self,
+        id: authrai_core::id::ResourceId,
+        upstream: Option<Arc<StoredUpstream>>,
+    ) -> UpdateResource {
         UpdateResource {
             id,
             // The body was validated, so the URL has a key.
@@ -197,6 +213,7 @@ impl PatchResource {
             person_claims: self.person_claims,
             tools: self.tools,
             allowed_people: self.allowed_people.map(AllowedPeople::stored),
+            upstream: self.upstream.is_some().then_some(upstream),
         }
     }
 }
@@ -234,14 +251,25 @@ pub struct Resource {
     /// The people on whose behalf agents can get its tokens, or null for nobody.
     #[schema(required)]
     pub allowed_people: Option<AllowedPeople>,
+    /// The service at which each person uses their own account, or null.
+    #[schema(required)]
+    pub upstream: Option<Upstream>,
+    /// The redirect URI for a client that you register at the upstream.
+    #[schema(examples(
+        "https://auth.example.com/upstreams/res_01j1qz4zk8e6m2v7x9c3b5n0ah/callback"
+    ))]
+    pub upstream_redirect_uri: String,
+    /// Whether the resource has a gateway secret.
+    pub has_gateway_secret: bool,
     /// When the resource was registered.
     pub created_at: schema::Timestamp,
     /// When the resource was last updated.
     pub updated_at: schema::Timestamp,
 }
 
-impl From<&ProtectedResource> for Resource {
-    fn from(resource: &ProtectedResource) -> Self {
+impl Resource {
+    /// Describes a resource of the cluster at `public_url`.
+    pub fn new(resource: &ProtectedResource, public_url: &str) -> Self {
         let scope = |scope: &authrai_core::protected_resource::ResourceScope| ResourceScope {
             name: scope.name.clone(),
             description: scope.description.clone(),
@@ -261,6 +289,9 @@ impl From<&ProtectedResource> for Resource {
             ),
             tools: resource.tools.as_ref().map(|all| all.iter().map(Tool::from).collect()),
             allowed_people: AllowedPeople::of(&resource.allowed_people),
+            upstream: resource.upstream.as_ref().map(|stored| Upstream::from(&stored.settings)),
+            upstream_redirect_uri: redirect_uri(public_url, resource.id),
+            has_gateway_secret: resource.gateway_secret.is_some(),
             created_at: time(resource.created_at),
             updated_at: time(resource.updated_at),
         }

@@ -4,23 +4,29 @@
 //! The order is fixed: the person signs in, the node identifies the client, the person decides, and
 //! only then is the browser redirected to the client. The form posts back to the request URL and
 //! everything is rechecked, so no state is stored in between.
+//! If the resource has an OAuth upstream, the person also signs in there before that redirect.
 
 mod client;
 mod documents;
 mod error;
+mod link;
+mod link_error;
 mod offer;
 mod page;
 mod parameters;
 
-use authrai_core::{grant::Consent, id::GrantId};
+use authrai_core::{
+    Hash, grant::Consent, id::GrantId, protected_resource::ProtectedResource, upstream::NewAccount,
+};
 use authrai_http::{
     app::App,
     auth::{cookies, session::SignedIn},
     caller_rate::count_write,
     freshness::catch_up::catch_up,
-    problem::{ApiResult, Problem},
+    problem::{ApiResult, Code, Problem, internal_error},
     request::client::Client as Waiter,
 };
+use authrai_node::actors::CommandError;
 use authrai_protocol::oauth::{
     Form,
     grant_secrets::{Binding, GrantSecret},
@@ -32,17 +38,27 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use maud::html;
+use serde::Serialize;
+use sha2::{Digest, Sha256};
 
 use super::server::Server;
 use crate::api::{
     oauth::consent::error::ConsentError,
-    pages::layout::{Page, read_form, see_other, sign_in_first},
+    pages::layout::{read_form, see_other, sign_in_first},
+    upstreams::{
+        account::{self, Credentials, is_header_safe},
+        client::UpstreamClient,
+    },
 };
 
 use client::{Client, Lookup};
+use link::{Attempt, HostRequest};
+use link_error::LinkError;
 use offer::{OfferedScope, ScopeAvailability};
 use page::ConsentPage;
 use parameters::Parameters;
+
+pub use link::callback;
 
 /// The form token's purpose.
 const PURPOSE: &str = "consent";
@@ -89,6 +105,10 @@ fn check_cookies_stay(app: &App, redirect_uri: &str) -> Result<(), ConsentError>
     Err(ConsentError::invalid("invalid_request", cause))
 }
 
+fn takes_api_key(resource: &ProtectedResource) -> bool {
+    resource.upstream.as_ref().is_some_and(|upstream| upstream.settings.oauth.is_none())
+}
+
 /// A signed-in person's request.
 struct ConsentRequest<'a> {
     app: &'a App,
@@ -123,17 +143,93 @@ impl ConsentRequest<'_> {
             }
         }
         let scopes = offer::scopes(app, state, server, person, request, &client).await?;
+        self.check_upstream(&request.resource)?;
+        let Some(form) = posted else { return self.ask(request, &client, &scopes, None) };
+
         let Parameters { client_id, challenge, .. } = request;
         let binding = Binding { issuer: &server.issuer, client_id, challenge };
         let key = app.key_file.active().map_err(Problem::from)?;
         let code = GrantSecret::code(&key, GrantId::from_ulid(mint::ulid()), binding);
-        match posted.and_then(|form| self.consent(request, &client, &scopes, form, &code)) {
-            Some(consent) => {
-                self.grant(consent).await?;
-                Ok(self.redirect(request, &client, ("code", &code.text())))
-            }
-            None => Ok(self.ask(request, &client, &scopes, posted.is_some())?.into_response()),
+        let Some(mut consent) = self.consent(request, &client, &scopes, form, &code) else {
+            return self.ask(request, &client, &scopes, Some((form, page::NO_SCOPE)));
+        };
+
+        if let Some(upstream) = UpstreamClient::of(app, &request.resource)? {
+            let return_to = self.return_url(request, &client, None);
+            let started =
+                Box::pin(self.start_link(request, &client, &upstream, &return_to, consent)).await;
+            return Ok(started.unwrap_or_else(|error| {
+                error.report(&upstream.host, &return_to).of(state, server.tenant).into_response()
+            }));
         }
+
+        if takes_api_key(&request.resource) {
+            let api_key = form.get(page::UPSTREAM_KEY).unwrap_or_default().trim();
+            if !is_header_safe(api_key) {
+                return self.ask(request, &client, &scopes, Some((form, page::NO_KEY)));
+            }
+
+            let credentials =
+                Credentials { access_token: api_key.to_owned(), ..Credentials::default() };
+            consent.account = Some(self.new_account(request, consent.id, &credentials, None)?);
+        }
+
+        self.grant(&client, consent).await?;
+        Ok(self.redirect(request, &client, ("code", &code.text())))
+    }
+
+    /// Checks that an account can be connected, before the person is asked for it.
+    fn check_upstream(&self, resource: &ProtectedResource) -> ApiResult<()> {
+        if resource.upstream.is_none() {
+            return Ok(());
+        }
+        if Waiter::anonymous(&self.parts.extensions).is_node() {
+            return Err(Code::VOTER_REQUIRED.problem(
+                "This page connects your account at another service, but you reached it through a \
+                 learner node. Ask an operator to route the public URL to voters only.",
+            ));
+        }
+
+        self.state.check_upstream_reinstated(resource.id).map_err(CommandError::Refused)?;
+        Ok(())
+    }
+
+    /// Creates a pending grant, and redirects to the upstream. The consent's code is never sent.
+    async fn start_link(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        upstream: &UpstreamClient<'_>,
+        return_to: &str,
+        mut consent: Consent,
+    ) -> Result<Response, LinkError> {
+        let host = HostRequest {
+            issuer: self.server.issuer.clone(),
+            challenge: request.challenge.clone(),
+            return_to: return_to.to_owned(),
+        };
+        let person = self.signed_in.person.id;
+        let attempt = Attempt::start(self.app, upstream, &request.resource, person, host).await?;
+
+        let state = link::new_state(consent.id);
+        let url = attempt.url(upstream, &state)?;
+        let state_hash = Some(Sha256::digest(state).into());
+        consent.account = Some(self.new_account(request, consent.id, &attempt, state_hash)?);
+
+        self.grant(client, consent).await?;
+        Ok(see_other(url.as_str()))
+    }
+
+    fn new_account(
+        &self,
+        request: &Parameters,
+        grant: GrantId,
+        contents: &impl Serialize,
+        state_hash: Option<Hash>,
+    ) -> ApiResult<NewAccount> {
+        let upstream = request.resource.upstream.as_ref().ok_or_else(internal_error)?;
+        let sealed = account::seal(self.app, &request.resource, grant, contents)?;
+        Ok(NewAccount { upstream: upstream.settings.digest(), sealed, state_hash })
     }
 
     fn ask(
@@ -141,8 +237,8 @@ impl ConsentRequest<'_> {
         request: &Parameters,
         client: &Client,
         scopes: &[OfferedScope],
-        is_repeated: bool,
-    ) -> ApiResult<Page> {
+        rejected: Option<(&Form, &'static str)>,
+    ) -> Result<Response, ConsentError> {
         let question = ConsentPage {
             person: &self.signed_in.person,
             client,
@@ -151,12 +247,13 @@ impl ConsentRequest<'_> {
             days: self.app.grant_ttl_days,
             action: target(self.parts),
             token: self.signed_in.form_token(self.app, PURPOSE, &request.binding())?,
-            is_repeated,
+            rejected,
         };
         Ok(question
             .page()
             .of(self.state, self.server.tenant)
-            .with_session_proof(self.app, self.parts))
+            .with_session_proof(self.app, self.parts)
+            .into_response())
     }
 
     /// Builds the consent from the scopes that the person checked. Returns `None` if the resulting
@@ -186,22 +283,39 @@ impl ConsentRequest<'_> {
             client: client.record.clone(),
             resource: request.resource.id,
             ttl_s: self.app.grant_ttl_days * 86_400,
+            account: None,
         })
     }
 
     /// Creates the grant.
-    async fn grant(&self, consent: Consent) -> ApiResult<()> {
+    async fn grant(&self, client: &Client, consent: Consent) -> ApiResult<()> {
         let &Self { app, server, parts, signed_in, .. } = self;
         count_write(app, signed_in.person.id.0, "consents by one person")?;
         let context = signed_in.context(parts, server.tenant.environment);
-        app.requests.propose_if_it_changes(context, consent).await?;
+        let grant = app.requests.propose_if_it_changes(context, consent).await?;
+
+        // Removing a redirect URI after it was checked must not hide who added it. The grant then
+        // expires unused, because nobody gets its code.
+        let checked = self.state.redirect_allowed_by(&client.record, &client.agent);
+        if !grant.link_issuers.derives_from(checked) {
+            return Err(Code::CONFLICT.problem("The application's redirect URIs have just changed. Go back to it and connect again."));
+        }
         Ok(())
     }
 
-    /// Redirects to the client, with `iss` identifying this server (RFC 9207).
-    fn redirect(&self, request: &Parameters, client: &Client, answer: (&str, &str)) -> Response {
+    fn redirect(&self, request: &Parameters, client: &Client, result: (&str, &str)) -> Response {
+        see_other(&self.return_url(request, client, Some(result)))
+    }
+
+    /// Returns the client's redirect URI, with `iss` identifying this server (RFC 9207).
+    fn return_url(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        result: Option<(&str, &str)>,
+    ) -> String {
         let state = request.state.as_deref().map(|state| ("state", state));
         let issuer = ("iss", self.server.issuer.as_str());
-        see_other(&client.redirect.with([Some(answer), state, Some(issuer)].into_iter().flatten()))
+        client.redirect.with([result, state, Some(issuer)].into_iter().flatten())
     }
 }

@@ -3,8 +3,13 @@
 //! The client controls only its name. Everything the person needs for the decision is in one box
 //! next to the buttons.
 
-use authrai_core::{person::Person, protected_resource::ProtectedResource};
+use std::collections::BTreeSet;
+
+use authrai_core::{
+    person::Person, protected_resource::ProtectedResource, upstream::UpstreamSettings,
+};
 use authrai_http::auth::session::FORM_TOKEN_FIELD;
+use authrai_protocol::oauth::Form;
 use axum::http::StatusCode;
 use maud::{Markup, html};
 
@@ -18,6 +23,13 @@ use crate::api::pages::layout::{Page, untrusted, untrusted_whole};
 pub const DECISION: &str = "decision";
 pub const ALLOW: &str = "allow";
 pub const DENY: &str = "deny";
+/// The field for a personal API key.
+pub const UPSTREAM_KEY: &str = "upstream_key";
+
+/// Why the page is shown again after Allow.
+pub const NO_SCOPE: &str = "Check at least one scope that does not ask each time, or choose Deny.";
+pub const NO_KEY: &str =
+    "Enter your API key exactly as it was issued, without spaces or a prefix such as Bearer.";
 
 /// Returns the field name for a scope's checkbox.
 pub fn checkbox(scope: &str) -> String {
@@ -35,8 +47,8 @@ pub struct ConsentPage<'a> {
     /// The request's path and query, which the form posts back to.
     pub action: &'a str,
     pub token: String,
-    /// Whether the person clicked Allow without selecting a usable scope.
-    pub is_repeated: bool,
+    /// The form that the person submitted, and what they must correct.
+    pub rejected: Option<(&'a Form, &'static str)>,
 }
 
 impl ConsentPage<'_> {
@@ -50,7 +62,7 @@ impl ConsentPage<'_> {
                 @if can_allow { (self.choice()) } @else { (self.dead_end()) }
             }
         };
-        match (can_allow, self.is_repeated) {
+        match (can_allow, self.rejected.is_some()) {
             (true, false) => Page::new("Connect this application?", body),
             (true, true) => Page::new("Connect this application?", body)
                 .status(StatusCode::UNPROCESSABLE_ENTITY),
@@ -82,8 +94,9 @@ impl ConsentPage<'_> {
                 p.notice.warn { strong { (impostor) } " Continue only if you just started connecting it." }
             }
             .card.accent { (self.facts()) (self.checkboxes("It can, if you leave the box checked")) }
-            @if self.is_repeated {
-                p.notice.danger role="alert" { "Check at least one scope that does not ask each time, or choose Deny." }
+            @if let Some(upstream) = &self.resource.upstream { (account(&upstream.settings)) }
+            @if let Some((_, mistake)) = self.rejected {
+                p.notice.danger role="alert" { (mistake) }
             }
             p.muted {
                 "Access lasts for " (self.days) @if self.days == 1 { " day" } @else { " days" }
@@ -133,6 +146,10 @@ impl ConsentPage<'_> {
                     strong { (untrusted(&self.resource.name)) }
                     span.muted { (untrusted_whole(&self.resource.identifier)) }
                 }
+                @if let Some(upstream) = &self.resource.upstream {
+                    dt { "Your account at" }
+                    dd { strong { (untrusted_whole(&upstream.settings.host())) } }
+                }
                 dt { "Returns to" }
                 dd {
                     strong { (self.client.redirect.host()) }
@@ -143,15 +160,56 @@ impl ConsentPage<'_> {
     }
 
     fn checkboxes(&self, legend: &str) -> Markup {
-        html! { fieldset { legend { (legend) } @for scope in self.scopes { (row(scope)) } } }
+        html! {
+            fieldset {
+                legend { (legend) }
+                @for scope in self.scopes { (row(scope, self.is_checked(scope))) }
+            }
+        }
+    }
+
+    /// Showing the page again must not restore a scope that the person unchecked.
+    fn is_checked(&self, scope: &OfferedScope) -> bool {
+        self.rejected.is_none_or(|(form, _)| form.get(&checkbox(&scope.name)).is_some())
     }
 }
 
-fn row(OfferedScope { name, description, terms, unknown_groups }: &OfferedScope) -> Markup {
+/// Explains how the person's account at an upstream is connected and disconnected.
+fn account(upstream: &UpstreamSettings) -> Markup {
+    let host = untrusted_whole(&upstream.host());
+    html! {
+        @if let Some(oauth) = &upstream.oauth {
+            @let sign_in_host = oauth.authorization_host();
+            p {
+                "Next, you sign in to " strong { (untrusted_whole(&sign_in_host)) }
+                " and choose the account to connect."
+                @for other in BTreeSet::from([upstream.host(), oauth.token_host()]) {
+                    @if other != sign_in_host {
+                        " " strong { (untrusted_whole(&other)) } " gets access to that account."
+                    }
+                }
+            }
+        } @else {
+            label.field {
+                "Your API key for " (host)
+                input type="password" name=(UPSTREAM_KEY) autocomplete="off";
+            }
+            // Pressing Enter clicks the form's first button, which would otherwise be Deny.
+            button type="submit" name=(DECISION) value=(ALLOW) hidden {}
+        }
+        p.muted {
+            "The application acts as you there, but never sees your credentials. To disconnect the \
+             account, revoke this access on " a href="/dashboard/me" { "your own page" } "."
+        }
+    }
+}
+
+fn row(scope: &OfferedScope, is_checked: bool) -> Markup {
+    let OfferedScope { name, description, terms, unknown_groups } = scope;
     let is_offered = !matches!(terms, ScopeAvailability::Unavailable(_));
     html! {
         label.check {
-            input type="checkbox" name=(checkbox(name)) value=(name) checked[is_offered] disabled[!is_offered];
+            input type="checkbox" name=(checkbox(name)) value=(name) checked[is_offered && is_checked] disabled[!is_offered];
             span {
                 code { (name) }
                 @match terms {

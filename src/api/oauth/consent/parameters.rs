@@ -81,6 +81,9 @@ impl Parameters {
             .append_pair("scope", &self.scope.join(" "))
             .append_pair("resource", &self.resource.id.to_string())
             .append_pair("identifier", &self.resource.identifier);
+        if let Some(upstream) = &self.resource.upstream {
+            text.append_pair("upstream", &hex::encode(upstream.settings.digest()));
+        }
         text.finish().into_bytes()
     }
 }

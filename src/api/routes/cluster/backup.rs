@@ -114,7 +114,7 @@ fn pieces(
 /// List suspensions
 ///
 /// Returns everything that a restore suspended: API keys, then agents (each newest first), then
-/// trust anchors (trusted issuers, identities, resources with an agent, domains and webhooks). A
+/// trust anchors (trusted issuers, identities, resources with an agent or upstream, domains and webhooks). A
 /// restored cluster cannot know which of them were revoked or deleted after the backup, so each
 /// stays suspended until an operator lifts its suspension.
 #[utoipa::path(

@@ -84,7 +84,8 @@ pub(super) fn agent(state: &State, it: &Agent) -> Entry {
 pub(super) fn resource(state: &State, agents: &Index<AgentId>, it: &ProtectedResource) -> Entry {
     let defaults = json!({"token_format": "jwt", "token_ttl": limits::GRANT_TOKEN_TTL_DEFAULT_S, "person_claims": []});
     let scopes = it.scopes.iter().map(|it| Entry::new(it, &[], Value::Null).short());
-    Entry::new(authrai_wire::resource::Resource::from(it), &["agent_id"], defaults)
+    let omitted = ["agent_id", "upstream_redirect_uri", "has_gateway_secret"];
+    Entry::new(authrai_wire::resource::Resource::new(it, ""), &omitted, defaults)
         .with("agent", it.agent.map(|id| agents.reference(state, id)))
         .with("scopes", Vec::from_iter(scopes))
 }
@@ -166,9 +167,12 @@ pub(super) fn document(
                 agent(state, it)
                     .with("id", (!agents.is_unique(&it.name)).then(|| it.id.to_string()))
             }))?,
-            Section::Resources => {
-                list(&mut state.resources.list(&tenant).map(|it| resource(state, &agents, it)))?
-            }
+            Section::Resources => list(
+                &mut state
+                    .resources
+                    .list(&tenant)
+                    .map(|stored| exported_resource(state, &agents, stored)),
+            )?,
             Section::Policies => {
                 let all = || state.policies.list(&tenant);
                 let names = Index::new("name", all().map(|it| (it.id, Some(it.name.as_str()))));
@@ -193,6 +197,22 @@ pub(super) fn document(
 /// Converts a name to a part of an environment variable's name.
 fn variable(name: &str) -> String {
     name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
+fn exported_resource(state: &State, agents: &Index<AgentId>, stored: &ProtectedResource) -> Entry {
+    let mut entry = resource(state, agents, stored);
+    if stored.upstream.as_ref().is_none_or(|upstream| upstream.client_secret.is_none()) {
+        return entry;
+    }
+
+    let mut name = variable(&stored.name);
+    let mut resources = state.resources.list(&stored.tenant);
+    if resources.any(|other| other.id != stored.id && variable(&other.name) == name) {
+        name = variable(&stored.id.to_string());
+    }
+
+    entry.fields["upstream"]["client_secret_env"] = format!("UPSTREAM_{name}_CLIENT_SECRET").into();
+    entry
 }
 
 fn exported_issuer(state: &State, trusted: &TrustedIssuer, audience: &str) -> Entry {

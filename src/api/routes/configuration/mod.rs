@@ -19,6 +19,7 @@ mod policies;
 mod resources;
 mod revocations;
 mod sections;
+mod upstreams;
 mod webhooks;
 
 use std::collections::BTreeSet;

@@ -251,7 +251,7 @@ impl Planner {
         self.changes.push(PlannedChange { action, kind, name, id, path, fields, revokes: None });
     }
 
-    /// Adds a URL to the last change. Both values look the same if only their secret parts differ.
+    /// Adds a secret to the last change. Both values look the same if only their secret parts differ.
     pub(super) fn record_hidden(&mut self, field: &str) {
         if let Some(change) = self.changes.last_mut()
             && change.fields.iter().all(|shown| shown.field != field)
@@ -315,7 +315,19 @@ impl Planner {
     /// Reports a secret URL that the entry at `path` does not supply. A caller who lacks `write` is
     /// not expected to know it.
     pub(super) fn skip_url(&mut self, path: &str, variable: Option<&str>, write: Permission) {
-        let can_write = self.permissions.contains(write) && !self.missing.contains(&write);
+        self.skip_secret(path, "URL", variable, [write].into_iter().collect());
+    }
+
+    /// Like [`Self::skip_url`], for any secret, which the message calls `noun`.
+    pub(super) fn skip_secret(
+        &mut self,
+        path: &str,
+        noun: &str,
+        variable: Option<&str>,
+        write: Permissions,
+    ) {
+        let can_write = self.permissions.covers(write)
+            && !self.missing.iter().any(|missing| write.contains(*missing));
         let level = if can_write && variable.is_some() {
             PlanWarningLevel::Warning
         } else {
@@ -326,7 +338,7 @@ impl Planner {
             Some(variable) => format!("{} is not set", quoted(variable)),
             None => "The entry has neither url nor url_env".to_owned(),
         };
-        let message = format!("{cause}, so the URL was not compared, and stays as it is.");
+        let message = format!("{cause}, so the {noun} was not compared, and stays as it is.");
         self.remark(level, path.to_owned(), message);
         self.uncompared += 1;
     }

@@ -22,6 +22,7 @@ use super::{
     export,
     matching::Index,
     planner::{Planner, Subject},
+    upstreams,
 };
 use crate::api::routes::resources::check_identifier;
 
@@ -137,7 +138,13 @@ fn one(
     let named = extra.agent.map(|it| agents.resolve(&it)).transpose();
     let agent_id = named.map_err(|why| Problem::invalid_field("agent", why))?.or(entry.agent_id);
     agent_id.into_iter().for_each(|id| planner.create_early(id));
-    let new = CreateResource { agent_id, ..entry }.into_command(id);
+
+    let upstream = entry.upstream.as_ref().map(|new| upstreams::plan(planner, path, id, new));
+    let upstream = upstream.transpose()?;
+    let sets_secret = upstream.as_ref().is_some_and(|upstream| upstream.client_secret.is_some());
+    let replaces_secret = sets_secret && planner.before.resources.contains(&id);
+
+    let new = CreateResource { agent_id, ..entry }.into_command(id, upstream);
     let subject = Subject::new(ConfiguredKind::Resource, &new.name, id, path);
     let old = planner.before.resources.get(&id).cloned();
     if old.as_ref().is_none_or(|old| *old.key != new.key) {
@@ -148,7 +155,10 @@ fn one(
         None => Change::CreateResource(new),
     };
     let describe = |state: &State| Some(export::resource(state, agents, state.resources.get(&id)?));
-    planner.make(subject, (Phase::Switch, change), describe).map(drop)
+    if planner.make(subject, (Phase::Switch, change), describe)? && replaces_secret {
+        planner.record_hidden("upstream.client_secret");
+    }
+    Ok(())
 }
 
 /// Returns the update that sets every field as `new` would.
@@ -166,5 +176,6 @@ fn replacing(new: protected_resource::CreateResource) -> UpdateResource {
         person_claims: Some(new.person_claims),
         tools: Some(new.tools),
         allowed_people: Some(new.allowed_people),
+        upstream: Some(new.upstream),
     }
 }

@@ -1,4 +1,4 @@
-//! Counts what a plan revokes by creating, moving or deleting resources.
+//! Counts what a plan revokes by creating, moving or deleting resources, or changing their upstreams.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub(super) fn count(
         let Some(id) = resource_of(change) else { continue };
         let old = before.resources.get(&id);
         let new = after.resources.get(&id);
-        if old.map(|old| &old.identifier) != new.map(|new| &new.identifier) {
+        if old.map(|old| old.moves) != new.map(|new| new.moves) {
             by_target.extend(old.into_iter().chain(new).map(|resource| (&*resource.key, id)));
             by_resource.insert(id, Revocations::default());
         }

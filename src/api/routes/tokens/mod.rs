@@ -5,6 +5,7 @@ pub mod call_batch;
 pub mod calls;
 pub mod forward_auth;
 pub mod grants;
+pub mod upstream;
 pub mod verify;
 
 use std::sync::Arc;

@@ -71,23 +71,26 @@ pub fn case(route: &str) -> Option<Case> {
             ..PLAIN
         },
         "POST /v1/calls/batch" => Case { names: &["calls"], ..PLAIN },
+        // The resource has no upstream.
+        "POST /v1/upstream-tokens" => Case { of: Some(Kind::Resource), accepted: false, ..PLAIN },
         // A token request cannot also redeem an approval.
         "POST /v1/tokens" => Case {
             names: &["agent_id", "may_act", "target_service"],
             without: &["approval_id"],
             ..PLAIN
         },
-        // The generated scopes share one name, so only the first remains.
+        // The generated scopes share one name, so only the first remains. The generated upstream
+        // mixes the fields of both types.
         "POST /v1/resources" => Case {
             names: &["agent_id"],
-            without: &["default_scope"],
+            without: &["default_scope", "upstream"],
             unique: &["identifier", "name"],
             ..PLAIN
         },
         "PATCH /v1/resources/{id}" => Case {
             of: Some(Kind::Resource),
             names: &["agent_id"],
-            without: &["default_scope"],
+            without: &["default_scope", "upstream"],
             unique: &["identifier", "name"],
             ..PLAIN
         },

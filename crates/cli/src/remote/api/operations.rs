@@ -160,6 +160,8 @@ pub const OPERATIONS: &[Operation] = operations! {
     resource "update" updateResource [];
     resource "delete" deleteResource [];
     resource "metadata" getResourceMetadata [];
+    resource "create-gateway-secret" createGatewaySecret [];
+    resource "delete-gateway-secret" deleteGatewaySecret [];
     issuer "list" listTrustedIssuers [name status kind issuer | id];
     issuer "get" getTrustedIssuer [];
     issuer "trust" createTrustedIssuer ("issuer") [];

@@ -37,6 +37,8 @@ fn effect(operation: &Operation) -> Option<&'static str> {
         "deleteWebhook" => "deletes the webhook {} and its pending deliveries",
         "rotateWebhookSecret" => "replaces the signing secret of the webhook {}",
         "deleteResource" => "deletes the resource {}",
+        "createGatewaySecret" => "replaces any existing gateway secret of {}",
+        "deleteGatewaySecret" => "deletes the gateway secret of {}",
         "deleteTrustedIssuer" => "deletes the trusted issuer {}",
         "deleteIdentityProvider" => "deletes the identity provider {} and locks out its people",
         "createScimSecret" => "replaces any existing SCIM secret of {}",

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The fields of `contains`, each with its verb in the present and the past, and its noun.
-const SUSPENDED: [(&str, [&str; 2], &str); 10] = [
+const SUSPENDED: [(&str, [&str; 2], &str); 11] = [
     ("tokens", ["revoke", "revoked"], "token"),
     ("agents", ["pause", "paused"], "agent"),
     ("api_keys", ["disable", "disabled"], "other API key"),
@@ -23,18 +23,20 @@ const SUSPENDED: [(&str, [&str; 2], &str); 10] = [
     ("trusted_issuers", ["disable", "disabled"], "trusted issuer"),
     ("identity_providers", ["disable", "disabled"], "identity provider"),
     ("webhooks", ["disable", "disabled"], "webhook"),
+    ("resources", ["disconnect", "disconnected"], "upstream"),
     ("people", ["sign out", "signed out"], "person"),
     ("roles", ["remove", "removed"], "assigned role"),
     ("approvals", ["cancel", "canceled"], "approval"),
 ];
 
 /// The fields of `secrets_seen`, and what each lists.
-const SEEN: [(&str, &str); 7] = [
+const SEEN: [(&str, &str); 8] = [
     ("api_keys", "API key"),
     ("agents", "agent"),
     ("trusted_issuers", "trusted issuer"),
     ("identity_providers", "identity provider"),
     ("webhooks", "webhook"),
+    ("resources", "resource"),
     ("sessions", "person"),
     ("people", "person"),
 ];

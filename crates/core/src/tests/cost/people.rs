@@ -3,7 +3,13 @@
 
 use super::*;
 use crate::{
-    grant::*, identity_provider::*, person::*, scim_user::*, session::*, testing::people_samples::*,
+    grant::*,
+    identity_provider::*,
+    person::*,
+    scim_user::*,
+    session::*,
+    testing::{people_samples::*, upstream_samples::*},
+    upstream::ReleaseUpstreamToken,
 };
 
 /// Adds a provider with an administrator, a member and an erased person, and a local person.
@@ -20,6 +26,12 @@ pub(super) fn add(world: &mut World) {
     world.accepts(&by_provider(new_scim_user(1)));
     world.accepts(&by_holder(world.grant_token(40, 1, Presented::Code(()))));
     world.accepts(&by_holder(single_use(world)));
+
+    world.connect_account();
+    world.events(NODE, claim_refresh(world.release_request(CONNECTED), 1).into());
+    world.accepts(&by_person(2, account_consent(81, Some(STATE_HASH))));
+    world.accepts(&by_person(2, account_consent(82, Some(STATE_HASH))));
+    world.accepts(&by_person(2, claim_callback(82)));
 }
 
 fn single_use(world: &World) -> IssueToken {
@@ -88,6 +100,13 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         by_provider(EndScimUser { id: scim(1), deletes: true }),
         command(Actor::Agent(agent(1)), reuse.into()),
         command(NODE, consume.into()),
+        command(ALICE, set_gateway_secret(None)),
+        by_person(2, claim_callback(81)),
+        by_person(2, link_account(82)),
+        command(NODE, claim_refresh(world.release_request(CONNECTED), 2).into()),
+        command(NODE, finish_refresh(1).into()),
+        command(NODE, disconnect_account(1).into()),
+        command(NODE, ReleaseUpstreamToken(world.release_request(CONNECTED)).into()),
     ];
     of_alice.into_iter().map(|action| command(ALICE, action)).chain(others).collect()
 }

@@ -62,6 +62,7 @@ fn sample_state() -> State {
         document_redirects: Vec::new(),
         secret_set_by: Default::default(),
         keys_set_by: Default::default(),
+        redirects_set_by: Default::default(),
     };
     state.agents.insert(Arc::new(agent));
     let key = SigningKey {

@@ -80,6 +80,11 @@ fn every_rejection_has_a_status() {
         (Rejection::PersonRejected(PersonRejection::NoRole), 403, "person_has_no_role"),
         (Rejection::PersonRejected(PersonRejection::LinkNotValid), 403, "sign_in_link_not_valid"),
         (Rejection::GrantRejected(GrantRejection::Reused), 400, "grant_not_valid"),
+        (UpstreamRejection::Mismatch.into(), 409, "upstream_mismatch"),
+        (UpstreamRejection::Disconnected.into(), 403, "account_disconnected"),
+        (UpstreamRejection::NotConnected.into(), 403, "account_not_connected"),
+        (UpstreamRejection::Changed.into(), 409, "conflict"),
+        (UpstreamRejection::NotPending.into(), 403, "forbidden"),
     ] {
         tested.insert(refusal.variant());
         let problem = Problem::from(CommandError::Refused(refusal));

@@ -3,7 +3,7 @@
 
 use authrai_core::{
     key_file::{KeyVersions, ResealSecrets, Resealed, StoredSecret},
-    limits::RESEAL_BATCH_MAX,
+    limits::{PROPOSED_MAX_BYTES, RESEAL_BATCH_MAX},
 };
 use authrai_sys::{
     clock,
@@ -23,10 +23,17 @@ pub(super) async fn all(node: &NodeContext) -> Result<(), CommandError> {
         view.state.stored_secrets().filter_map(|secret| reseal(file, &active, secret)).collect()
     })
     .await;
-    for batch in resealed.chunks(RESEAL_BATCH_MAX) {
+
+    for batch in resealed.chunks(batch_len(&resealed)) {
         node.propose(ResealSecrets(batch.to_vec())).await?;
     }
     Ok(())
+}
+
+/// Returns how many of these secrets are sure to fit in one command.
+fn batch_len(secrets: &[Resealed]) -> usize {
+    let largest = secrets.iter().map(|secret| secret.old.len() + secret.new.len()).max();
+    (PROPOSED_MAX_BYTES / 2 / largest.unwrap_or(1)).clamp(1, RESEAL_BATCH_MAX)
 }
 
 /// Returns `None` if the secret is up to date, or its key was lost before a restore.

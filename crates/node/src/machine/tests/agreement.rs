@@ -297,8 +297,11 @@ fn assert_domains_have_one_holder(state: &State) {
 fn is_idempotent(action: &Action) -> bool {
     match action {
         // The state cannot tell whether a person has been issued anything since the last
-        // revocation. A change set may undo its own changes, and is never retried.
-        Action::RevokePersonTokens(_) | Action::ApplyChanges(_) => false,
+        // revocation. A change set may undo its own changes, and is never retried. Every release is
+        // audited.
+        Action::RevokePersonTokens(_)
+        | Action::ApplyChanges(_)
+        | Action::ReleaseUpstreamToken(_) => false,
         // A quarantine is renewed each time.
         Action::Contain(all) => {
             !all.steps.iter().any(|(step, _)| matches!(step, change_set::Suspension::Quarantine(_)))

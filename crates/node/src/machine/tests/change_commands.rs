@@ -65,6 +65,8 @@ pub(super) fn containments() -> impl Strategy<Value = Action> {
             Suspension::RemoveRole((usr(n), Role::Admin)),
             Suspension::SuspendPerson(usr(n)),
             Suspension::RemoveScimSecret(idp(n)),
+            Suspension::RemoveGatewaySecret(res(8)),
+            Suspension::RemoveUpstream(res(8)),
             Suspension::DisableIssuer(tis(n)),
             Suspension::RemoveIdentity((agent(n), idn(n))),
             Suspension::PauseAgent(agent(n)),

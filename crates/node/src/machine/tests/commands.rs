@@ -24,7 +24,7 @@ use super::{
     call_commands, change_commands, client_commands, domain_commands, people_commands,
     plan_commands, restoration_commands,
     step::{Jump, Step},
-    webhook_commands,
+    upstream_commands, webhook_commands,
 };
 
 fn jump() -> impl Strategy<Value = Jump> {
@@ -373,7 +373,10 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         Action::Approve(_) | Action::DenyApproval(_) => {
             vec![Actor::ApiKey(key(5)), Actor::ApiKey(key(5)), person]
         }
-        Action::EndSession(_) | Action::Consent(_) => vec![person],
+        Action::EndSession(_)
+        | Action::Consent(_)
+        | Action::ClaimCallback(_)
+        | Action::LinkAccount(_) => vec![person],
         Action::PutScimUser(_) | Action::EndScimUser(_) | Action::EndScimSubject(_) => {
             vec![Actor::Provider(idp(1))]
         }
@@ -393,6 +396,10 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         | Action::FinishUpload(_)
         | Action::PruneAudit(_)
         | Action::ConsumeToken(_)
+        | Action::ClaimRefresh(_)
+        | Action::FinishRefresh(_)
+        | Action::DisconnectAccount(_)
+        | Action::ReleaseUpstreamToken(_)
         | Action::Tick(_) => vec![NODE],
         Action::RecordDomainCheck(_) => vec![ALICE, BOB, NODE],
         Action::IssueToken(_) | Action::DenyToken(_) | Action::RevokeToken(_) => {
@@ -414,6 +421,7 @@ pub(super) fn step() -> BoxedStrategy<Step> {
         10 => call_commands::calls().boxed(),
         10 => client_commands::clients().boxed(),
         20 => people_commands::people().boxed(),
+        8 => upstream_commands::upstreams().boxed(),
         4 => policies().boxed(),
         3 => change_commands::change_sets().boxed(),
         1 => change_commands::containments().boxed(),

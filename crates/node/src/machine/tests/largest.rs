@@ -5,6 +5,7 @@
 mod call_fill;
 mod client_fill;
 mod people_fill;
+mod upstream_fill;
 
 use authrai_core::{
     agent::*,
@@ -187,6 +188,15 @@ fn enlarge(action: &mut Action, fill: Fill) {
         Action::PutScimUser(user) => people_fill::scim_user(fill, user),
         Action::Consent(consent) => people_fill::consent(fill, consent),
         Action::CreateResource(new) => client_fill::resource(fill, new),
+        Action::LinkAccount(link) => link.tokens.sealed = upstream_fill::account(fill),
+        Action::FinishRefresh(finish) => {
+            if let upstream::RefreshResult::Refreshed(tokens) = &mut finish.result {
+                tokens.sealed = upstream_fill::account(fill);
+            }
+        }
+        Action::UpdateResource(change) if change.upstream.is_some() => {
+            change.upstream = Some(Some(upstream_fill::upstream(fill).into()));
+        }
         Action::UpdateResource(change) => client_fill::resource_changes(fill, change),
         Action::CreateTrustedIssuer(new) => client_fill::issuer(fill, new),
         Action::UpdateTrustedIssuer(change) => client_fill::issuer_changes(fill, change),
@@ -278,6 +288,11 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::AdoptApiKey(_)
         | Action::DeleteIdentityProvider(_)
         | Action::SetScimSecret(_)
+        | Action::SetGatewaySecret(_)
+        | Action::ClaimCallback(_)
+        | Action::ClaimRefresh(_)
+        | Action::DisconnectAccount(_)
+        | Action::ReleaseUpstreamToken(_)
         | Action::CreateSignInLink(_)
         | Action::UpdatePerson(_)
         | Action::RevokePersonTokens(_)

@@ -22,6 +22,7 @@ mod restoration_commands;
 mod restore;
 mod seeds;
 mod step;
+mod upstream_commands;
 mod webhook_commands;
 
 use authrai_cluster::{Applied, LogPosition, Machine, Record};

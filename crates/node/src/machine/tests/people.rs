@@ -10,11 +10,13 @@ use super::{
     people_commands::{people, setup},
     restoration_commands::restorations,
     step::{Jump, Step},
+    upstream_commands::upstreams,
 };
 
 fn step() -> impl Strategy<Value = Step> {
     let action = prop_oneof![
         40 => people().boxed(),
+        16 => upstreams().boxed(),
         8 => issue_from().boxed(),
         3 => Just(Tick.into()).boxed(),
         1 => restorations().boxed(),

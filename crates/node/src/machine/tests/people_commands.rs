@@ -169,7 +169,7 @@ pub(super) fn choose<T>(all: impl Iterator<Item = T>, id: [u8; 16]) -> Option<T>
 }
 
 /// Returns a number that no record has used yet. It is unique because every creation adds an event.
-fn new_number(state: &State) -> u128 {
+pub(super) fn new_number(state: &State) -> u128 {
     1_000 + state.chains.values().map(|chain| u128::from(chain.head.seq)).sum::<u128>()
 }
 

@@ -11,7 +11,7 @@ use authrai_core::{
 
 use super::{
     call_commands, change_commands, client_commands, domain_commands, people_commands,
-    webhook_commands,
+    upstream_commands, webhook_commands,
 };
 
 /// A command, and how far the leader's clock jumps before it.
@@ -44,7 +44,12 @@ impl Step {
     /// state's time to the present, and ids and hashes that refer to a record are replaced with
     /// existing ones.
     pub(super) fn command_in(&self, state: &State, at: Millis) -> Command {
+        if let Some(first) = upstream_commands::prerequisite(state, at, &self.command.action) {
+            return first;
+        }
+
         let mut command = self.command.clone();
+        upstream_commands::fit_to_state(state, &mut command.action);
         people_commands::fit_to_state(state, &mut command);
         people_commands::fit_caller(state, &mut command);
         match &mut command.action {

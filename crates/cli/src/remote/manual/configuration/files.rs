@@ -131,7 +131,7 @@ impl Files {
         true
     }
 
-    /// Completes the configuration after the last file, with the URLs from environment variables.
+    /// Completes the configuration after the last file, with the secrets from environment variables.
     ///
     /// # Errors
     /// If a file holds a secret, or there is nothing to apply.
@@ -142,7 +142,7 @@ impl Files {
             return Err(Failure::new(Exit::Data, message));
         }
 
-        self.resolve_urls(|name| std::env::var(name).ok())
+        self.resolve_secrets(|name| std::env::var(name).ok())
     }
 
     /// Removes a section that the node does not store, such as `tests`. [`Files::locate`] still finds
@@ -171,9 +171,44 @@ impl Files {
         Ok(())
     }
 
-    /// Reads secret URLs from the variables that entries name, and rejects a chat's URL in a file.
-    fn resolve_urls(&mut self, variable: impl Fn(&str) -> Option<String>) -> Result<(), Failure> {
+    /// Sets each upstream's `client_secret` from the variable in its `client_secret_env`.
+    fn resolve_client_secrets(
+        &mut self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<(), Failure> {
+        let resources = self.configuration.get_mut("resources").and_then(Value::as_array_mut);
+        for (index, resource) in resources.into_iter().flatten().enumerate() {
+            let Some(upstream) = resource.get_mut("upstream") else { continue };
+            if !upstream["client_secret"].is_null() {
+                let (place, _) = self.locate(&format!("resources[{index}].upstream.client_secret"));
+                return Err(invalid(&format!(
+                    "{place}client_secret is a secret; put it in an environment variable, and name \
+                     that in client_secret_env"
+                )));
+            }
+
+            let Some(name) = upstream["client_secret_env"].as_str() else { continue };
+            if name.to_ascii_uppercase().starts_with("AUTHRAI_") {
+                let (place, _) =
+                    self.locate(&format!("resources[{index}].upstream.client_secret_env"));
+                return Err(invalid(&format!(
+                    "{place}client_secret_env cannot start with AUTHRAI_, because its value is sent \
+                     to the upstream; use a variable of its own"
+                )));
+            }
+
+            upstream["client_secret"] = variable(name).filter(|secret| !secret.is_empty()).into();
+        }
+        Ok(())
+    }
+
+    /// Reads secrets from the variables that entries name, and rejects a chat's URL in a file.
+    fn resolve_secrets(
+        &mut self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<(), Failure> {
         self.resolve_jwks_uris(&variable)?;
+        self.resolve_client_secrets(&variable)?;
 
         let mut fault = None;
         let webhooks = self.configuration.get_mut("webhooks").and_then(Value::as_array_mut);
@@ -266,7 +301,7 @@ mod tests {
             let documents = source.documents().map_err(|failure| failure.message)?;
             all.add(source, documents).map_err(|failure| failure.message)?;
         }
-        all.resolve_urls(|name| (name == "SET").then(|| "https://a".into()))
+        all.resolve_secrets(|name| (name == "SET").then(|| "https://a".into()))
             .map_err(|it| it.message)?;
         Ok(all)
     }
@@ -320,10 +355,19 @@ mod tests {
             (&["agents: []\nagents: []"], "a:2: "),
             (&["- a"], "a:1: must be a map"),
             (&["webhooks:\n- url: https://hooks.slack.com/a"], "a:2: url is a secret"),
+            (&["resources:\n- upstream: {client_secret: a}"], "a:2: client_secret is a secret"),
+            (
+                &["resources:\n- upstream: {client_secret_env: AUTHRAI_KEY}"],
+                "a:2: client_secret_env cannot",
+            ),
         ] {
             let message = files(texts).err().unwrap();
             assert!(message.starts_with(start), "{message}");
         }
+
+        let all = files(&["resources: [{upstream: {client_secret_env: SET}}]"]).unwrap();
+        assert_eq!(all.configuration["resources"][0]["upstream"]["client_secret"], "https://a");
+
         let all = files(&["webhooks: [{url_env: SET}, {url_env: UNSET}]"]).unwrap();
         assert_eq!(
             [0, 1].map(|it| &all.configuration["webhooks"][it]["url"]),

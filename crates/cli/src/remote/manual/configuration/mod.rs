@@ -146,8 +146,9 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
     if format == Format::Table {
         let uncompared = count(&plan.response["uncompared"]);
         if plan.changes().is_empty() && uncompared > 0 {
-            let urls = counted(uncompared, "URL");
-            let summary = format!("{urls} could not be compared. Everything else is up to date.");
+            let secrets = counted(uncompared, "secret");
+            let summary =
+                format!("{secrets} could not be compared. Everything else is up to date.");
             styled::show(&styled::Text::from(summary).wrapped(styled::columns()))?;
         } else {
             styled::show(&changes::lines(plan.changes(), styled::columns()))?;

@@ -5,7 +5,7 @@ use authrai_core::{
     testing::client_samples::*,
 };
 
-use super::{Fill, client_fill};
+use super::{Fill, client_fill, upstream_fill};
 
 /// Returns the maximum number of groups, with names starting with `first`.
 pub(super) fn groups<T: FromIterator<String>>(fill: Fill, first: char) -> T {
@@ -52,6 +52,9 @@ pub(super) fn consent(fill: Fill, consent: &mut Consent) {
     };
     consent.document_redirects =
         vec![consent.client.redirect_uri.clone(); limits::REDIRECT_URIS_MAX];
+    if let Some(account) = &mut consent.account {
+        account.sealed = upstream_fill::account(fill);
+    }
     if let Some(host) = &mut consent.host {
         fill.name(&mut host.name);
         host.metadata_url = Some(fill.text(limits::CLIENT_URL_MAX_CHARS));

@@ -1,0 +1,67 @@
+//! Plans a resource's `upstream`.
+
+use std::sync::Arc;
+
+use authrai_core::{Permissions, id::ResourceId, key_file::Sealed, upstream::Upstream};
+use authrai_http::{app::App, problem::ApiResult};
+use authrai_net::outbound::PrivateHosts;
+use authrai_wire::resource::upstream::NewUpstream;
+use secrecy::ExposeSecret;
+use sha2::{Digest, Sha256};
+
+use super::planner::Planner;
+use crate::api::routes::upstream_settings::{check_urls, seal};
+
+/// Returns the upstream for the command of the entry at `path`. It has a client secret only if the
+/// stored one must be replaced.
+pub(super) fn plan(
+    planner: &mut Planner,
+    path: &str,
+    id: ResourceId,
+    new: &NewUpstream,
+) -> ApiResult<Arc<Upstream>> {
+    let Some(app) = planner.app.clone() else { return check_offline(new) };
+
+    let old = planner.before.resources.get(&id).and_then(|resource| resource.upstream.as_ref());
+    if !old.is_some_and(|old| is_unchanged(&app, id, old, new)) {
+        return seal(&app, id, new);
+    }
+
+    if let (None, Some(variable)) = (&new.client_secret, &new.client_secret_env) {
+        planner.skip_secret(
+            path,
+            "client secret",
+            Some(variable.as_str()),
+            Permissions::administrative(),
+        );
+    }
+    Ok(Arc::new(Upstream { settings: new.settings.clone(), client_secret: None }))
+}
+
+/// Checks what does not depend on a node. Nothing reads the secret, so only its presence matters.
+fn check_offline(new: &NewUpstream) -> ApiResult<Arc<Upstream>> {
+    check_urls(&new.settings, &PrivateHosts::All)?;
+
+    let has_secret = new.client_secret.is_some() || new.client_secret_env.is_some();
+    let client_secret = has_secret.then(Sealed::default);
+    Ok(Arc::new(Upstream { settings: new.settings.clone(), client_secret }))
+}
+
+fn is_unchanged(app: &App, id: ResourceId, old: &Upstream, new: &NewUpstream) -> bool {
+    if old.settings != new.settings {
+        return false;
+    }
+
+    match (&old.client_secret, &new.client_secret) {
+        (Some(Sealed(sealed)), Some(secret)) => {
+            let owner = old.settings.client_secret_owner(id).associated_data();
+            // Compare hashes, so that the time taken reveals nothing about the secret.
+            app.key_file.open(&owner, sealed).is_ok_and(|stored| {
+                Sha256::digest(stored.as_slice()) == Sha256::digest(secret.expose_secret())
+            })
+        }
+        (Some(_), None) => true,
+        (None, Some(_)) => false,
+        (None, None) => new.client_secret_env.is_none(),
+    }
+}
