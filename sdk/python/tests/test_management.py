@@ -70,7 +70,7 @@ def test_each_openapi_route_has_exactly_one_method(kind: type[AuthRAI]) -> None:
         for method in methods_of(vars(kind(url, "key"))):
             with pytest.raises(NotFound):
                 asyncio.run(finish(method(*ids_of(method))))
-    of_other_clients = re.compile(r"/oauth/|/\.well-known/(?!audit-keys)|/v1/calls")
+    of_other_clients = re.compile(r"/oauth/|/\.well-known/(?!audit-keys)|/v1/calls|/v1/upstream-tokens")
     paths = {path: item for path, item in DOCUMENT["paths"].items() if not of_other_clients.match(path)}
     routes = [(verb.upper(), re.sub("{.+?}", "ID", path)) for path, item in paths.items() for verb in item]
     assert sorted(seen) == sorted(routes)

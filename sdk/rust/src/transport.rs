@@ -301,6 +301,8 @@ impl Transport {
         let code = || serde_json::from_slice::<Value>(body).unwrap_or_default()["code"].take();
         match response.status().as_u16() {
             429 => Some(RetryReason::Limited(pause.unwrap_or_default())),
+            // A third party is down, and no node can do better.
+            503 if code() == "upstream_unavailable" => None,
             408 | 503 => Some(RetryReason::Busy(pause.unwrap_or_default())),
             // A proxy has no healthy node behind it.
             502 | 504 if code().is_null() => Some(RetryReason::Busy(pause.unwrap_or_default())),

@@ -79,7 +79,7 @@ test("each OpenAPI route has exactly one method", async () => {
   const { paths } = JSON.parse(readFileSync(new URL("../../../docs/reference/openapi.json", import.meta.url), "utf8"));
   // Calls take an access token, so they belong to `Verifier`.
   const routes = Object.keys(paths)
-    .filter((path) => !/^\/(oauth\/|v1\/calls|\.well-known\/(?!audit-keys))/.test(path))
+    .filter((path) => !/^\/(oauth\/|v1\/calls|v1\/upstream-tokens|\.well-known\/(?!audit-keys))/.test(path))
     .flatMap((path) => Object.keys(paths[path]).map((verb) => `${verb.toUpperCase()} ${path.replace(/{.+?}/g, "ID")}`));
   assert.deepEqual(seen.sort(), routes.sort());
 });

@@ -2,6 +2,28 @@
 
 export interface components {
     schemas: {
+        /** @description A grant whose person connected their account at the resource's upstream. */
+        AccountLinkedData: {
+            grant_id: string;
+            person_id: string;
+            resource_id: string;
+        };
+        /** @description The body of a webhook request. */
+        AccountLinkedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["AccountLinkedMessageData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "grant.account_linked";
+        };
+        /** @description A grant whose person connected their account at the resource's upstream. */
+        AccountLinkedMessageData: {
+            agent_id: string;
+            grant_id: string;
+            person_id: string;
+            resource_id: string;
+        };
         Act: {
             act?: Record<string, unknown>;
             sub: string;
@@ -1342,7 +1364,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An audit log event. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterCapacityChangedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["GrantAccountLinkedEvent"] | components["schemas"]["GrantUpstreamTokenReleasedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterCapacityChangedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The fields common to every `AuditEvent`. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -2234,7 +2256,7 @@ export interface components {
             missing_permissions: components["schemas"]["Permission"][];
             /** @description The changes to policies, as `POST /v1/policies/replay` takes them. */
             policy_changes: components["schemas"]["PolicyChange"][];
-            /** @description The number of secret URLs that the configuration does not supply, and that may differ. */
+            /** @description The number of secret URLs and client secrets that the configuration does not supply, and that may differ. */
             uncompared: number;
             /** @description The number of objects that `prune` would delete. 0 if it is set. */
             unlisted: number;
@@ -2425,6 +2447,8 @@ export interface components {
             token_ttl?: number | null;
             /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
             tools?: components["schemas"]["Tool"][] | null;
+            /** @description The service behind the resource, at which each person uses their own account. */
+            upstream?: components["schemas"]["Upstream"] | null;
         };
         /** @description A webhook in a configuration. */
         ConfiguredWebhook: {
@@ -2524,6 +2548,8 @@ export interface components {
             identity_providers: number;
             /** @description People who lose a session, grant or sign-in link, or are suspended again. */
             people: number;
+            /** @description Resources that lose their gateway secret or their `upstream`. The latter revokes their grants. */
+            resources: number;
             /** @description Assigned roles that are removed. */
             roles: number;
             /** @description Tokens that are revoked, not counting those derived from them. */
@@ -2839,6 +2865,8 @@ export interface components {
             token_ttl?: number | null;
             /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
             tools?: components["schemas"]["Tool"][] | null;
+            /** @description The service behind the resource, at which each person uses their own account. */
+            upstream?: components["schemas"]["Upstream"] | null;
         };
         CreateTrustedIssuerParams: {
             /** @description The accepted algorithms. Defaults to all. */
@@ -3069,6 +3097,22 @@ export interface components {
             summary: string | null;
             title: string | null;
             units: Record<string, unknown>;
+        };
+        /** @description The service behind a resource, at which each person uses their own account. */
+        DescribedUpstreamData: {
+            authorization_endpoint: string | null;
+            client_id: string | null;
+            has_client_secret: boolean;
+            iss_parameter: boolean | null;
+            issuer: string | null;
+            parameters: Record<string, unknown> | null;
+            registration_endpoint: string | null;
+            resource: string | null;
+            scopes: string[] | null;
+            token_endpoint: string | null;
+            token_endpoint_auth_method: string | null;
+            type: string;
+            url: string;
         };
         /** @enum {string} */
         DisabledReason: "requested" | "failing" | "restored";
@@ -3364,6 +3408,16 @@ export interface components {
              */
             max_staleness?: number;
         };
+        /** @description The secret with which a resource's gateway gets people's upstream tokens. */
+        GatewaySecret: {
+            /** @description The resource that the secret is for. */
+            resource_id: string;
+            /**
+             * Format: password
+             * @description The bearer token. Present only in this response.
+             */
+            secret: string;
+        };
         GetAuditCheckpointParams: {
             /**
              * @description Return this organization's events instead of the cluster's, even if it was deleted. Requires
@@ -3473,6 +3527,17 @@ export interface components {
             resource_name: string | null;
             /** @description The scopes that the tokens may have. */
             scope: string[];
+            /** @description The person's account at the resource's upstream, or null. Revoking the grant disconnects it. */
+            upstream_account: components["schemas"]["UpstreamAccount"] | null;
+        };
+        /** @description An audit log event. */
+        GrantAccountLinkedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["AccountLinkedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "grant.account_linked";
         };
         /** @description A person's consent. Scopes in `on_approval` require approval for each call. */
         GrantCreatedData: {
@@ -3580,6 +3645,15 @@ export interface components {
              * @enum {string}
              */
             event: "grant.revoked";
+        };
+        /** @description An audit log event. */
+        GrantUpstreamTokenReleasedEvent: components["schemas"]["AuditEventBase"] & {
+            data: components["schemas"]["UpstreamTokenReleasedData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            event: "grant.upstream_token_released";
         };
         GroupNames: string[];
         GroupPatterns: string[];
@@ -5824,6 +5898,8 @@ export interface components {
             default_scope: string[] | null;
             /** @description The URL of the resource's developer documentation, or null. */
             documentation: string | null;
+            /** @description Whether the resource has a gateway secret. */
+            has_gateway_secret: boolean;
             /** @description The resource's unique identifier. */
             id: string;
             /** @description The resource's URL, which is the `aud` of its tokens. */
@@ -5848,6 +5924,10 @@ export interface components {
              * @description When the resource was last updated.
              */
             updated_at: string;
+            /** @description The service at which each person uses their own account, or null. */
+            upstream: components["schemas"]["Upstream"] | null;
+            /** @description The redirect URI for a client that you register at the upstream. */
+            upstream_redirect_uri: string;
         };
         /** @description An audit log event. */
         ResourceCreatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -5864,6 +5944,7 @@ export interface components {
             allowed_people: components["schemas"]["AllowedPeople"] | null;
             default_scope: string[] | null;
             documentation: string | null;
+            has_gateway_secret: boolean;
             identifier: string;
             name: string;
             person_claims: string[];
@@ -5872,6 +5953,7 @@ export interface components {
             token_format: string;
             token_ttl: number;
             tools: components["schemas"]["DescribedToolData"][] | null;
+            upstream: components["schemas"]["DescribedUpstreamData"] | null;
         };
         /** @description An audit log event. */
         ResourceDeletedEvent: components["schemas"]["AuditEventBase"] & {
@@ -5947,6 +6029,7 @@ export interface components {
             changes: {
                 [key: string]: components["schemas"]["Change"];
             };
+            has_gateway_secret: boolean;
             name: string;
             resource_id: string;
         };
@@ -5995,7 +6078,7 @@ export interface components {
              */
             suspended_api_keys: number;
             /**
-             * @description The number of trusted issuers, identities, resources with an agent, domains, webhooks, identity
+             * @description The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
              *     providers and local people that are still suspended.
              */
             suspended_trust_anchors: number;
@@ -6271,6 +6354,8 @@ export interface components {
             identity_providers: components["schemas"]["SeenSecret"][];
             /** @description People whom it assigned a role, reactivated or may have unblocked. */
             people: components["schemas"]["SeenSecret"][];
+            /** @description Resources whose `upstream` or gateway secret it set. */
+            resources: components["schemas"]["SeenSecret"][];
             /** @description People whose sign-in link it has seen, or who have a session or grant from such a link. */
             sessions: components["schemas"]["SeenSecret"][];
             /** @description Trusted issuers that it added, set keys for, or broadened. */
@@ -7618,6 +7703,11 @@ export interface components {
             token_ttl?: number;
             /** @description The tools that can be called. Replaces the existing tools. Null allows any tool. */
             tools?: components["schemas"]["Tool"][] | null;
+            /**
+             * @description The service at which each person uses their own account. Replaces the existing one, and
+             *     revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+             */
+            upstream?: components["schemas"]["Upstream"] | null;
         };
         UpdateSettingsParams: {
             /** @description The clients that people can connect, in addition to agents with `redirect_uris`. */
@@ -7704,6 +7794,82 @@ export interface components {
              */
             warnings?: components["schemas"]["PolicyWarning"][];
         };
+        /**
+         * @description The service behind a resource, at which each person uses their own account. The type `api_key`
+         *     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
+         *     and either `client_id` or `registration_endpoint`.
+         */
+        Upstream: {
+            /** @description Where people sign in. */
+            authorization_endpoint?: string | null;
+            /** @description The ID of a client that you registered with the resource's `upstream_redirect_uri`. */
+            client_id?: string | null;
+            /**
+             * @description That client's secret. It is stored encrypted and never returned. Omitting it keeps the stored
+             *     one, provided that nothing else changes.
+             */
+            client_secret?: string | null;
+            /** @description In a configuration, the environment variable from which the CLI reads `client_secret`. */
+            client_secret_env?: string | null;
+            /** @description Whether callbacks must include `iss` (RFC 9207). Defaults to false. */
+            iss_parameter?: boolean | null;
+            /** @description The issuer of its authorization server. */
+            issuer?: string | null;
+            /** @description Extra parameters for the authorization request. */
+            parameters?: components["schemas"]["UpstreamParameters"] | null;
+            /** @description Where nodes register a client per grant (RFC 7591), unless `client_id` is set. */
+            registration_endpoint?: string | null;
+            /** @description The resource indicator (RFC 8707). Defaults to `url`. */
+            resource?: string | null;
+            /** @description The scopes to request. By default, none. */
+            scopes?: components["schemas"]["UpstreamScopes"] | null;
+            /** @description Where nodes get and refresh tokens. */
+            token_endpoint?: string | null;
+            /** @description How the client authenticates. Defaults to `client_secret_basic` if it has a secret. */
+            token_endpoint_auth_method?: components["schemas"]["UpstreamAuthMethod"] | null;
+            /** @description Whether people sign in at the upstream, or enter an API key. */
+            type: components["schemas"]["UpstreamType"];
+            /** @description The upstream's URL, exactly as in the gateway's file. */
+            url: string;
+        };
+        /** @description The outside account that a grant is connected to. */
+        UpstreamAccount: {
+            /** @description The upstream's host. */
+            host: string;
+            /** @description Whether the person signed in at the upstream, or entered an API key. */
+            type: components["schemas"]["UpstreamType"];
+        };
+        /** @enum {string} */
+        UpstreamAuthMethod: "none" | "client_secret_basic" | "client_secret_post";
+        UpstreamParameters: {
+            [key: string]: string;
+        };
+        UpstreamScopes: string[];
+        /** @description A token that the resource's gateway exchanged for the person's upstream token. */
+        UpstreamTokenReleasedData: {
+            grant_id: string;
+            person_id: string;
+            resource_id: string;
+        };
+        /** @description The body of a webhook request. */
+        UpstreamTokenReleasedMessage: components["schemas"]["WebhookMessageBase"] & {
+            data: components["schemas"]["UpstreamTokenReleasedMessageData"];
+            /**
+             * @description The name of the event.
+             * @enum {string}
+             */
+            type: "grant.upstream_token_released";
+        };
+        /** @description A token that the resource's gateway exchanged for the person's upstream token. */
+        UpstreamTokenReleasedMessageData: {
+            agent_id: string;
+            grant_id: string;
+            person_id: string;
+            resource_id: string;
+            token_id: string;
+        };
+        /** @enum {string} */
+        UpstreamType: "oauth" | "api_key";
         /** @description The combined usage of both environments. */
         Usage: {
             /** @description The number of agents, excluding revoked ones. */
@@ -8016,7 +8182,7 @@ export interface components {
              */
             type: "webhook.created" | "webhook.deleted";
         };
-        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
+        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.account_linked" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "grant.upstream_token_released" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
         /** @enum {string} */
         WebhookFormat: "standard" | "slack" | "teams";
         /** @description One page of a list. */
@@ -8048,7 +8214,7 @@ export interface components {
             total: number;
         };
         /** @description The body of a webhook request. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["AccountLinkedMessage"] | components["schemas"]["UpstreamTokenReleasedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The fields common to every `WebhookMessage`. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -8136,6 +8302,9 @@ export interface components {
     headers: never;
     pathItems: never;
 }
+export type AccountLinkedData = components['schemas']['AccountLinkedData'];
+export type AccountLinkedMessage = components['schemas']['AccountLinkedMessage'];
+export type AccountLinkedMessageData = components['schemas']['AccountLinkedMessageData'];
 export type Act = components['schemas']['Act'];
 export type ActorType = components['schemas']['ActorType'];
 export type AddAgentIdentityParams = components['schemas']['AddAgentIdentityParams'];
@@ -8353,6 +8522,7 @@ export type DenyApprovalParams = components['schemas']['DenyApprovalParams'];
 export type DenyRule = components['schemas']['DenyRule'];
 export type DescribedScopeData = components['schemas']['DescribedScopeData'];
 export type DescribedToolData = components['schemas']['DescribedToolData'];
+export type DescribedUpstreamData = components['schemas']['DescribedUpstreamData'];
 export type DisabledReason = components['schemas']['DisabledReason'];
 export type DiskForecast = components['schemas']['DiskForecast'];
 export type Domain = components['schemas']['Domain'];
@@ -8380,11 +8550,13 @@ export type FieldChange = components['schemas']['FieldChange'];
 export type Finding = components['schemas']['Finding'];
 export type FirstRoles = components['schemas']['FirstRoles'];
 export type ForwardAuthParams = components['schemas']['ForwardAuthParams'];
+export type GatewaySecret = components['schemas']['GatewaySecret'];
 export type GetAuditCheckpointParams = components['schemas']['GetAuditCheckpointParams'];
 export type GetAuditConsistencyParams = components['schemas']['GetAuditConsistencyParams'];
 export type GetAuditProofParams = components['schemas']['GetAuditProofParams'];
 export type GetStatsParams = components['schemas']['GetStatsParams'];
 export type Grant = components['schemas']['Grant'];
+export type GrantAccountLinkedEvent = components['schemas']['GrantAccountLinkedEvent'];
 export type GrantCreatedData = components['schemas']['GrantCreatedData'];
 export type GrantCreatedEvent = components['schemas']['GrantCreatedEvent'];
 export type GrantCreatedMessage = components['schemas']['GrantCreatedMessage'];
@@ -8395,6 +8567,7 @@ export type GrantEndedMessageData = components['schemas']['GrantEndedMessageData
 export type GrantList = components['schemas']['GrantList'];
 export type GrantReuseDetectedEvent = components['schemas']['GrantReuseDetectedEvent'];
 export type GrantRevokedEvent = components['schemas']['GrantRevokedEvent'];
+export type GrantUpstreamTokenReleasedEvent = components['schemas']['GrantUpstreamTokenReleasedEvent'];
 export type GroupNames = components['schemas']['GroupNames'];
 export type GroupPatterns = components['schemas']['GroupPatterns'];
 export type GroupRoleData = components['schemas']['GroupRoleData'];
@@ -8722,6 +8895,15 @@ export type UpdateWebhookParams = components['schemas']['UpdateWebhookParams'];
 export type UpdatedAgent = components['schemas']['UpdatedAgent'];
 export type UpdatedPerson = components['schemas']['UpdatedPerson'];
 export type UpdatedResource = components['schemas']['UpdatedResource'];
+export type Upstream = components['schemas']['Upstream'];
+export type UpstreamAccount = components['schemas']['UpstreamAccount'];
+export type UpstreamAuthMethod = components['schemas']['UpstreamAuthMethod'];
+export type UpstreamParameters = components['schemas']['UpstreamParameters'];
+export type UpstreamScopes = components['schemas']['UpstreamScopes'];
+export type UpstreamTokenReleasedData = components['schemas']['UpstreamTokenReleasedData'];
+export type UpstreamTokenReleasedMessage = components['schemas']['UpstreamTokenReleasedMessage'];
+export type UpstreamTokenReleasedMessageData = components['schemas']['UpstreamTokenReleasedMessageData'];
+export type UpstreamType = components['schemas']['UpstreamType'];
 export type Usage = components['schemas']['Usage'];
 export type ValidToken = components['schemas']['ValidToken'];
 export type Verdict = components['schemas']['Verdict'];

@@ -634,7 +634,7 @@ export class Cluster extends Resource {
    * List suspensions.
    *
    * Returns everything that a restore suspended: API keys, then agents (each newest first), then
-   * trust anchors (trusted issuers, identities, resources with an agent, domains and webhooks). A
+   * trust anchors (trusted issuers, identities, resources with an agent or upstream, domains and webhooks). A
    * restored cluster cannot know which of them were revoked or deleted after the backup, so each
    * stays suspended until an operator lifts its suspension.
    */
@@ -1388,10 +1388,23 @@ export class Resources extends Resource {
    *
    * Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
    * `agent_id` also requires the `agents:write` permission, because that agent can exchange the
-   * resource's tokens.
+   * resource's tokens. Setting `upstream` requires all permissions in the live environment.
    */
   create(params: m.CreateResourceParams, options?: CreateOptions): Promise<m.Resource> {
     return this.api.call({ method: "POST", path: "/v1/resources", retry: "keyed", params }, options);
+  }
+
+  /**
+   * Create a gateway secret.
+   *
+   * Creates the secret with which the resource's gateway exchanges a caller's token for that person's
+   * upstream token. It appears only in this response and is valid for nothing else. The resource's
+   * previous secret stops working immediately.
+   *
+   * Requires all permissions in the live environment.
+   */
+  createGatewaySecret(id: string, options?: CreateOptions): Promise<m.GatewaySecret> {
+    return this.api.call({ method: "POST", path: "/v1/resources/{id}/gateway-secret", retry: "keyed", ids: [id], secrets: ["secret"] }, options);
   }
 
   /**
@@ -1402,6 +1415,18 @@ export class Resources extends Resource {
    */
   delete(id: string, options?: RequestOptions): Promise<m.Deleted> {
     return this.api.call({ method: "DELETE", path: "/v1/resources/{id}", retry: "always", ids: [id] }, options);
+  }
+
+  /**
+   * Delete a gateway secret.
+   *
+   * Deletes a resource's gateway secret, so that its gateway gets no more upstream tokens. People's
+   * accounts stay connected.
+   *
+   * Requires all permissions in the live environment.
+   */
+  deleteGatewaySecret(id: string, options?: RequestOptions): Promise<m.Deleted> {
+    return this.api.call({ method: "DELETE", path: "/v1/resources/{id}/gateway-secret", retry: "always", ids: [id] }, options);
   }
 
   /**
@@ -1443,6 +1468,7 @@ export class Resources extends Resource {
    *
    * Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
    * only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
+   * Changing `upstream` requires all permissions in the live environment.
    */
   update(id: string, params: m.UpdateResourceParams = {}, options?: RequestOptions): Promise<m.UpdatedResource> {
     return this.api.call({ method: "PATCH", path: "/v1/resources/{id}", retry: "always", ids: [id], params }, options);

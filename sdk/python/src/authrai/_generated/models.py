@@ -13,6 +13,23 @@ from pydantic import ConfigDict, Field
 from typing_extensions import TypeAliasType
 
 
+class AccountLinkedData(Model):
+    """A grant whose person connected their account at the resource's upstream."""
+
+    grant_id: str
+    person_id: str
+    resource_id: str
+
+
+class AccountLinkedMessageData(Model):
+    """A grant whose person connected their account at the resource's upstream."""
+
+    agent_id: str
+    grant_id: str
+    person_id: str
+    resource_id: str
+
+
 class Act(Model):
     act: dict[str, Any] | None = None
     sub: str
@@ -586,6 +603,8 @@ class Contained(Model):
     """Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people."""
     people: int
     """People who lose a session, grant or sign-in link, or are suspended again."""
+    resources: int
+    """Resources that lose their gateway secret or their `upstream`. The latter revokes their grants."""
     roles: int
     """Assigned roles that are removed."""
     tokens: int
@@ -706,6 +725,24 @@ class DescribedToolData(Model):
     units: dict[str, Any]
 
 
+class DescribedUpstreamData(Model):
+    """The service behind a resource, at which each person uses their own account."""
+
+    authorization_endpoint: str | None
+    client_id: str | None
+    has_client_secret: bool
+    iss_parameter: bool | None
+    issuer: str | None
+    parameters: dict[str, Any] | None
+    registration_endpoint: str | None
+    resource: str | None
+    scopes: list[str] | None
+    token_endpoint: str | None
+    token_endpoint_auth_method: str | None
+    type: str
+    url: str
+
+
 DisabledReason = TypeAliasType(
     "DisabledReason", Literal["requested", "failing", "restored"] | str
 )
@@ -814,40 +851,21 @@ class Finding(Model):
     """How to fix it."""
 
 
-class Grant(Model):
-    """A person's consent for a client to get tokens for one resource."""
+class GatewaySecret(Model):
+    """The secret with which a resource's gateway gets people's upstream tokens."""
 
-    agent_id: str
-    """
-    The ID of the agent that holds the tokens. All dynamically registered clients share one
-    agent.
-    """
-    client_id: str
-    """The `client_id` that the client used."""
-    client_name: str
-    """The client name shown to the person. Dynamically registered clients can choose any name."""
-    created_at: datetime
-    """When the person consented."""
-    environment: Environment
-    """The grant's environment."""
-    expires_at: datetime
-    """When the grant expires. It expires within a minute if the client does not redeem its code."""
-    id: str
-    """The grant's unique identifier, which appears as `grant_id` in its tokens."""
-    last_used_at: datetime
-    """When the last token was issued or, if none was, when the person consented."""
-    on_approval: list[str]
-    """Scopes that the tokens do not carry, and that need an approval for each use."""
-    person_id: str
-    """The ID of the person who consented."""
-    person_name: str | None
-    """That person's name, or null."""
     resource_id: str
-    """The ID of the resource that the tokens are for."""
-    resource_name: str | None
-    """That resource's name, or null if it was deleted."""
-    scope: list[str]
-    """The scopes that the tokens may have."""
+    """The resource that the secret is for."""
+    secret: str = Field(..., repr=False)
+    """The bearer token. Present only in this response."""
+
+
+class GrantAccountLinkedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: AccountLinkedData
+    event: Literal["grant.account_linked"]
+    """The name of the event."""
 
 
 class GrantCreatedData(Model):
@@ -1808,6 +1826,7 @@ class ResourceUpdatedData(Model):
 
     changes: dict[str, Change]
     """The changed fields, with values as in `ResourceData`."""
+    has_gateway_secret: bool
     name: str
     resource_id: str
 
@@ -1843,7 +1862,7 @@ class Restored(Model):
     """
     suspended_trust_anchors: int
     """
-    The number of trusted issuers, identities, resources with an agent, domains, webhooks, identity
+    The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
     providers and local people that are still suspended.
     """
 
@@ -2642,6 +2661,39 @@ class UnlinkedPerson(Model):
     """The person's name, or null if there is none or the caller lacks `people:read`."""
 
 
+UpstreamAuthMethod = TypeAliasType(
+    "UpstreamAuthMethod",
+    Literal["none", "client_secret_basic", "client_secret_post"] | str,
+)
+
+
+UpstreamParameters = TypeAliasType("UpstreamParameters", dict[str, str])
+
+
+UpstreamScopes = TypeAliasType("UpstreamScopes", list[str])
+
+
+class UpstreamTokenReleasedData(Model):
+    """A token that the resource's gateway exchanged for the person's upstream token."""
+
+    grant_id: str
+    person_id: str
+    resource_id: str
+
+
+class UpstreamTokenReleasedMessageData(Model):
+    """A token that the resource's gateway exchanged for the person's upstream token."""
+
+    agent_id: str
+    grant_id: str
+    person_id: str
+    resource_id: str
+    token_id: str
+
+
+UpstreamType = TypeAliasType("UpstreamType", Literal["oauth", "api_key"] | str)
+
+
 class Usage(Model):
     """The combined usage of both environments."""
 
@@ -2803,9 +2855,11 @@ WebhookEvents = TypeAliasType(
             "domain.failed",
             "domain.lost",
             "domain.verified",
+            "grant.account_linked",
             "grant.created",
             "grant.reuse_detected",
             "grant.revoked",
+            "grant.upstream_token_released",
             "identity_provider.created",
             "identity_provider.deleted",
             "identity_provider.updated",
@@ -2946,6 +3000,14 @@ class WebhookUpdatedMessage(WebhookMessageBase):
 
     data: WebhookUpdatedData
     type: Literal["webhook.updated"]
+    """The name of the event."""
+
+
+class AccountLinkedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: AccountLinkedMessageData
+    type: Literal["grant.account_linked"]
     """The name of the event."""
 
 
@@ -4544,34 +4606,12 @@ class GrantEndedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class GrantList(Model):
-    """One page of a list."""
+class GrantUpstreamTokenReleasedEvent(AuditEventBase):
+    """An audit log event."""
 
-    data: list[Grant]
-    """The results, newest first."""
-    has_more: bool
-    """Whether there may be more results after this page."""
-    limit: int
-    """
-    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
-    MiB.
-    """
-    names: Names
-    """Display names of the objects referenced in the results."""
-    next_starting_after: str | None
-    """
-    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
-    Null on the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: int | None = None
-    """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
-    """
-    total: int
-    """The total number of results across all pages."""
+    data: UpstreamTokenReleasedData
+    event: Literal["grant.upstream_token_released"]
+    """The name of the event."""
 
 
 class IdentityProvider(Model):
@@ -5318,6 +5358,7 @@ class ResourceData(Model):
     allowed_people: AllowedPeople | None
     default_scope: list[str] | None
     documentation: str | None
+    has_gateway_secret: bool
     identifier: str
     name: str
     person_claims: list[str]
@@ -5326,6 +5367,7 @@ class ResourceData(Model):
     token_format: str
     token_ttl: int
     tools: list[DescribedToolData] | None
+    upstream: DescribedUpstreamData | None
 
 
 class ResourceDeletedEvent(AuditEventBase):
@@ -5413,6 +5455,8 @@ class SeenSecrets(Model):
     """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set."""
     people: list[SeenSecret]
     """People whom it assigned a role, reactivated or may have unblocked."""
+    resources: list[SeenSecret]
+    """Resources whose `upstream` or gateway secret it set."""
     sessions: list[SeenSecret]
     """People whose sign-in link it has seen, or who have a session or grant from such a link."""
     trusted_issuers: list[SeenSecret]
@@ -5938,6 +5982,63 @@ class UpdatedPerson(Person):
 
     secrets_seen: SeenSecrets
     """Secrets that the person has seen and that stay valid without them."""
+
+
+class Upstream(Model):
+    """
+    The service behind a resource, at which each person uses their own account. The type `api_key`
+    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
+    and either `client_id` or `registration_endpoint`.
+    """
+
+    authorization_endpoint: str | None = None
+    """Where people sign in."""
+    client_id: str | None = None
+    """The ID of a client that you registered with the resource's `upstream_redirect_uri`."""
+    client_secret: str | None = None
+    """
+    That client's secret. It is stored encrypted and never returned. Omitting it keeps the stored
+    one, provided that nothing else changes.
+    """
+    client_secret_env: str | None = None
+    """In a configuration, the environment variable from which the CLI reads `client_secret`."""
+    iss_parameter: bool | None = None
+    """Whether callbacks must include `iss` (RFC 9207). Defaults to false."""
+    issuer: str | None = None
+    """The issuer of its authorization server."""
+    parameters: UpstreamParameters | None = None
+    """Extra parameters for the authorization request."""
+    registration_endpoint: str | None = None
+    """Where nodes register a client per grant (RFC 7591), unless `client_id` is set."""
+    resource: str | None = None
+    """The resource indicator (RFC 8707). Defaults to `url`."""
+    scopes: UpstreamScopes | None = None
+    """The scopes to request. By default, none."""
+    token_endpoint: str | None = None
+    """Where nodes get and refresh tokens."""
+    token_endpoint_auth_method: UpstreamAuthMethod | None = None
+    """How the client authenticates. Defaults to `client_secret_basic` if it has a secret."""
+    type: UpstreamType
+    """Whether people sign in at the upstream, or enter an API key."""
+    url: str
+    """The upstream's URL, exactly as in the gateway's file."""
+
+
+class UpstreamAccount(Model):
+    """The outside account that a grant is connected to."""
+
+    host: str
+    """The upstream's host."""
+    type: UpstreamType
+    """Whether the person signed in at the upstream, or entered an API key."""
+
+
+class UpstreamTokenReleasedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: UpstreamTokenReleasedMessageData
+    type: Literal["grant.upstream_token_released"]
+    """The name of the event."""
 
 
 Verdict = TypeAliasType("Verdict", ValidToken | InvalidToken)
@@ -6478,6 +6579,8 @@ class ConfiguredResource(Model):
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: list[Tool] | None = None
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    upstream: Upstream | None = None
+    """The service behind the resource, at which each person uses their own account."""
 
 
 class Containment(Model):
@@ -6493,6 +6596,74 @@ class Containment(Model):
     """What ends with the key."""
     secrets_seen: SeenSecrets
     """What to rotate or review afterward."""
+
+
+class Grant(Model):
+    """A person's consent for a client to get tokens for one resource."""
+
+    agent_id: str
+    """
+    The ID of the agent that holds the tokens. All dynamically registered clients share one
+    agent.
+    """
+    client_id: str
+    """The `client_id` that the client used."""
+    client_name: str
+    """The client name shown to the person. Dynamically registered clients can choose any name."""
+    created_at: datetime
+    """When the person consented."""
+    environment: Environment
+    """The grant's environment."""
+    expires_at: datetime
+    """When the grant expires. It expires within a minute if the client does not redeem its code."""
+    id: str
+    """The grant's unique identifier, which appears as `grant_id` in its tokens."""
+    last_used_at: datetime
+    """When the last token was issued or, if none was, when the person consented."""
+    on_approval: list[str]
+    """Scopes that the tokens do not carry, and that need an approval for each use."""
+    person_id: str
+    """The ID of the person who consented."""
+    person_name: str | None
+    """That person's name, or null."""
+    resource_id: str
+    """The ID of the resource that the tokens are for."""
+    resource_name: str | None
+    """That resource's name, or null if it was deleted."""
+    scope: list[str]
+    """The scopes that the tokens may have."""
+    upstream_account: UpstreamAccount | None
+    """The person's account at the resource's upstream, or null. Revoking the grant disconnects it."""
+
+
+class GrantList(Model):
+    """One page of a list."""
+
+    data: list[Grant]
+    """The results, newest first."""
+    has_more: bool
+    """Whether there may be more results after this page."""
+    limit: int
+    """
+    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+    MiB.
+    """
+    names: Names
+    """Display names of the objects referenced in the results."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+    Omitted if both are exact.
+    """
+    total: int
+    """The total number of results across all pages."""
 
 
 class Identity(Model):
@@ -6608,6 +6779,8 @@ class Resource(Model):
     """The scopes used when a request specifies none, or null."""
     documentation: str | None
     """The URL of the resource's developer documentation, or null."""
+    has_gateway_secret: bool
+    """Whether the resource has a gateway secret."""
     id: str
     """The resource's unique identifier."""
     identifier: str
@@ -6629,6 +6802,10 @@ class Resource(Model):
     """The tools that can be called, or null if any tool can be."""
     updated_at: datetime
     """When the resource was last updated."""
+    upstream: Upstream | None
+    """The service at which each person uses their own account, or null."""
+    upstream_redirect_uri: str
+    """The redirect URI for a client that you register at the upstream."""
 
 
 class ResourceCreatedEvent(AuditEventBase):
@@ -7076,7 +7253,7 @@ class ConfigurationPlan(Model):
     policy_changes: list[PolicyChange]
     """The changes to policies, as `POST /v1/policies/replay` takes them."""
     uncompared: int
-    """The number of secret URLs that the configuration does not supply, and that may differ."""
+    """The number of secret URLs and client secrets that the configuration does not supply, and that may differ."""
     unlisted: int
     """The number of objects that `prune` would delete. 0 if it is set."""
     warnings: list[PlanWarning]
@@ -7146,6 +7323,8 @@ WebhookMessage = TypeAliasType(
         | ScimUserUpdatedMessage
         | GrantCreatedMessage
         | GrantEndedMessage
+        | AccountLinkedMessage
+        | UpstreamTokenReleasedMessage
         | OrganizationCreatedMessage
         | OrganizationUpdatedMessage
         | OrganizationMessage
@@ -7250,6 +7429,8 @@ AuditEvent = TypeAliasType(
         | GrantCreatedEvent
         | GrantRevokedEvent
         | GrantReuseDetectedEvent
+        | GrantAccountLinkedEvent
+        | GrantUpstreamTokenReleasedEvent
         | OrganizationCreatedEvent
         | OrganizationUpdatedEvent
         | OrganizationSuspendedEvent

@@ -1022,6 +1022,20 @@ class UpdateTrustedIssuerParams(TypedDict):
     """Whether each of the issuer's tokens can be used only once."""
 
 
+UpstreamAuthMethod: TypeAlias = Literal[
+    "none", "client_secret_basic", "client_secret_post"
+]
+
+
+UpstreamParameters: TypeAlias = Mapping[str, str]
+
+
+UpstreamScopes: TypeAlias = Sequence[str]
+
+
+UpstreamType: TypeAlias = Literal["oauth", "api_key"]
+
+
 class VerifyAuditLogParams(TypedDict):
     organization_id: NotRequired[str]
     """
@@ -1155,9 +1169,11 @@ WebhookEvents: TypeAlias = Sequence[
         "domain.failed",
         "domain.lost",
         "domain.verified",
+        "grant.account_linked",
         "grant.created",
         "grant.reuse_detected",
         "grant.revoked",
+        "grant.upstream_token_released",
         "identity_provider.created",
         "identity_provider.deleted",
         "identity_provider.updated",
@@ -2295,37 +2311,6 @@ class Tool(TypedDict):
     """
 
 
-class UpdateResourceParams(TypedDict):
-    agent_id: NotRequired[str | None]
-    """The ID of the resource's own agent."""
-    allowed_people: NotRequired[AllowedPeople | None]
-    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody."""
-    default_scope: NotRequired[Scopes | None]
-    """The scopes to use when a request specifies none."""
-    documentation: NotRequired[str | None]
-    """The URL of the resource's developer documentation."""
-    identifier: NotRequired[str]
-    """
-    The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
-    approvals for the old and the new URL are revoked.
-    """
-    name: NotRequired[str]
-    """The resource's name. Its rules follow it."""
-    person_claims: NotRequired[PersonClaims]
-    """
-    The claims about a person that tokens, introspection and forward auth reveal to the
-    resource.
-    """
-    scopes: NotRequired[Sequence[ResourceScope]]
-    """The scopes that the resource defines. Replaces the existing scopes."""
-    token_format: NotRequired[TokenFormat]
-    """The format of its tokens."""
-    token_ttl: NotRequired[int]
-    """The lifetime of tokens issued with a person's consent, in seconds."""
-    tools: NotRequired[Sequence[Tool] | None]
-    """The tools that can be called. Replaces the existing tools. Null allows any tool."""
-
-
 class UpdateWebhookParams(TypedDict):
     description: NotRequired[str | None]
     """What the webhook is for."""
@@ -2345,6 +2330,46 @@ class UpdateWebhookParams(TypedDict):
     """The webhook's name."""
     url: NotRequired[str]
     """The public HTTPS URL that receives the events."""
+
+
+class Upstream(TypedDict):
+    """
+    The service behind a resource, at which each person uses their own account. The type `api_key`
+    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
+    and either `client_id` or `registration_endpoint`.
+    """
+
+    authorization_endpoint: NotRequired[str | None]
+    """Where people sign in."""
+    client_id: NotRequired[str | None]
+    """The ID of a client that you registered with the resource's `upstream_redirect_uri`."""
+    client_secret: NotRequired[str | None]
+    """
+    That client's secret. It is stored encrypted and never returned. Omitting it keeps the stored
+    one, provided that nothing else changes.
+    """
+    client_secret_env: NotRequired[str | None]
+    """In a configuration, the environment variable from which the CLI reads `client_secret`."""
+    iss_parameter: NotRequired[bool | None]
+    """Whether callbacks must include `iss` (RFC 9207). Defaults to false."""
+    issuer: NotRequired[str | None]
+    """The issuer of its authorization server."""
+    parameters: NotRequired[UpstreamParameters | None]
+    """Extra parameters for the authorization request."""
+    registration_endpoint: NotRequired[str | None]
+    """Where nodes register a client per grant (RFC 7591), unless `client_id` is set."""
+    resource: NotRequired[str | None]
+    """The resource indicator (RFC 8707). Defaults to `url`."""
+    scopes: NotRequired[UpstreamScopes | None]
+    """The scopes to request. By default, none."""
+    token_endpoint: NotRequired[str | None]
+    """Where nodes get and refresh tokens."""
+    token_endpoint_auth_method: NotRequired[UpstreamAuthMethod | None]
+    """How the client authenticates. Defaults to `client_secret_basic` if it has a secret."""
+    type: UpstreamType
+    """Whether people sign in at the upstream, or enter an API key."""
+    url: str
+    """The upstream's URL, exactly as in the gateway's file."""
 
 
 class VerifyTokenBatchParams(TypedDict):
@@ -2400,6 +2425,8 @@ class ConfiguredResource(TypedDict):
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: NotRequired[Sequence[Tool] | None]
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    upstream: NotRequired[Upstream | None]
+    """The service behind the resource, at which each person uses their own account."""
 
 
 class CreateResourceParams(TypedDict):
@@ -2440,6 +2467,8 @@ class CreateResourceParams(TypedDict):
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: NotRequired[Sequence[Tool] | None]
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    upstream: NotRequired[Upstream | None]
+    """The service behind the resource, at which each person uses their own account."""
 
 
 Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
@@ -2463,6 +2492,42 @@ class UpdatePolicyParams(TypedDict):
     """The policy's `revision` when you read it. The request fails if it has changed since."""
     rules: NotRequired[Sequence[Rule]]
     """The new rules, which replace all existing ones."""
+
+
+class UpdateResourceParams(TypedDict):
+    agent_id: NotRequired[str | None]
+    """The ID of the resource's own agent."""
+    allowed_people: NotRequired[AllowedPeople | None]
+    """The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody."""
+    default_scope: NotRequired[Scopes | None]
+    """The scopes to use when a request specifies none."""
+    documentation: NotRequired[str | None]
+    """The URL of the resource's developer documentation."""
+    identifier: NotRequired[str]
+    """
+    The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
+    approvals for the old and the new URL are revoked.
+    """
+    name: NotRequired[str]
+    """The resource's name. Its rules follow it."""
+    person_claims: NotRequired[PersonClaims]
+    """
+    The claims about a person that tokens, introspection and forward auth reveal to the
+    resource.
+    """
+    scopes: NotRequired[Sequence[ResourceScope]]
+    """The scopes that the resource defines. Replaces the existing scopes."""
+    token_format: NotRequired[TokenFormat]
+    """The format of its tokens."""
+    token_ttl: NotRequired[int]
+    """The lifetime of tokens issued with a person's consent, in seconds."""
+    tools: NotRequired[Sequence[Tool] | None]
+    """The tools that can be called. Replaces the existing tools. Null allows any tool."""
+    upstream: NotRequired[Upstream | None]
+    """
+    The service at which each person uses their own account. Replaces the existing one, and
+    revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+    """
 
 
 class ConfiguredPolicy(TypedDict):

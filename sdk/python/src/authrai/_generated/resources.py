@@ -904,7 +904,7 @@ class Cluster(_Resource):
         """List suspensions.
 
         Returns everything that a restore suspended: API keys, then agents (each newest first), then
-        trust anchors (trusted issuers, identities, resources with an agent, domains and webhooks). A
+        trust anchors (trusted issuers, identities, resources with an agent or upstream, domains and webhooks). A
         restored cluster cannot know which of them were revoked or deleted after the backup, so each
         stays suspended until an operator lifts its suspension.
 
@@ -1937,7 +1937,7 @@ class Resources(_Resource):
 
         Fails with 409 `already_exists` if the environment already has a resource with this URL. Setting
         `agent_id` also requires the `agents:write` permission, because that agent can exchange the
-        resource's tokens.
+        resource's tokens. Setting `upstream` requires all permissions in the live environment.
 
         Args:
             agent_id: The ID of the resource's own agent, which can introspect and exchange the tokens that the resource
@@ -1957,10 +1957,27 @@ class Resources(_Resource):
                 `rai_test_`.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900.
             tools: The tools that can be called. Other tools are then denied. By default, any tool can be.
+            upstream: The service behind the resource, at which each person uses their own account.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("POST", "/v1/resources", "keyed", timeout, params=params, idempotency_key=idempotency_key), m.Resource)
+
+    def create_gateway_secret(self, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> m.GatewaySecret:
+        """Create a gateway secret.
+
+        Creates the secret with which the resource's gateway exchanges a caller's token for that person's
+        upstream token. It appears only in this response and is valid for nothing else. The resource's
+        previous secret stops working immediately.
+
+        Requires all permissions in the live environment.
+
+        Args:
+            id: The resource's ID.
+            idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("POST", "/v1/resources/{id}/gateway-secret", "keyed", timeout, ids=[id], idempotency_key=idempotency_key), m.GatewaySecret)
 
     def delete(self, id: str, *, timeout: float | None = None) -> m.Deleted:
         """Delete a resource.
@@ -1973,6 +1990,20 @@ class Resources(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("DELETE", "/v1/resources/{id}", "always", timeout, ids=[id]), m.Deleted)
+
+    def delete_gateway_secret(self, id: str, *, timeout: float | None = None) -> m.Deleted:
+        """Delete a gateway secret.
+
+        Deletes a resource's gateway secret, so that its gateway gets no more upstream tokens. People's
+        accounts stay connected.
+
+        Requires all permissions in the live environment.
+
+        Args:
+            id: The resource's ID.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.call(Operation("DELETE", "/v1/resources/{id}/gateway-secret", "always", timeout, ids=[id]), m.Deleted)
 
     def get(self, id: str, *, timeout: float | None = None) -> m.Resource:
         """Get a resource.
@@ -2023,6 +2054,7 @@ class Resources(_Resource):
 
         Changing `name`, `identifier` or `tools` also requires the `policies:write` permission, unless it
         only hides tools. Changing `agent_id`, or moving a resource that has one, requires `agents:write`.
+        Changing `upstream` requires all permissions in the live environment.
 
         Args:
             id: The resource's ID.
@@ -2039,6 +2071,8 @@ class Resources(_Resource):
             token_format: The format of its tokens.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds.
             tools: The tools that can be called. Replaces the existing tools. Null allows any tool.
+            upstream: The service at which each person uses their own account. Replaces the existing one, and revokes
+                the resource's tokens, grants and approvals unless only `client_secret` changes.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.UpdatedResource)
