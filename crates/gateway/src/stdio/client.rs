@@ -1,0 +1,258 @@
+//! Serves Streamable HTTP requests from one owner's processes.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use authrai_sys::untrusted;
+use axum::{
+    body::Bytes,
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+};
+use futures_util::{Stream, StreamExt, stream};
+use reqwest::{Body, Response};
+use serde::Deserialize;
+use serde_json::{Value, json, value::RawValue};
+use tokio::time::timeout;
+
+use super::{
+    owner::Owner,
+    pool::Pool,
+    process::{Event, Events, InUse, Labels, Process, StartError},
+    session::Session,
+};
+use crate::{
+    limits,
+    mcp_names::{MODERN, SESSION},
+    media_type::JSON,
+    rejection::{Rejection, UNREACHABLE, quote},
+};
+
+/// A pool, as one owner may use it.
+#[derive(Clone)]
+pub struct Client {
+    pub pool: Arc<Pool>,
+    pub owner: Owner,
+}
+
+/// Why a request has no response.
+#[derive(Debug, thiserror::Error)]
+pub enum SendError {
+    #[error("the process did not respond in time")]
+    Silent,
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
+}
+
+/// A message that the gateway has already validated.
+#[derive(Deserialize)]
+struct Message<'a> {
+    #[serde(default)]
+    id: Value,
+    method: &'a str,
+    params: &'a RawValue,
+}
+
+/// The parameters that refer to a request.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct References {
+    #[serde(rename = "_meta")]
+    meta: Value,
+    request_id: Value,
+    reason: String,
+}
+
+impl Client {
+    /// Returns the process for a request with these headers, if it has one that is ready.
+    pub fn running(&self, headers: &HeaderMap) -> Result<Option<InUse>, Rejection> {
+        let found = self.pool.find(&self.owner, &Session::of(headers))?;
+        Ok(found.filter(|in_use| in_use.0.started.initialized()))
+    }
+
+    /// Like [`Client::running`], but starts the process if necessary, and waits for it.
+    pub async fn start(&self, headers: &HeaderMap) -> Result<InUse, Rejection> {
+        let in_use = self.pool.acquire(&self.owner, &Session::of(headers))?;
+        in_use.0.started.wait().await.as_ref().map_err(|error| self.not_started(error))?;
+        Ok(in_use)
+    }
+
+    /// Sends a request at most once. `patience` starts when the process is ready.
+    pub async fn send(
+        &self,
+        method: &Method,
+        headers: &HeaderMap,
+        body: &str,
+        patience: Duration,
+    ) -> Result<Response, SendError> {
+        if method == Method::DELETE {
+            self.pool.close(&self.owner, Session::of(headers))?;
+            return Ok(empty(StatusCode::OK));
+        }
+        let running = self.running(headers)?;
+        if method == Method::GET {
+            return Ok(self.listen(Session::of(headers)));
+        }
+
+        let invalid = |_| Rejection::bad_request("A stdio server cannot take this message.");
+        let message: Message<'_> = serde_json::from_str(body).map_err(invalid)?;
+        let references: References = serde_json::from_str(message.params.get()).map_err(invalid)?;
+
+        let in_use = match (message.method, running) {
+            ("initialize", _) => return Ok(self.initialize(message.params.get()).await?),
+            ("notifications/cancelled", Some(in_use)) => {
+                cancel(&in_use.0, &references);
+                return Ok(empty(StatusCode::ACCEPTED));
+            }
+            // The only other notification ends the handshake, which the supervisor has done.
+            _ if message.id.is_null() => return Ok(empty(StatusCode::ACCEPTED)),
+            (_, Some(in_use)) => in_use,
+            // A session is alive without a process, and a ping must not evict another's.
+            ("ping", None) if headers.contains_key(SESSION) => {
+                return Ok(whole(r#"{"result":{}}"#.into()));
+            }
+            ("server/discover", None) => match self.start(headers).await {
+                Err(rejection) if rejection.code == UNREACHABLE => {
+                    return Ok(not_modern(&message.id, &rejection));
+                }
+                started => started?,
+            },
+            (_, None) => self.start(headers).await?,
+        };
+
+        let response = timeout(patience, self.request(&in_use.0, message, &references)).await;
+        Ok(response.map_err(|_| SendError::Silent)??)
+    }
+
+    async fn initialize(&self, params: &str) -> Result<Response, Rejection> {
+        if params.len() > limits::HANDSHAKE_MAX_BYTES {
+            return Err(Rejection::bad_request("The protocolVersion or clientInfo is too long."));
+        }
+
+        let id = Session::new_id(params);
+        let in_use = self.pool.acquire(&self.owner, &Session::Id(id.clone()))?;
+        match in_use.0.started.wait().await {
+            Ok(result) => {
+                let mut response = whole(result.clone());
+                response.headers_mut().extend(HeaderValue::try_from(id).map(|id| (SESSION, id)));
+                Ok(response)
+            }
+            Err(StartError::Refused(error)) => Ok(whole(error.clone())),
+            Err(error) => Err(self.not_started(error)),
+        }
+    }
+
+    async fn request(
+        &self,
+        process: &Arc<Process>,
+        message: Message<'_>,
+        references: &References,
+    ) -> Result<Response, Rejection> {
+        let is_subscription = message.method == "subscriptions/listen";
+        let progress_token = references.meta["progressToken"].clone();
+        let labels = Labels { id: message.id, progress_token, is_subscription };
+
+        let events = process.request(message.method, message.params.get(), labels).await;
+        let mut events =
+            events.ok_or_else(|| self.unreachable("its process has just ended. Try again"))?;
+        let messages = match events.next().await {
+            Event::Response(response) => return Ok(whole(response)),
+            Event::Notification(first) => stream::iter([first]).chain(remaining(events)),
+            Event::Lost(cause) => {
+                return Err(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, &cause));
+            }
+        };
+        Ok(if is_subscription { self.until_retired(messages) } else { event_stream(messages) })
+    }
+
+    fn listen(&self, session: Session) -> Response {
+        let mut notifications = self.pool.listeners.open(session);
+        self.until_retired(stream::poll_fn(move |context| notifications.poll_recv(context)))
+    }
+
+    /// Ends a stream when the command changes, so that the host reconnects to the new one.
+    fn until_retired(&self, messages: impl Stream<Item = Bytes> + Send + 'static) -> Response {
+        event_stream(messages.take_until(self.pool.retired.clone().cancelled_owned()))
+    }
+
+    fn not_started(&self, error: &StartError) -> Rejection {
+        match error {
+            StartError::Refused(response) => {
+                let response: Value = serde_json::from_slice(response).unwrap_or_default();
+                let said = response["error"]["message"].as_str().unwrap_or_default();
+                let said = quote(&self.pool.program.secrets.redact(said));
+                self.unreachable(&format!("it rejected the handshake with {said}"))
+            }
+            StartError::Failed { cause, last_lines } => {
+                let rejection = self.unreachable(cause);
+                if last_lines.is_empty() {
+                    rejection
+                } else if self.owner == Owner::Operator {
+                    rejection.with_note(&format!("Its last output:\n  {}", last_lines.join("\n  ")))
+                } else {
+                    rejection.with_note("The gateway's log has its output.")
+                }
+            }
+        }
+    }
+
+    fn unreachable(&self, cause: &str) -> Rejection {
+        let name = &self.pool.program.name;
+        let effect = if self.owner == Owner::Operator { "" } else { ", so nothing was sent" };
+        let detail = format!("The upstream {name} did not start{effect}: {cause}.");
+        Rejection::new(StatusCode::BAD_GATEWAY, UNREACHABLE, detail)
+    }
+}
+
+fn cancel(process: &Process, references: &References) {
+    let state = process.state();
+    let found = state.pending.iter().find(|(_, call)| call.labels.id == references.request_id);
+    let Some((&id, _)) = found else { return };
+    drop(state);
+
+    process.cancel(id, &untrusted::shortened(&references.reason, limits::QUOTE_MAX_CHARS));
+}
+
+/// Rejects `server/discover` as a legacy HTTP server does, so that the host tries `initialize`.
+fn not_modern(id: &Value, rejection: &Rejection) -> Response {
+    let message = format!("{} It may not support MCP {MODERN}.", rejection.detail);
+    let body = json!({"jsonrpc": "2.0", "id": id, "error": {"code": -32000, "message": message}});
+    response(StatusCode::BAD_REQUEST, JSON, body.to_string().into())
+}
+
+/// Returns a request's further messages. Without a response among them, its outcome is unknown.
+fn remaining(events: Events) -> impl Stream<Item = Bytes> {
+    stream::unfold(events, |mut events| async move {
+        match events.next().await {
+            Event::Notification(message) | Event::Response(message) => Some((message, events)),
+            Event::Lost(_) => None,
+        }
+    })
+}
+
+fn event_stream(messages: impl Stream<Item = Bytes> + Send + 'static) -> Response {
+    let parts =
+        messages.flat_map(|message| stream::iter(["data: ".into(), message, "\n\n".into()]));
+    response(StatusCode::OK, "text/event-stream", Body::wrap_stream(parts.flat_map(chunks)))
+}
+
+fn whole(message: Bytes) -> Response {
+    response(StatusCode::OK, JSON, Body::wrap_stream(chunks(message)))
+}
+
+fn empty(status: StatusCode) -> Response {
+    response(status, JSON, Body::default())
+}
+
+/// Splits a message, since relaying copies each chunk.
+fn chunks(mut rest: Bytes) -> impl Stream<Item = Result<Bytes, Infallible>> {
+    stream::iter(std::iter::from_fn(move || {
+        let length = rest.len().min(limits::READ_AHEAD_BYTES);
+        (length > 0).then(|| Ok(rest.split_to(length)))
+    }))
+}
+
+fn response(status: StatusCode, media_type: &'static str, body: Body) -> Response {
+    let mut response = axum::http::Response::new(body);
+    *response.status_mut() = status;
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
+    response.into()
+}

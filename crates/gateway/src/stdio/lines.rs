@@ -1,0 +1,83 @@
+//! The framing of the stdio transport: one message per line.
+
+use std::fmt::Write;
+
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+
+/// Turns JSON into exactly one line. A break inside it could start a second, undecided message.
+pub fn frame(json: &str) -> String {
+    let mut line = String::with_capacity(json.len() + 1);
+    for character in json.chars() {
+        match character {
+            // JSON allows these only between tokens.
+            '\r' | '\n' => line.push(' '),
+            // It allows these only in strings, and some readers split at them.
+            '\u{85}' | '\u{2028}' | '\u{2029}' => {
+                let _ = write!(line, "\\u{:04x}", u32::from(character));
+            }
+            _ => line.push(character),
+        }
+    }
+    line + "\n"
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Line {
+    /// Without its line feed.
+    Complete(Vec<u8>),
+    TooLong,
+}
+
+/// Reads lines of bounded length.
+pub struct Lines<R> {
+    reader: BufReader<R>,
+    max_bytes: usize,
+    is_skipping: bool,
+}
+
+impl<R: AsyncRead + Unpin> Lines<R> {
+    pub fn new(reader: R, max_bytes: usize) -> Self {
+        Self { reader: BufReader::new(reader), max_bytes, is_skipping: false }
+    }
+
+    /// Returns `None` once the pipe is closed.
+    pub async fn next(&mut self) -> Option<Line> {
+        loop {
+            // One read can yield thousands of lines, and other upstreams share this thread.
+            tokio::task::coop::consume_budget().await;
+
+            let mut line = Vec::new();
+            let mut bounded = (&mut self.reader).take(self.max_bytes as u64 + 1);
+            if bounded.read_until(b'\n', &mut line).await.ok()? == 0 {
+                return None;
+            }
+            line.pop_if(|last| *last == b'\n');
+
+            let is_too_long = line.len() > self.max_bytes;
+            if !std::mem::replace(&mut self.is_skipping, is_too_long) {
+                return Some(if is_too_long { Line::TooLong } else { Line::Complete(line) });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_has_no_line_break_but_its_last() {
+        let line = frame("[\r\n\"\u{85}\u{2028}\u{2029}\\n\"]");
+        assert_eq!(line, "[  \"\\u0085\\u2028\\u2029\\n\"]\n");
+    }
+
+    #[tokio::test]
+    async fn no_part_of_a_long_line_is_read_as_a_message() {
+        let mut lines = Lines::new(&b"ab\ncdefghi\nj"[..], 2);
+
+        assert_eq!(lines.next().await, Some(Line::Complete(b"ab".into())));
+        assert_eq!(lines.next().await, Some(Line::TooLong));
+        assert_eq!(lines.next().await, Some(Line::Complete(b"j".into())));
+        assert_eq!(lines.next().await, None);
+    }
+}

@@ -1,0 +1,148 @@
+//! Reads a process's standard output, and hands each message to the request that it belongs to.
+
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::{Value, json};
+use tokio::{
+    process::ChildStdout,
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
+
+use super::{
+    diagnostics::Diagnostics,
+    lines::{Line, Lines},
+    listeners::Listeners,
+    process::{Event, Process},
+    unread,
+};
+use crate::{limits, mcp_names::METHOD_NOT_FOUND, secrets::Secrets};
+
+const SUBSCRIPTION_KEY: &str = "io.modelcontextprotocol/subscriptionId";
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// The members that say what kind of message a line is.
+#[derive(Deserialize)]
+struct Head<'a> {
+    #[serde(rename = "jsonrpc")]
+    _version: IgnoredAny,
+    #[serde(borrow)]
+    id: Option<&'a serde_json::value::RawValue>,
+    method: Option<String>,
+}
+
+/// Where a process's output goes.
+pub struct Output<'a> {
+    pub process: &'a Process,
+    pub listeners: &'a Listeners,
+    pub diagnostics: &'a Diagnostics,
+    pub secrets: &'a Secrets,
+}
+
+impl Output<'_> {
+    /// Reads until the pipe is closed, but no faster than the caller.
+    pub async fn read(&self, stdout: ChildStdout) {
+        let room = Arc::new(Semaphore::new(limits::LINE_MAX_BYTES));
+        let mut lines = Lines::new(stdout, limits::LINE_MAX_BYTES);
+
+        while let Some(line) = lines.next().await {
+            let Line::Complete(mut line) = line else {
+                // It may have been any request's response.
+                let mebibytes = limits::LINE_MAX_BYTES >> 20;
+                let cause = format!("it sent a message of more than {mebibytes} MiB");
+                self.diagnostics.record("stdout", format!("[{cause}]").as_bytes());
+                self.process.fail_all(&cause);
+                continue;
+            };
+
+            if line.starts_with(BYTE_ORDER_MARK) {
+                line.drain(..BYTE_ORDER_MARK.len());
+            }
+            // It would end a line of the event stream.
+            line.retain(|byte| *byte != b'\r');
+            line.shrink_to_fit();
+
+            let charge = unread::charge(&line);
+            let Ok(permit) = Arc::clone(&room).acquire_many_owned(charge).await else { return };
+            let line = Bytes::from(line);
+            if self.dispatch(&line, permit).is_none() {
+                self.diagnostics.record("stdout", &line);
+            }
+        }
+    }
+
+    /// Returns `None` if the line is not a JSON-RPC message that can be used.
+    fn dispatch(&self, line: &Bytes, permit: OwnedSemaphorePermit) -> Option<()> {
+        // serde would also read an array as a struct.
+        line.trim_ascii_start().strip_prefix(b"{")?;
+        let Head { id, method, .. } = serde_json::from_slice(line).ok()?;
+        let Some(method) = method else {
+            let id: u64 = id?.get().trim_matches('"').trim_end_matches(".0").parse().ok()?;
+            let response = Event::Response(self.unread(line.clone(), permit));
+
+            let mut state = self.process.state();
+            state.active_at = Instant::now();
+            if let Some(pending) = state.pending.remove(&id) {
+                let _ = pending.events.send(response);
+            }
+            return Some(());
+        };
+
+        if line.len() >= limits::MESSAGE_MAX_BYTES {
+            return None;
+        }
+        let message: Value = serde_json::from_slice(line).ok()?;
+        match id {
+            Some(id) if id.get().len() > limits::IDENTIFIER_MAX_BYTES => return None,
+            Some(_) => self.respond(&method, &message["id"]),
+            None => self.relay(&method, message, line, permit),
+        }
+        Some(())
+    }
+
+    /// Responds to the server's own request. Sampling, elicitation and roots would bypass the rules.
+    fn respond(&self, method: &str, id: &Value) {
+        let mut response = json!({"jsonrpc": "2.0", "id": id});
+        if method == "ping" {
+            response["result"] = json!({});
+        } else {
+            let message = "The gateway does not relay requests to the client";
+            response["error"] = json!({"code": METHOD_NOT_FOUND, "message": message});
+        }
+        self.process.notify(response);
+    }
+
+    fn relay(&self, method: &str, mut message: Value, line: &Bytes, permit: OwnedSemaphorePermit) {
+        let state = self.process.state();
+        let mut calls = state.pending.values().filter(|pending| !pending.labels.is_subscription);
+        let mut line = line.clone();
+
+        let subscription = &message["params"]["_meta"][SUBSCRIPTION_KEY];
+        let subscription = subscription.as_u64().or_else(|| subscription.as_str()?.parse().ok());
+        let request = if let Some(id) = subscription {
+            let Some(pending) = state.pending.get(&id) else { return };
+            message["params"]["_meta"][SUBSCRIPTION_KEY] = pending.labels.id.clone();
+            line = message.to_string().into();
+            Some(pending)
+        } else if method == "notifications/progress" {
+            calls.find(|call| call.labels.progress_token == message["params"]["progressToken"])
+        } else if method == "notifications/message" {
+            calls.next_back()
+        } else {
+            None
+        };
+
+        let notification = self.unread(line, permit);
+        match request {
+            Some(pending) => drop(pending.events.send(Event::Notification(notification))),
+            None => self.listeners.send(&self.process.session, &notification),
+        }
+    }
+
+    /// Masks a message while it is whole, so that no chunk boundary can hide a secret.
+    fn unread(&self, line: Bytes, permit: OwnedSemaphorePermit) -> Bytes {
+        unread::hold(self.secrets.mask(line), permit)
+    }
+}

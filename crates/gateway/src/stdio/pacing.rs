@@ -1,0 +1,110 @@
+//! Spaces out an upstream's starts, and backs off after crashes.
+//!
+//! A crash delays only its own caller, who may have provoked it.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{owner::Share, session::Session};
+use crate::limits;
+
+/// Who starts a process. Some legacy servers exit on `server/discover`, which must not delay the
+/// `initialize` that the host sends next.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Starter {
+    share: Share,
+    is_modern: bool,
+}
+
+impl Starter {
+    pub fn new(share: &str, session: &Session) -> Self {
+        Self { share: share.to_owned(), is_modern: *session == Session::Modern }
+    }
+}
+
+#[derive(Default)]
+pub struct Pacing {
+    callers: Mutex<HashMap<Starter, History>>,
+    turn: tokio::sync::Mutex<()>,
+}
+
+struct History {
+    next_start: Instant,
+    /// How long the next crash delays a start.
+    backoff: Duration,
+    /// When the history is forgotten, unless there is another crash.
+    expires_at: Instant,
+}
+
+impl Pacing {
+    /// Returns how long the caller must back off, if that is too long for a request to wait.
+    pub fn retry_after(&self, starter: &Starter) -> Option<Duration> {
+        let callers = self.lock();
+        let history = callers.get(starter).filter(|history| !history.backoff.is_zero())?;
+        let wait = history.next_start.saturating_duration_since(Instant::now());
+        (wait > limits::START_WAIT_MAX).then_some(wait)
+    }
+
+    /// Waits until the caller may start a process.
+    pub async fn wait(&self, starter: &Starter) {
+        let at = self.update(starter, |history, now| {
+            let at = history.next_start.max(now);
+            history.next_start = at + limits::CALLER_START_INTERVAL;
+            at
+        });
+        sleep_until(at).await;
+
+        let _turn = self.turn.lock().await;
+        sleep(limits::START_INTERVAL).await;
+    }
+
+    pub fn record_crash(&self, starter: &Starter) {
+        self.update(starter, |history, now| {
+            history.next_start = history.next_start.max(now + history.backoff);
+            history.expires_at = history.next_start + limits::BACKOFF_MAX;
+            history.backoff = (2 * history.backoff).clamp(limits::BACKOFF_MIN, limits::BACKOFF_MAX);
+        });
+    }
+
+    fn update<T>(&self, starter: &Starter, change: impl FnOnce(&mut History, Instant) -> T) -> T {
+        let now = Instant::now();
+        let mut callers = self.lock();
+        callers.retain(|_, history| now < history.expires_at);
+
+        let new = History {
+            next_start: now,
+            backoff: Duration::ZERO,
+            expires_at: now + limits::BACKOFF_MAX,
+        };
+        change(callers.entry(starter.clone()).or_insert(new), now)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Starter, History>> {
+        self.callers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn crashes_delay_only_their_caller_and_only_for_a_while() {
+        let pacing = Pacing::default();
+        let crasher = Starter::new("crasher", &Session::Implicit);
+        for _ in 0..20 {
+            pacing.record_crash(&crasher);
+        }
+        assert_eq!(pacing.retry_after(&crasher), Some(limits::BACKOFF_MAX));
+        assert_eq!(pacing.retry_after(&Starter::new("other", &Session::Implicit)), None);
+
+        tokio::time::advance(3 * limits::BACKOFF_MAX).await;
+        pacing.record_crash(&crasher);
+        assert_eq!(pacing.retry_after(&crasher), None);
+    }
+}

@@ -1,0 +1,229 @@
+//! An upstream's processes, and the limits on their number.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use axum::http::{StatusCode, header};
+use governor::{DefaultDirectRateLimiter, RateLimiter};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    listeners::Listeners,
+    owner::{Owner, Share},
+    pacing::{Pacing, Starter},
+    process::{InUse, Process},
+    program::Program,
+    session::Session,
+    supervisor::Supervisor,
+};
+use crate::{
+    limits,
+    rejection::{Rejection, UNREACHABLE},
+};
+
+pub struct Pool {
+    pub program: Arc<Program>,
+    pub listeners: Arc<Listeners>,
+    /// Canceled once a reload has replaced the program. Its processes then stop when they are idle.
+    pub retired: CancellationToken,
+    pacing: Arc<Pacing>,
+    log_rate: Arc<DefaultDirectRateLimiter>,
+    table: Mutex<Table>,
+}
+
+#[derive(Default)]
+struct Table {
+    /// A process keeps its place until it has exited, or has a successor that waits for that.
+    processes: Vec<Arc<Process>>,
+    /// The sessions that were closed most recently.
+    closed: VecDeque<Session>,
+}
+
+impl Pool {
+    pub fn new(program: Program) -> Self {
+        Self {
+            program: Arc::new(program),
+            listeners: Arc::default(),
+            retired: CancellationToken::new(),
+            pacing: Arc::default(),
+            log_rate: Arc::new(RateLimiter::direct(limits::LOGGED_LINES)),
+            table: Mutex::default(),
+        }
+    }
+
+    /// Returns the session's process if it has one, which may still be starting.
+    ///
+    /// # Errors
+    /// If the session was closed.
+    pub fn find(&self, owner: &Owner, session: &Session) -> Result<Option<InUse>, Rejection> {
+        self.table().find(owner, session)
+    }
+
+    /// Like [`Pool::find`], but starts a process if there is none.
+    pub fn acquire(&self, owner: &Owner, session: &Session) -> Result<InUse, Rejection> {
+        let mut table = self.table();
+        if let Some(in_use) = table.find(owner, session)? {
+            return Ok(in_use);
+        }
+
+        let handshake = session.handshake().ok_or_else(session_ended)?;
+        let share = owner.share();
+        if let Some(wait) = self.pacing.retry_after(&Starter::new(&share, session)) {
+            return Err(self.backing_off(wait));
+        }
+        let evicted = match table.take_predecessor(owner, session) {
+            Some(predecessor) => Some(predecessor),
+            None => table.make_room(&self.program, &share)?,
+        };
+
+        let (in_use, queue) = Process::create(owner.clone(), session.clone());
+        table.processes.push(Arc::clone(&in_use.0));
+        let supervisor = Supervisor {
+            process: Arc::clone(&in_use.0),
+            handshake,
+            evicted,
+            program: Arc::clone(&self.program),
+            listeners: Arc::clone(&self.listeners),
+            pacing: Arc::clone(&self.pacing),
+            log_rate: Arc::clone(&self.log_rate),
+            retired: self.retired.clone(),
+        };
+        tokio::spawn(supervisor.run(queue));
+        Ok(in_use)
+    }
+
+    /// Ends a session, and stops its process.
+    pub fn close(&self, owner: &Owner, session: Session) -> Result<(), Rejection> {
+        let mut table = self.table();
+        if let Some(in_use) = table.find(owner, &session)? {
+            in_use.0.stopping.cancel();
+        }
+        self.listeners.close(&session);
+
+        if table.closed.len() == limits::CLOSED_SESSIONS_MAX {
+            table.closed.pop_front();
+        }
+        table.closed.push_back(session);
+        Ok(())
+    }
+
+    /// Keeps a reload from reviving the sessions that were closed in the pool it replaces.
+    pub fn inherit_closed_sessions(&self, previous: &Self) {
+        let closed = previous.table().closed.clone();
+        self.table().closed = closed;
+    }
+
+    /// Stops every process, whether or not it is in use, and waits until all are gone.
+    pub async fn stop(&self) {
+        let processes = self.table().processes.clone();
+        for process in &processes {
+            process.stopping.cancel();
+        }
+        for process in &processes {
+            process.exited.cancelled().await;
+        }
+    }
+
+    /// Returns whether any process has yet to exit.
+    pub fn has_processes(&self) -> bool {
+        self.table().processes.iter().any(|process| !process.exited.is_cancelled())
+    }
+
+    fn backing_off(&self, wait: Duration) -> Rejection {
+        let seconds = wait.as_secs() + 1;
+        let detail = format!(
+            "The upstream {} keeps crashing, so nothing was sent. The gateway's log says why. Try \
+             again in {seconds} s.",
+            self.program.name
+        );
+        Rejection::new(StatusCode::BAD_GATEWAY, UNREACHABLE, detail)
+            .with_header(header::RETRY_AFTER, seconds)
+    }
+
+    fn table(&self) -> MutexGuard<'_, Table> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        for process in &self.table().processes {
+            process.stopping.cancel();
+        }
+    }
+}
+
+impl Table {
+    fn find(&self, owner: &Owner, session: &Session) -> Result<Option<InUse>, Rejection> {
+        let found = self
+            .processes
+            .iter()
+            .filter(|process| process.session == *session && process.owner == *owner)
+            .find_map(Process::try_use);
+
+        if found.is_none() && self.closed.contains(session) {
+            return Err(session_ended());
+        }
+        Ok(found)
+    }
+
+    /// Removes the session's stopped process, which may hold a lock or a port until it has exited.
+    fn take_predecessor(&mut self, owner: &Owner, session: &Session) -> Option<Arc<Process>> {
+        let mut processes = self.processes.iter();
+        let index =
+            processes.position(|process| process.session == *session && process.owner == *owner)?;
+        Some(self.processes.swap_remove(index))
+    }
+
+    fn count(&self, share: &Share) -> usize {
+        self.processes.iter().filter(|process| process.share == *share).count()
+    }
+
+    /// Stops and returns the longest-idle process if a limit is reached. It is the caller's own,
+    /// or, when the upstream is full, that of a caller who keeps at least as many.
+    fn make_room(
+        &mut self,
+        program: &Program,
+        share: &Share,
+    ) -> Result<Option<Arc<Process>>, Rejection> {
+        self.processes.retain(|process| !process.exited.is_cancelled());
+        let own = self.count(share);
+        let is_at_cap = own >= program.processes_per_caller;
+        if !is_at_cap && self.processes.len() < program.max_processes {
+            return Ok(None);
+        }
+
+        let candidates = self.processes.iter().enumerate().filter_map(|(index, process)| {
+            let is_stopping = process.stopping.is_cancelled();
+            let idle = if is_stopping { Duration::MAX } else { process.idle_time()? };
+            let can_yield = process.share == *share
+                || (!is_at_cap && (is_stopping || self.count(&process.share) > own + 1));
+            can_yield.then_some((idle, index))
+        });
+        let (_, index) = candidates.max().ok_or_else(|| too_many(is_at_cap))?;
+
+        let evicted = self.processes.swap_remove(index);
+        evicted.stopping.cancel();
+        Ok(Some(evicted))
+    }
+}
+
+fn session_ended() -> Rejection {
+    let detail = "This session has ended. Start a new one.";
+    Rejection::new(StatusCode::NOT_FOUND, "session_not_found", detail)
+}
+
+fn too_many(is_at_cap: bool) -> Rejection {
+    let why = if is_at_cap {
+        "all of the caller's processes are busy. Use fewer sessions, or raise processes_per_caller"
+    } else {
+        "the upstream has too many processes. Try again later, or raise max_processes"
+    };
+
+    let detail = format!("The request has not run: {why}.");
+    Rejection::new(StatusCode::TOO_MANY_REQUESTS, "too_many_processes", detail)
+        .with_header(header::RETRY_AFTER, 1)
+}

@@ -1,0 +1,232 @@
+//! A process as its requests see it: who is using it, and which responses it owes.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use axum::body::Bytes;
+use serde_json::{Value, json};
+use tokio::{
+    io::AsyncWriteExt,
+    process::ChildStdin,
+    sync::{SetOnce, mpsc},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    lines::frame,
+    owner::{Owner, Share},
+    session::Session,
+};
+use crate::limits;
+
+/// Why a process did not become ready.
+#[derive(Debug, Clone)]
+pub enum StartError {
+    /// It responded to the handshake with this error message.
+    Refused(Bytes),
+    /// `cause` is a clause, followed by the fix. Only the operator may see `last_lines`.
+    Failed { cause: String, last_lines: Vec<String> },
+}
+
+/// Something that a request receives.
+pub enum Event {
+    Notification(Bytes),
+    Response(Bytes),
+    /// No response will come, because of this clause.
+    Lost(String),
+}
+
+/// Something to write to standard input.
+pub enum Input {
+    /// The pending request with this ID, unless it has been abandoned by then.
+    Request(u64),
+    Message(Value),
+}
+
+/// How the caller refers to a request. The process gets a fresh ID, so that no late response can be
+/// taken for that of another request.
+#[derive(Default)]
+pub struct Labels {
+    pub id: Value,
+    pub progress_token: Value,
+    pub is_subscription: bool,
+}
+
+/// A request without a response.
+pub struct Pending {
+    pub labels: Labels,
+    pub events: mpsc::UnboundedSender<Event>,
+    unwritten: Option<String>,
+}
+
+pub struct State {
+    pub pending: BTreeMap<u64, Pending>,
+    /// When it last responded.
+    pub active_at: Instant,
+    next_id: u64,
+    users: usize,
+}
+
+pub struct Process {
+    pub owner: Owner,
+    pub share: Share,
+    pub session: Session,
+    /// The response to the handshake.
+    pub started: SetOnce<Result<Bytes, StartError>>,
+    /// Canceled once it takes no more requests.
+    pub stopping: CancellationToken,
+    /// Canceled once its whole group is gone.
+    pub exited: CancellationToken,
+    input: mpsc::Sender<Input>,
+    state: Mutex<State>,
+}
+
+/// Keeps a process from being stopped for idleness, or to make room.
+pub struct InUse(pub Arc<Process>);
+
+/// The events of one request. Dropping it cancels the request.
+pub struct Events {
+    receiver: mpsc::UnboundedReceiver<Event>,
+    id: u64,
+    in_use: InUse,
+}
+
+impl Process {
+    /// Returns a process for its first user, and the queue that [`Process::write`] takes.
+    pub fn create(owner: Owner, session: Session) -> (InUse, mpsc::Receiver<Input>) {
+        let (input, queue) = mpsc::channel(limits::PROCESS_QUEUE_MAX);
+        let state =
+            State { pending: BTreeMap::new(), active_at: Instant::now(), next_id: 1, users: 1 };
+
+        let process = Self {
+            share: owner.share(),
+            owner,
+            session,
+            started: SetOnce::new(),
+            stopping: CancellationToken::new(),
+            exited: CancellationToken::new(),
+            input,
+            state: Mutex::new(state),
+        };
+        (InUse(Arc::new(process)), queue)
+    }
+
+    /// Returns `None` if it is stopping.
+    pub fn try_use(self: &Arc<Self>) -> Option<InUse> {
+        let mut state = self.state();
+        if self.stopping.is_cancelled() {
+            return None;
+        }
+
+        state.users += 1;
+        Some(InUse(Arc::clone(self)))
+    }
+
+    /// Returns for how long it has been idle, or `None` if it is in use.
+    pub fn idle_time(&self) -> Option<Duration> {
+        let state = self.state();
+        (state.users == 0).then(|| state.active_at.elapsed())
+    }
+
+    pub fn stop_if_idle_for(&self, duration: Duration) {
+        let state = self.state();
+        if state.users == 0 && state.active_at.elapsed() >= duration {
+            self.stopping.cancel();
+        }
+    }
+
+    /// Queues a request. Returns `None`, having sent nothing, if the process is stopping.
+    pub async fn request(
+        self: &Arc<Self>,
+        method: &str,
+        params: &str,
+        labels: Labels,
+    ) -> Option<Events> {
+        let in_use = self.try_use()?;
+        let place = self.input.reserve().await.ok()?;
+        let (events, receiver) = mpsc::unbounded_channel();
+
+        let mut state = self.state();
+        if self.stopping.is_cancelled() {
+            return None;
+        }
+        let id = state.next_id;
+        state.next_id += 1;
+
+        let json =
+            format!(r#"{{"jsonrpc":"2.0","id":{id},"method":"{method}","params":{params}}}"#);
+        state.pending.insert(id, Pending { labels, events, unwritten: Some(json) });
+        place.send(Input::Request(id));
+        Some(Events { receiver, id, in_use })
+    }
+
+    /// Queues a notification or a response, unless the process has stopped reading.
+    pub fn notify(&self, message: Value) {
+        let _ = self.input.try_send(Input::Message(message));
+    }
+
+    /// Cancels the request that has this ID at the process.
+    pub fn cancel(&self, id: u64, reason: &str) {
+        let Some(pending) = self.state().pending.remove(&id) else { return };
+        let _ = pending.events.send(Event::Lost("it was then canceled".to_owned()));
+
+        // A handshake must not be canceled.
+        if pending.unwritten.is_none() && self.started.initialized() {
+            let params = json!({"requestId": id, "reason": reason});
+            self.notify(
+                json!({"jsonrpc": "2.0", "method": "notifications/cancelled", "params": params}),
+            );
+        }
+    }
+
+    /// Ends every pending request.
+    pub fn fail_all(&self, cause: &str) {
+        for pending in std::mem::take(&mut self.state().pending).into_values() {
+            let _ = pending.events.send(Event::Lost(cause.to_owned()));
+        }
+    }
+
+    /// Writes whole lines until the pipe breaks.
+    pub async fn write(&self, mut queue: mpsc::Receiver<Input>, mut stdin: ChildStdin) {
+        while let Some(input) = queue.recv().await {
+            let json = match input {
+                Input::Message(message) => Some(message.to_string()),
+                Input::Request(id) => {
+                    self.state().pending.get_mut(&id).and_then(|pending| pending.unwritten.take())
+                }
+            };
+
+            if let Some(json) = json
+                && stdin.write_all(frame(&json).as_bytes()).await.is_err()
+            {
+                return;
+            }
+        }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Events {
+    pub async fn next(&mut self) -> Event {
+        self.receiver.recv().await.unwrap_or_else(|| Event::Lost("its process ended".to_owned()))
+    }
+}
+
+impl Drop for Events {
+    fn drop(&mut self) {
+        self.in_use.0.cancel(self.id, "the caller can no longer receive the result");
+    }
+}
+
+impl Drop for InUse {
+    fn drop(&mut self) {
+        self.0.state().users -= 1;
+    }
+}

@@ -1,0 +1,132 @@
+//! A command with its environment and limits, as read at startup or on a reload.
+
+use std::{
+    collections::BTreeMap,
+    ffi::OsString,
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use tokio::process::Command;
+
+use crate::{
+    config::{ConfigError, UpstreamConfig},
+    limits,
+    rejection::quote,
+    secrets::Secrets,
+};
+
+/// The gateway's variables that every process gets. Proxy URLs are left out, as they can hold passwords.
+const INHERITED: [&str; 11] = [
+    "HOME",
+    "LANG",
+    "LC_ALL",
+    "LOGNAME",
+    "NODE_EXTRA_CA_CERTS",
+    "PATH",
+    "SSL_CERT_DIR",
+    "SSL_CERT_FILE",
+    "TMPDIR",
+    "TZ",
+    "USER",
+];
+
+/// Everything that determines an upstream's processes. It holds secrets, so it is not `Debug`.
+#[derive(PartialEq)]
+pub struct Program {
+    /// The upstream's name.
+    pub name: String,
+    pub secrets: Secrets,
+    pub max_processes: usize,
+    pub processes_per_caller: usize,
+    pub idle_timeout: Duration,
+    pub start_timeout: Duration,
+    command: String,
+    args: Vec<String>,
+    cwd: PathBuf,
+    env: BTreeMap<String, OsString>,
+}
+
+impl Program {
+    /// Reads the command's secrets. Relative paths start at `folder`.
+    pub fn new(
+        name: &str,
+        command: &str,
+        own: &UpstreamConfig,
+        folder: &Path,
+    ) -> Result<Self, ConfigError> {
+        let mut secrets = Secrets::default();
+        let mut args = Vec::new();
+        for (index, setting) in own.args.iter().enumerate() {
+            let value = secrets.resolve(folder, setting);
+            args.push(value.map_err(|why| ConfigError::at(format!("args[{index}]"), why))?);
+        }
+
+        let mut env: BTreeMap<_, _> = INHERITED
+            .into_iter()
+            .filter_map(|variable| Some((variable.to_owned(), std::env::var_os(variable)?)))
+            .collect();
+        for (variable, setting) in &own.env {
+            if variable.is_empty() || variable.contains('=') {
+                return Err(ConfigError::at("env", "write each variable as `NAME: value`"));
+            }
+            let value = secrets.resolve(folder, setting);
+            let value = value.map_err(|why| ConfigError::at(format!("env.{variable}"), why))?;
+            env.insert(variable.clone(), value.into());
+        }
+
+        let cwd = folder.join(own.cwd.as_deref().unwrap_or(Path::new(".")));
+        let idle_s = own.idle_seconds.map_or(limits::PROCESS_IDLE_S, u32::from);
+        let start_s = own.start_seconds.map_or(limits::PROCESS_START_S, u32::from);
+        Ok(Self {
+            name: name.to_owned(),
+            secrets,
+            max_processes: own.max_processes.map_or(limits::PROCESSES_MAX, usize::from),
+            processes_per_caller: own
+                .processes_per_caller
+                .map_or(limits::PROCESSES_PER_CALLER, usize::from),
+            idle_timeout: Duration::from_secs(idle_s.into()),
+            start_timeout: Duration::from_secs(start_s.into()),
+            command: command.to_owned(),
+            args,
+            cwd: std::path::absolute(cwd).map_err(|why| ConfigError::at("cwd", why))?,
+            env,
+        })
+    }
+
+    pub fn command(&self) -> Command {
+        let mut command = if self.command.contains('/') {
+            Command::new(self.cwd.join(&self.command))
+        } else {
+            Command::new(&self.command)
+        };
+
+        command.args(&self.args).current_dir(&self.cwd).env_clear().envs(&self.env);
+        command
+    }
+
+    /// Explains why the command could not be run, and the fix.
+    pub fn explain(&self, error: &io::Error) -> String {
+        // The rest of a whole command line may contain a secret.
+        let command = quote(self.command.split(' ').next().unwrap_or_default());
+        match error.kind() {
+            _ if !self.cwd.is_dir() => {
+                "its cwd is not a directory. Create it, or correct cwd".into()
+            }
+            ErrorKind::NotFound if self.command.contains(' ') => format!(
+                "its command was not found. No shell splits it, so pass what follows {command} as \
+                 separate args"
+            ),
+            ErrorKind::NotFound => format!(
+                "the command {command} was not found. Install it, add its directory to the \
+                 gateway's PATH, or give its full path"
+            ),
+            ErrorKind::PermissionDenied => format!(
+                "the command {command} is not executable. Run `chmod +x` on it, or make its \
+                 interpreter the command"
+            ),
+            _ => format!("the command {command} cannot be run: {error}"),
+        }
+    }
+}

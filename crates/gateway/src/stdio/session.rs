@@ -1,0 +1,56 @@
+//! Which of its owner's processes a request is for, and the handshake that this process needs.
+//!
+//! A session's ID contains its handshake. So a session costs nothing while it has no process, and
+//! outlasts any stop, crash or reload. Callers cannot forge one, because they only get it sealed.
+
+use authrai_sys::mint;
+use axum::http::HeaderMap;
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use serde_json::{Value, json};
+
+use crate::mcp_names::{
+    CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
+};
+
+/// A request's session, or else the kind of its version.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Session {
+    Id(String),
+    /// A client that skipped `initialize`, as stateless HTTP servers allow.
+    Implicit,
+    /// A version without sessions.
+    Modern,
+}
+
+impl Session {
+    /// Returns the ID of a new session, given the parameters of its `initialize`.
+    pub fn new_id(params: &str) -> String {
+        format!("{}.{}", hex::encode(mint::salt()), URL_SAFE_NO_PAD.encode(params))
+    }
+
+    pub fn of(headers: &HeaderMap) -> Self {
+        match headers.get(SESSION) {
+            Some(id) => Self::Id(String::from_utf8_lossy(id.as_bytes()).into_owned()),
+            None if headers.get(VERSION).is_some_and(|version| version == MODERN) => Self::Modern,
+            None => Self::Implicit,
+        }
+    }
+
+    /// Returns the parameters of a process's first request, or `None` if the ID is from an HTTP
+    /// server that this upstream has replaced.
+    pub fn handshake(&self) -> Option<Value> {
+        let client = json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")});
+        Some(match self {
+            Self::Id(id) => {
+                let (_, params) = id.split_once('.')?;
+                serde_json::from_slice(&URL_SAFE_NO_PAD.decode(params).ok()?).ok()?
+            }
+            Self::Implicit => {
+                json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": client})
+            }
+            Self::Modern => {
+                json!({"_meta": {VERSION_KEY: MODERN, CAPABILITIES_KEY: {}, CLIENT_KEY: client}})
+            }
+        })
+    }
+}
