@@ -1,0 +1,234 @@
+//! Parses a document, and finds its operations.
+
+use std::{collections::BTreeSet, fmt::Write};
+
+use authrai_sys::{spelling, untrusted};
+use authrai_token::call::{TOOL_MAX_BYTES, is_tool_char};
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+use crate::rejection::quote;
+
+const METHODS: [&str; 8] = ["get", "head", "options", "post", "put", "patch", "delete", "trace"];
+/// Several times what GitHub's document needs.
+const YAML_NODES_MAX: usize = 4_000_000;
+/// Maximum references that lead to one value.
+pub const REFERENCES_MAX: usize = 32;
+/// Leaves room for the number that distinguishes operations with the same ID.
+const NAME_MAX_BYTES: usize = TOOL_MAX_BYTES - 8;
+const SUGGESTIONS_MAX: usize = 5;
+const ROW_MAX_CHARS: usize = 400;
+
+/// A parsed OpenAPI document.
+pub struct Document {
+    pub(super) root: Value,
+}
+
+/// The operations to import: those with one of these IDs or tags.
+pub struct Selection<'a> {
+    /// Operation IDs, or the names that [`Document::list`] shows.
+    pub operations: &'a [String],
+    /// Tags, in any case.
+    pub tags: &'a [String],
+}
+
+/// An operation as the document defines it.
+pub struct Definition<'a> {
+    /// A valid tool name that is unique in the document.
+    pub name: String,
+    /// In uppercase.
+    pub method: String,
+    pub path: &'a str,
+    pub path_item: &'a Value,
+    pub operation: &'a Value,
+}
+
+impl Document {
+    /// Parses JSON or YAML.
+    ///
+    /// # Errors
+    /// If the text is malformed, or is not OpenAPI 3.0 or 3.1.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim_start_matches('\u{feff}');
+        let options = serde_saphyr::options! {
+            budget: serde_saphyr::budget! {
+                max_nodes: YAML_NODES_MAX,
+                max_events: 2 * YAML_NODES_MAX,
+                enforce_alias_anchor_ratio: false,
+            },
+            emit_comments: false,
+            // An example's commit hash can look like a huge number.
+            non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
+            strict_booleans: true,
+            with_snippet: false,
+        };
+        let root: Value = if text.trim_start().starts_with('{') {
+            serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?
+        } else {
+            serde_saphyr::from_str_with_options(text, options)
+                .map_err(|error| format!("invalid YAML: {error}"))?
+        };
+
+        // An unquoted 3.0 is a number in YAML.
+        let version = root["openapi"].to_string().replace('"', "");
+        if !version.starts_with("3.0") && !version.starts_with("3.1") {
+            return Err(
+                "expected a document with `openapi: 3.0.x` or `3.1.x`. Convert Swagger 2.0 \
+                        first, for example with swagger2openapi"
+                    .to_owned(),
+            );
+        }
+        Ok(Self { root })
+    }
+
+    /// Returns one line per operation, with its name, route, tags and summary.
+    ///
+    /// # Errors
+    /// If there are no operations, or a path is defined in another file.
+    pub fn list(&self) -> Result<String, String> {
+        let mut rows = String::new();
+        for Definition { name, method, path, operation, .. } in self.definitions()? {
+            let mut row = format!("{name:40}  {method} {path}");
+            for tag in items(&operation["tags"]) {
+                let _ = write!(row, "  [{}]", text(tag));
+            }
+            let _ = write!(row, "  {}", text(&operation["summary"]));
+
+            rows += &untrusted::line(&untrusted::shortened(row.trim_end(), ROW_MAX_CHARS));
+            rows.push('\n');
+        }
+        Ok(rows)
+    }
+
+    pub(super) fn definitions(&self) -> Result<Vec<Definition<'_>>, String> {
+        let mut all = Vec::new();
+        let mut names = BTreeSet::new();
+        for (path, item) in members(&self.root["paths"]).filter(|(key, _)| !key.starts_with("x-")) {
+            let path_item = self.resolve(item).map_err(|why| format!("{}: {why}", quote(path)))?;
+            for method in METHODS {
+                let Some(operation) = path_item.get(method) else { continue };
+
+                let mut name = tool_name(text(&operation["operationId"]));
+                if name.is_empty() {
+                    name = tool_name(&format!("{method} {}", path.replace('/', " ")));
+                }
+                while !names.insert(name.to_ascii_lowercase()) {
+                    let _ = write!(name, "_{}", all.len() + 1);
+                }
+
+                let method = method.to_ascii_uppercase();
+                all.push(Definition { name, method, path, path_item, operation });
+            }
+        }
+
+        if all.is_empty() {
+            return Err("the document has no operations under `paths`".to_owned());
+        }
+        Ok(all)
+    }
+
+    /// Follows references until it reaches a value that is not one.
+    pub(super) fn resolve<'a>(&'a self, mut value: &'a Value) -> Result<&'a Value, String> {
+        for _ in 0..REFERENCES_MAX {
+            let Some(uri) = value["$ref"].as_str() else { return Ok(value) };
+            value = self.target(uri)?;
+        }
+        Err("its references form a loop. Correct the document".to_owned())
+    }
+
+    /// Follows one reference.
+    pub(super) fn target(&self, uri: &str) -> Result<&Value, String> {
+        let Some(pointer) = uri.strip_prefix('#') else {
+            return Err(format!(
+                "the external $ref {} is never fetched. Bundle the document into one file first, \
+                 for example with `redocly bundle`",
+                quote(uri)
+            ));
+        };
+
+        let target = self.root.pointer(&percent_decode_str(pointer).decode_utf8_lossy());
+        target.ok_or_else(|| format!("the $ref {} has no target. Correct the document", quote(uri)))
+    }
+}
+
+impl Selection<'_> {
+    /// Checks that every ID and tag matches an operation.
+    pub(super) fn check(&self, all: &[Definition<'_>]) -> Result<(), String> {
+        let fix = "To list the operations, omit --operation and --tag";
+        for id in self.operations {
+            if !all.iter().any(|definition| definition.has_id(id)) {
+                let similar = suggestions(id, all);
+                return Err(format!("no operation has the ID {}. {similar}{fix}", quote(id)));
+            }
+        }
+
+        for tag in self.tags {
+            if !all.iter().any(|definition| definition.has_tag(tag)) {
+                let tags = all.iter().flat_map(|definition| items(&definition.operation["tags"]));
+                let similar = match spelling::nearest(tag, tags.map(text)) {
+                    Some(nearest) => format!("Did you mean {}? ", quote(nearest)),
+                    None => suggestions(tag, all),
+                };
+                return Err(format!("no operation has the tag {}. {similar}{fix}", quote(tag)));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn names(&self, definition: &Definition<'_>) -> bool {
+        self.operations.iter().any(|id| definition.has_id(id))
+    }
+
+    pub(super) fn includes(&self, definition: &Definition<'_>) -> bool {
+        self.names(definition) || self.tags.iter().any(|tag| definition.has_tag(tag))
+    }
+}
+
+impl Definition<'_> {
+    /// An ID that several operations share selects only the first.
+    fn has_id(&self, id: &str) -> bool {
+        self.name == id || (self.operation["operationId"] == id && self.name == tool_name(id))
+    }
+
+    fn has_tag(&self, tag: &str) -> bool {
+        items(&self.operation["tags"]).iter().any(|own| text(own).eq_ignore_ascii_case(tag))
+    }
+}
+
+fn tool_name(id: &str) -> String {
+    let words: Vec<_> = id.split(|c| !is_tool_char(c)).filter(|word| !word.is_empty()).collect();
+    let mut name = words.join("_");
+    name.truncate(NAME_MAX_BYTES);
+    name
+}
+
+/// Returns a sentence with the names that contain `wanted`, or else the nearest name, if any.
+fn suggestions(wanted: &str, all: &[Definition<'_>]) -> String {
+    let simplified = |name: &str| name.to_lowercase().replace(['_', '.', '/', '-'], "");
+    let needle = simplified(wanted);
+    let names = all.iter().map(|definition| definition.name.as_str());
+    let mut similar: Vec<_> =
+        names.clone().filter(|name| simplified(name).contains(&needle)).collect();
+    if similar.is_empty() {
+        similar.extend(spelling::nearest(wanted, names));
+    }
+    if similar.is_empty() {
+        return String::new();
+    }
+
+    similar.sort_by_key(|name| name.len());
+    similar.truncate(SUGGESTIONS_MAX);
+    format!("Similar IDs: {}. ", similar.join(", "))
+}
+
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub fn items(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+pub fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}

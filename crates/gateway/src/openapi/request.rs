@@ -1,0 +1,254 @@
+//! Converts an operation's parameters and body into the keys of its entry.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::http::HeaderName;
+use serde_json::{Map, Value, json};
+
+use super::{
+    document::{Definition, Document, items, members, text},
+    schemas,
+};
+use crate::{
+    http::{body::Format, headers::HeaderPolicy, idempotency},
+    media_type::{JSON, MediaType},
+    rejection::quote,
+};
+
+/// OpenAPI says to ignore header parameters with these names.
+const IMPLIED_HEADERS: [&str; 3] = ["accept", "authorization", "content-type"];
+
+/// What an operation accepts. Errors and notes are clauses about the operation.
+pub struct Request<'a> {
+    document: &'a Document,
+    query: BTreeMap<&'a str, Field<'a>>,
+    array_styles: BTreeSet<&'static str>,
+    /// The entry's keys and values, other than its route and scope.
+    pub keys: Vec<(&'static str, Value)>,
+    /// The path parameters whose values can contain slashes, according to the document.
+    pub multi_segment: Vec<&'a str>,
+    /// What was left out.
+    pub notes: Vec<String>,
+}
+
+/// A name in the query.
+struct Field<'a> {
+    /// `None` if the gateway cannot parse its values, which rules then see as strings.
+    schema: Option<&'a Value>,
+    /// The object with its `style` and `explode`.
+    encoding: &'a Value,
+    is_required: bool,
+}
+
+impl<'a> Request<'a> {
+    pub fn new(
+        document: &'a Document,
+        definition: &Definition<'a>,
+        policy: &HeaderPolicy,
+    ) -> Result<Self, String> {
+        let mut request = Self {
+            document,
+            query: BTreeMap::new(),
+            array_styles: BTreeSet::new(),
+            keys: Vec::new(),
+            multi_segment: Vec::new(),
+            notes: Vec::new(),
+        };
+        request.add_parameters(definition, policy)?;
+        request.add_body(definition)?;
+        request.add_query()?;
+
+        if request.array_styles.iter().any(|style| *style != "repeated") {
+            request.keys.insert(0, ("array_style", json!(request.array_styles)));
+        }
+        Ok(request)
+    }
+
+    fn add_parameters(
+        &mut self,
+        definition: &Definition<'a>,
+        policy: &HeaderPolicy,
+    ) -> Result<(), String> {
+        // An operation's parameters override its path's.
+        let mut parameters = BTreeMap::new();
+        for parent in [definition.path_item, definition.operation] {
+            for parameter in items(&parent["parameters"]) {
+                let parameter = self.document.resolve(parameter)?;
+                parameters.insert((text(&parameter["in"]), text(&parameter["name"])), parameter);
+            }
+        }
+
+        let mut headers = BTreeSet::new();
+        for ((location, name), parameter) in parameters {
+            match location {
+                "query" => self.add_field(name, parameter)?,
+                "path" if parameter["x-multi-segment"] == true => self.multi_segment.push(name),
+                "path" => {}
+                "header" if is_implied(name) => {}
+                "header" => match policy.clone().forwarding(&[name.to_owned()]) {
+                    Ok(_) => {
+                        headers.insert(name.to_ascii_lowercase());
+                    }
+                    Err(why) => self.notes.push(format!("left out of {why}")),
+                },
+                _ => self.notes.push(format!(
+                    "left out the {location} parameter {}, which cannot be forwarded",
+                    quote(name)
+                )),
+            }
+        }
+
+        if !headers.is_empty() {
+            self.keys.push(("forward_headers", json!(headers)));
+        }
+        Ok(())
+    }
+
+    fn add_field(&mut self, name: &'a str, parameter: &'a Value) -> Result<(), String> {
+        let is_required = parameter["required"] == true;
+        let target = self.document.resolve(&parameter["schema"])?;
+        let is_flat_object = target["properties"].is_object() && parameter["style"] != "deepObject";
+        if is_flat_object && parameter["explode"] != false {
+            self.add_properties(target, &Value::Null, is_required);
+            return Ok(());
+        }
+
+        let is_opaque = is_flat_object || is_delimited(parameter);
+        let schema = parameter.get("schema").filter(|_| !is_opaque);
+        self.query.insert(name, Field { schema, encoding: parameter, is_required });
+        Ok(())
+    }
+
+    /// Makes each of an object's properties a name in the query.
+    fn add_properties(&mut self, object: &'a Value, encodings: &'a Value, is_required: bool) {
+        for (name, schema) in members(&object["properties"]) {
+            let is_required = is_required && items(&object["required"]).contains(&json!(name));
+            let field = Field { schema: Some(schema), encoding: &encodings[name], is_required };
+            self.query.insert(name.as_str(), field);
+        }
+    }
+
+    fn add_query(&mut self) -> Result<(), String> {
+        if self.query.is_empty() {
+            return Ok(());
+        }
+
+        let mut properties = BTreeMap::new();
+        let mut required: Vec<&str> = Vec::new();
+        let string = json!({"type": "string"});
+        for (name, field) in &self.query {
+            properties.insert(name, field.schema.unwrap_or(&string));
+            required.extend(field.is_required.then_some(*name));
+        }
+        let schema = json!({"type": "object", "properties": properties, "required": required});
+        let schema = schemas::convert(self.document, &schema, &mut self.notes)?;
+
+        for (name, field) in &self.query {
+            self.array_styles.extend(array_styles(&schema["properties"][*name], field.encoding));
+        }
+        self.keys.push(("query", schema));
+        Ok(())
+    }
+
+    fn add_body(&mut self, definition: &Definition<'a>) -> Result<(), String> {
+        let body = self.document.resolve(&definition.operation["requestBody"])?;
+        let is_required = body["required"] == true;
+        let Some((first, _)) = members(&body["content"]).next() else { return Ok(()) };
+        let Some((format, media)) = preferred(&body["content"]) else {
+            return Err(format!(
+                "its body is {}, but the gateway forwards only JSON, forms and text",
+                quote(first)
+            ));
+        };
+
+        // Stripe's document gives these methods a form, which its clients send as the query.
+        if format == Format::Form && ["GET", "HEAD", "DELETE"].contains(&definition.method.as_str())
+        {
+            let form = self.document.resolve(&media["schema"])?;
+            self.add_properties(form, &media["encoding"], is_required);
+            return Ok(());
+        }
+
+        let mut schema = schemas::convert(self.document, &media["schema"], &mut self.notes)?;
+        self.add_content_types(&body["content"], format, media);
+
+        if format == Format::Form {
+            self.apply_encodings(&mut schema, &media["encoding"]);
+        } else if format == Format::Text {
+            schema = json!({"type": "string"});
+        } else if schema == true || schema.as_object().is_some_and(Map::is_empty) {
+            schema = json!("any");
+            self.notes.push("its body has no schema. Add one before a rule reads it".to_owned());
+        } else if !is_required && schema["required"].is_null() {
+            self.keys.push(("optional_body", Value::Bool(true)));
+        }
+        self.keys.push(("body", schema));
+        Ok(())
+    }
+
+    fn apply_encodings(&mut self, form: &mut Value, encodings: &Value) {
+        let Some(Value::Object(properties)) = form.get_mut("properties") else { return };
+        for (name, property) in properties {
+            if is_delimited(&encodings[name]) {
+                *property = json!({"type": "string"});
+            }
+            self.array_styles.extend(array_styles(property, &encodings[name]));
+        }
+    }
+
+    /// Adds the media types that share the `chosen` one's format and schema.
+    fn add_content_types(&mut self, content: &Value, format: Format, chosen: &Value) {
+        let mut types = BTreeSet::new();
+        for (name, media) in members(content) {
+            if format_of(name) == Some(format) && media["schema"] == chosen["schema"] {
+                types.insert(concrete(name));
+            } else {
+                self.notes.push(format!("left out the content_type {}", quote(name)));
+            }
+        }
+        if types.iter().any(|name| *name != JSON) {
+            self.keys.push(("content_type", json!(types)));
+        }
+    }
+}
+
+/// Returns whether the gateway handles a header without a declaration.
+fn is_implied(header: &str) -> bool {
+    let name = header.parse::<HeaderName>();
+    name.is_ok_and(|name| IMPLIED_HEADERS.contains(&name.as_str()) || idempotency::is_key(&name))
+}
+
+/// Returns the media type object that rules can read best, with its format.
+fn preferred(content: &Value) -> Option<(Format, &Value)> {
+    [Format::Json, Format::Form, Format::Text].into_iter().find_map(|format| {
+        let (_, media) = members(content).find(|(name, _)| format_of(name) == Some(format))?;
+        Some((format, media))
+    })
+}
+
+fn format_of(media_type: &str) -> Option<Format> {
+    Format::of(&MediaType::parse(concrete(media_type))?)
+}
+
+/// Generators write `*/*` for a JSON body whose type the source code does not state.
+fn concrete(media_type: &str) -> &str {
+    if media_type == "*/*" { JSON } else { media_type }
+}
+
+/// Returns whether items are separated by spaces or pipes, at which the gateway does not split.
+fn is_delimited(encoding: &Value) -> bool {
+    text(&encoding["style"]).ends_with("Delimited") && encoding["explode"] != true
+}
+
+/// Returns the styles of the arrays at any depth in a converted schema.
+fn array_styles(schema: &Value, encoding: &Value) -> &'static [&'static str] {
+    if !schema.to_string().contains(r#""array""#) {
+        &[]
+    } else if encoding["style"] == "deepObject" {
+        &["brackets", "indexed"]
+    } else if encoding["explode"] == false {
+        &["commas"]
+    } else {
+        &["repeated"]
+    }
+}

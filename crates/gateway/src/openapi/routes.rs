@@ -1,0 +1,159 @@
+//! Derives routes from a document's servers and paths, and compares them.
+
+use std::fmt;
+
+use serde_json::Value;
+use url::Url;
+
+use super::document::{Definition, Document, items, text};
+use crate::rejection::quote;
+
+const SERVER_VARIABLES_MAX: usize = 16;
+
+/// A method and a path template. Unlike the gateway's own, it can hold any path.
+pub struct Route {
+    method: String,
+    segments: Vec<Segment>,
+}
+
+enum Segment {
+    Literal(String),
+    Variable { prefix: String, name: String, suffix: String },
+}
+
+impl Route {
+    pub fn new(method: &str, path: &str) -> Self {
+        let path = path.split(['?', '#']).next().unwrap_or_default();
+        let segments = path.trim_start_matches('/').split('/').map(Segment::new).collect();
+        Self { method: method.to_owned(), segments }
+    }
+
+    /// Returns whether a request could match both routes, if the upstream ignores case.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.segments.len() == other.segments.len() && self.overlaps_start_of(other)
+    }
+
+    /// Returns whether the routes would overlap if this one's last variable accepted slashes.
+    pub fn overlaps_start_of(&self, other: &Self) -> bool {
+        self.method == other.method
+            && self.segments.len() <= other.segments.len()
+            && self.segments.iter().zip(&other.segments).all(|(own, other)| own.overlaps(other))
+    }
+
+    /// Of two overlapping routes, the gateway prefers the one for which this is greater.
+    pub fn specificity(&self) -> Vec<usize> {
+        self.segments.iter().map(Segment::specificity).collect()
+    }
+
+    /// Returns whether the routes overlap, and neither is more specific.
+    pub fn ties_with(&self, other: &Self) -> bool {
+        self.overlaps(other) && self.specificity() == other.specificity()
+    }
+}
+
+impl fmt::Display for Route {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} ", self.method)?;
+        for segment in &self.segments {
+            match segment {
+                Segment::Literal(literal) => write!(formatter, "/{literal}")?,
+                Segment::Variable { prefix, name, suffix } => {
+                    write!(formatter, "/{prefix}{{{name}}}{suffix}")?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Segment {
+    /// `{base}...{head}` becomes `{base_head}`, and `{*path}` becomes `{path}`.
+    fn new(segment: &str) -> Self {
+        let (prefix, rest) = segment.split_once('{').unwrap_or_default();
+        let Some((inner, suffix)) = rest.rsplit_once('}') else {
+            return Self::Literal(segment.to_owned());
+        };
+
+        let words = inner.split(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c));
+        let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+        Self::Variable {
+            prefix: prefix.to_owned(),
+            name: words.join("_"),
+            suffix: suffix.to_owned(),
+        }
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Literal(left), Self::Literal(right)) => left.eq_ignore_ascii_case(right),
+            (Self::Literal(_), Self::Variable { .. }) => other.overlaps(self),
+            (Self::Variable { prefix, suffix, .. }, Self::Literal(literal)) => {
+                literal.len() > prefix.len() + suffix.len()
+                    && agree(prefix.bytes(), literal.bytes())
+                    && agree(suffix.bytes().rev(), literal.bytes().rev())
+            }
+            (
+                Self::Variable { prefix, suffix, .. },
+                Self::Variable { prefix: start, suffix: end, .. },
+            ) => {
+                agree(prefix.bytes(), start.bytes())
+                    && agree(suffix.bytes().rev(), end.bytes().rev())
+            }
+        }
+    }
+
+    fn specificity(&self) -> usize {
+        match self {
+            Self::Literal(_) => usize::MAX,
+            Self::Variable { prefix, suffix, .. } => prefix.len() + suffix.len(),
+        }
+    }
+}
+
+/// Returns whether one sequence starts with the other, ignoring case.
+fn agree(left: impl Iterator<Item = u8>, right: impl Iterator<Item = u8>) -> bool {
+    left.zip(right).all(|(left, right)| left.eq_ignore_ascii_case(&right))
+}
+
+/// Returns the part of an operation's base path that the upstream's `url` lacks. Fails if the
+/// operation has a server of its own that `url` does not cover.
+pub fn base_path(
+    document: &Document,
+    definition: &Definition<'_>,
+    url: &Url,
+) -> Result<String, String> {
+    let usual = server(&document.root, url).unwrap_or_else(|| url.clone());
+    let own = server(definition.operation, url).or_else(|| server(definition.path_item, url));
+    let Some(own) = own.filter(|own| *own != usual) else {
+        return Ok(path_below(&usual, url).unwrap_or_default());
+    };
+
+    let is_same_host = own.host() == usual.host() || own.host() == url.host();
+    path_below(&own, url).filter(|_| is_same_host).ok_or_else(|| {
+        format!("it is served by {}. Add that URL as another upstream", quote(own.as_str()))
+    })
+}
+
+/// Returns the server on `url`'s host, or else the first.
+fn server(parent: &Value, url: &Url) -> Option<Url> {
+    let servers = items(&parent["servers"]).iter();
+    let urls = servers.filter_map(|server| url.join(&with_defaults(server)).ok());
+    urls.min_by_key(|server| server.host() != url.host())
+}
+
+/// Fills in the variables of a server's URL.
+fn with_defaults(server: &Value) -> String {
+    let mut url = String::new();
+    for part in text(&server["url"]).splitn(SERVER_VARIABLES_MAX + 1, '{') {
+        let (variable, literal) = part.split_once('}').unwrap_or(("", part));
+        url += text(&server["variables"][variable]["default"]);
+        url += literal;
+    }
+    url
+}
+
+fn path_below(server: &Url, url: &Url) -> Option<String> {
+    let rest =
+        server.path().trim_end_matches('/').strip_prefix(url.path().trim_end_matches('/'))?;
+    (rest.is_empty() || rest.starts_with('/')).then(|| rest.to_owned())
+}
