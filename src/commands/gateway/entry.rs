@@ -1,0 +1,113 @@
+//! An upstream that is about to be added to `gateway.yaml`.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use authrai_cli::{Exit, Failure, output};
+use secrecy::{ExposeSecret, SecretString};
+use serde_json::{Value, json};
+
+use super::draft::{Writes, read_if_present};
+
+/// The folder for secrets, next to `gateway.yaml`.
+pub const SECRETS: &str = "secrets";
+
+pub struct Entry {
+    pub name: String,
+    /// The keys, in the order in which they are written.
+    pub keys: Vec<(&'static str, Value)>,
+    /// The folder of `gateway.yaml`.
+    folder: PathBuf,
+    /// The content of the files that the keys refer to.
+    secrets: BTreeMap<String, SecretString>,
+}
+
+impl Entry {
+    pub fn new(name: &str, config_file: &Path) -> Self {
+        let folder = output::folder_of(config_file).to_owned();
+        Self { name: name.to_owned(), keys: Vec::new(), folder, secrets: BTreeMap::new() }
+    }
+
+    pub fn get(&self, key: &str) -> Option<&Value> {
+        self.keys.iter().find(|(name, _)| *name == key).map(|(_, value)| value)
+    }
+
+    /// Adds a key, unless its value is null or an empty collection.
+    pub fn set(&mut self, key: &'static str, value: impl Into<Value>) {
+        let value = value.into();
+        if ![Value::Null, json!([]), json!({})].contains(&value) {
+            self.keys.push((key, value));
+        }
+    }
+
+    /// Adds a path that starts at the working directory. In the file, it starts at the file's.
+    pub fn set_path(&mut self, key: &'static str, path: &Path) {
+        let path = absolute(path);
+        let path = path.strip_prefix(absolute(&self.folder)).unwrap_or(&path);
+        if !path.as_os_str().is_empty() {
+            self.set(key, path.display().to_string());
+        }
+    }
+
+    /// Returns where the secret called `label` belongs, relative to `gateway.yaml`.
+    pub fn secret_path(&self, label: &str) -> String {
+        let file = label.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+        format!("{SECRETS}/{}/{file}", self.name)
+    }
+
+    /// Assigns a file to a secret, and returns the reference to it.
+    pub fn store(&mut self, label: &str, secret: &str) -> Value {
+        let mut path = self.secret_path(label);
+        // Some file systems ignore case.
+        while self.secrets.keys().any(|taken| taken.eq_ignore_ascii_case(&path)) {
+            path.push('_');
+        }
+
+        self.secrets.insert(path.clone(), secret.into());
+        json!({"secret_file": path})
+    }
+
+    /// Fails if a secret's file exists with other contents.
+    pub fn check_secrets(&self) -> Result<(), Failure> {
+        for (file, secret) in &self.secrets {
+            let path = self.folder.join(file);
+            if read_if_present(&path)?
+                .is_some_and(|old| old.trim() != secret.expose_secret().trim())
+            {
+                let message = format!(
+                    "{} has another secret, which was kept. To use this one, put it in that file, \
+                     and send a running gateway SIGHUP",
+                    path.display()
+                );
+                return Err(Failure::new(Exit::Config, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the secrets' files, which the upstream needs before it can list its tools.
+    pub fn write_secrets(&self) -> Result<Writes, Failure> {
+        self.check_secrets()?;
+
+        let mut writes = Writes::default();
+        for (file, secret) in &self.secrets {
+            writes.write_secret(self.folder.join(file), secret.expose_secret())?;
+        }
+        Ok(writes)
+    }
+}
+
+/// Makes a path absolute without resolving symbolic links.
+pub fn absolute(path: &Path) -> PathBuf {
+    std::env::current_dir().unwrap_or_default().join(path).components().collect()
+}
+
+/// Expands a leading `~`, as many hosts and servers do.
+pub fn with_home(path: &str) -> PathBuf {
+    match (Path::new(path).strip_prefix("~"), std::env::home_dir()) {
+        (Ok(rest), Some(home)) => home.join(rest),
+        _ => path.into(),
+    }
+}

@@ -1,0 +1,127 @@
+//! Reads the server lists of Claude Desktop, Claude Code, Cursor and VS Code.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use authrai_cli::{Exit, Failure, output, remote::items};
+use authrai_gateway::config::check_name;
+use jsonc_parser::{ParseOptions, parse_to_serde_value};
+use serde_json::{Value, json};
+
+use crate::commands::gateway::entry::absolute;
+
+/// Where hosts keep their lists: Claude and Cursor first, and then VS Code's kinds of file.
+const LISTS: [&str; 5] =
+    ["/mcpServers", "/servers", "/mcp/servers", "/mcp.servers", "/settings/mcp/servers"];
+/// Leaves room for a prefix and a number.
+const STEM_MAX_BYTES: usize = 32;
+
+/// An entry of a host's file.
+pub struct Server {
+    /// The host's name for it.
+    pub label: String,
+    /// The upstream's name.
+    pub name: String,
+    /// The members that lead to its list.
+    pub place: Vec<String>,
+    pub definition: Value,
+    /// The directory in which the host starts it.
+    pub workspace: PathBuf,
+    /// The values that VS Code prompts for.
+    pub inputs: Value,
+    pub is_disabled: bool,
+}
+
+/// Returns the servers in `text`, the content of the file at `path`.
+pub fn parse(text: &str, path: &Path) -> Result<Vec<Server>, Failure> {
+    let file = path.display();
+    let text = text.trim_start_matches('\u{feff}');
+    let document: Value = parse_to_serde_value(text, &ParseOptions::default())
+        .map_err(|error| Failure::new(Exit::Data, format!("{file} is not valid JSON: {error}")))?;
+
+    let mut servers = Vec::new();
+    for list in LISTS {
+        let place: Vec<_> = list.split('/').skip(1).collect();
+        servers.extend(read_list(&document, &place, &workspace_of(path)));
+    }
+    for (project, _) in document["projects"].as_object().into_iter().flatten() {
+        let place = ["projects", project.as_str(), "mcpServers"];
+        servers.extend(read_list(&document, &place, Path::new(project)));
+    }
+    if servers.is_empty() {
+        let message = format!(
+            "{file} lists no servers under `mcpServers` or `servers`. Pass a file such as \
+             claude_desktop_config.json, ~/.claude.json, ~/.cursor/mcp.json or .vscode/mcp.json"
+        );
+        return Err(Failure::new(Exit::Data, message));
+    }
+
+    // A server whose name is already valid keeps it.
+    servers.sort_by_key(|server| server.name != server.label);
+    let mut taken = BTreeSet::new();
+    for server in &mut servers {
+        let mut number = 1;
+        while !taken.insert(server.name.clone()) {
+            number += 1;
+            server.name = format!("{}-{number}", normalized(&server.label));
+        }
+    }
+    Ok(servers)
+}
+
+fn read_list(document: &Value, place: &[&str], workspace: &Path) -> Vec<Server> {
+    let mut parent = document;
+    let mut list = document;
+    for &member in place {
+        parent = list;
+        list = &list[member];
+    }
+
+    let entries = list.as_object().into_iter().flatten();
+    entries
+        .map(|(label, definition)| Server {
+            label: label.clone(),
+            name: if check_name(label).is_ok() { label.clone() } else { normalized(label) },
+            place: place.iter().copied().map(str::to_owned).collect(),
+            definition: definition.clone(),
+            workspace: workspace.to_owned(),
+            inputs: parent["inputs"].clone(),
+            is_disabled: definition["disabled"] == true
+                || definition["enabled"] == false
+                || items(&parent["disabledMcpServers"]).contains(&json!(label)),
+        })
+        .collect()
+}
+
+/// Returns the project that a file belongs to, or else the working directory.
+fn workspace_of(file: &Path) -> PathBuf {
+    let folder = absolute(output::folder_of(file));
+    if file.ends_with(".mcp.json") || file.extension().is_some_and(|kind| kind == "code-workspace")
+    {
+        return folder;
+    }
+
+    let is_of_editor = folder.ends_with(".vscode") || folder.ends_with(".cursor");
+    match folder.parent() {
+        Some(project) if is_of_editor && Some(project) != std::env::home_dir().as_deref() => {
+            project.to_owned()
+        }
+        _ => absolute(Path::new(".")),
+    }
+}
+
+/// Derives a valid name from one such as `Brave Search` or `github.com/acme/notes`.
+fn normalized(label: &str) -> String {
+    let short = label.rsplit('/').next().filter(|_| label.len() > STEM_MAX_BYTES);
+    let words = short.unwrap_or(label).split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+
+    let mut name = words.join("-").to_ascii_lowercase();
+    name.truncate(STEM_MAX_BYTES);
+    if check_name(&name).is_err() {
+        name.insert_str(0, "mcp-");
+    }
+    name.trim_end_matches('-').to_owned()
+}

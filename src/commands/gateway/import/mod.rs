@@ -1,0 +1,314 @@
+//! `authrai gateway import`: adds every server in an MCP host's file.
+
+mod convert;
+mod host_file;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+use std::{collections::BTreeMap, fmt::Write, path::PathBuf};
+
+use authrai_cli::{
+    Exit, Failure,
+    confirm::Confirm,
+    invocation::quoted,
+    output::{counted, print},
+    remote::configuration::Source,
+};
+use authrai_gateway::config::Config;
+use authrai_sys::untrusted;
+use clap::{ArgMatches, Args};
+use futures_util::{StreamExt, stream};
+use serde_json::json;
+
+use self::{
+    convert::{Converted, convert, is_withheld},
+    host_file::Server,
+};
+use super::{
+    accounts::requires_sign_in,
+    caveats::Caveats,
+    command_line::{CommandLine, NOT_A_SANDBOX, reject_exposure},
+    config_text::{apply_command, different_key},
+    entry::Entry,
+    listing::{CONCURRENCY, Listing, until_interrupted},
+    next_steps,
+    setup::{Setup, SetupFlags},
+};
+
+/// `authrai gateway import`
+#[derive(Debug, Args)]
+pub struct Import {
+    /// The server list of Claude Desktop, Claude Code, Cursor or VS Code
+    #[arg(value_name = "FILE")]
+    host_file: PathBuf,
+    /// Run the file's commands without asking; required outside a terminal
+    #[arg(long, short)]
+    yes: bool,
+    #[command(flatten)]
+    setup: SetupFlags,
+}
+
+/// A server that is ready to be added.
+struct Candidate<'a> {
+    server: &'a Server,
+    converted: Converted,
+}
+
+struct Importer<'a> {
+    flags: &'a Import,
+    setup: &'a Setup<'a>,
+    /// Grouped by package, since two first downloads of one package can corrupt npm's cache.
+    candidates: BTreeMap<String, Vec<Candidate<'a>>>,
+    /// The servers that the gateway's file has.
+    imported: Vec<&'a Server>,
+    failures: Vec<String>,
+}
+
+/// Runs `authrai gateway import`. A server that fails does not stop the others.
+pub async fn run(import: &Import, flags: &ArgMatches) -> Result<(), Failure> {
+    let file = Source::read(import.host_file.clone())?;
+    let servers = host_file::parse(&file.text, &file.path)?;
+    let setup = Setup::connect(&import.setup, flags).await?;
+    let config = setup.config()?;
+    let environment: BTreeMap<String, String> = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect();
+
+    let mut importer = Importer {
+        flags: import,
+        setup: &setup,
+        candidates: BTreeMap::new(),
+        imported: Vec::new(),
+        failures: Vec::new(),
+    };
+    for server in &servers {
+        if let Err(failure) = importer.consider(server, &config, &environment) {
+            importer.fail(server, &failure);
+        }
+    }
+
+    // Signals are caught only afterward, so that Ctrl-C works at the prompt.
+    importer.confirm()?;
+    until_interrupted(Box::pin(importer.import(&config))).await?;
+    importer.conclude()
+}
+
+impl<'a> Importer<'a> {
+    /// Decides what to do with a server, without running or writing anything.
+    fn consider(
+        &mut self,
+        server: &'a Server,
+        config: &Config,
+        environment: &BTreeMap<String, String>,
+    ) -> Result<(), Failure> {
+        let name = &server.name;
+        let file = config.path.display();
+        let url = server.definition["url"].as_str().unwrap_or_default();
+        if server.is_disabled {
+            return skip(server, "it is disabled");
+        }
+        if url.starts_with(&format!("{}/", config.public_url)) {
+            return skip(server, "it already points at this gateway");
+        }
+
+        let converted = convert(server, &config.path, environment);
+        if config.upstreams.contains_key(name) {
+            let mut why = format!("{file} already has {name}");
+            if let Ok(converted) = converted {
+                match different_key(config, &converted.entry)? {
+                    Some(key) => {
+                        why += &format!(
+                            ", whose `{key}` differs. If this is another server, rename it"
+                        );
+                    }
+                    None => {
+                        converted.entry.check_secrets()?;
+                        self.imported.push(server);
+                    }
+                }
+            }
+            return skip(server, &why);
+        }
+
+        let converted = converted.map_err(|why| Failure::new(Exit::Data, untrusted::line(&why)))?;
+        let preview = self.setup.preview(&converted.entry)?;
+        reject_exposure(&preview, name)?;
+        Caveats { config: &preview, name }.of_command();
+
+        let package =
+            CommandLine::of(&preview.upstreams[name]).and_then(|command| command.package());
+        let group = package.map_or(name.as_str(), |package| package.name).to_owned();
+        self.candidates.entry(group).or_default().push(Candidate { server, converted });
+        Ok(())
+    }
+
+    /// Shows the servers, and asks before running a command or sending a variable anywhere.
+    fn confirm(&self) -> Result<(), Failure> {
+        if self.candidates.is_empty() {
+            return Ok(());
+        }
+
+        let mut text = "The gateway will start or contact these servers:\n\n".to_owned();
+        let mut has_commands = false;
+        let mut has_variables = false;
+        for Candidate { server, converted } in self.candidates.values().flatten() {
+            let _ = writeln!(text, "  {}: {}", server.name, untrusted::line(&converted.shown));
+            for variable in &converted.variables {
+                let _ = writeln!(text, "    receives your variable {variable}");
+            }
+            if !converted.ignored.is_empty() {
+                let _ = writeln!(
+                    text,
+                    "    not imported: {}",
+                    untrusted::line(&converted.ignored.join(", "))
+                );
+            }
+            has_commands |= converted.entry.get("command").is_some();
+            has_variables |= !converted.variables.is_empty();
+        }
+
+        if text.contains("***") {
+            text += "\n*** hides what may be a secret, or code. Read the file first unless you wrote it.\n\
+                     Those values are also masked in results. If one is not secret, write it in \
+                     gateway.yaml afterward.\n";
+        }
+        if has_commands {
+            let _ = writeln!(text, "\n{NOT_A_SANDBOX}");
+        }
+
+        if self.flags.yes || !(has_commands || has_variables) {
+            return print(&format!("{text}\n"));
+        }
+        Confirm { yes: false }.warn(&text)
+    }
+
+    async fn import(&mut self, before: &Config) -> Result<(), Failure> {
+        let setup = self.setup;
+        for server in self.imported.clone() {
+            let is_closed = before.upstreams[&server.name].allowed_people.is_none();
+            if is_closed
+                && self.flags.setup.allowed_people().is_some()
+                && let Err(failure) = admit_people(setup, before, &server.name).await
+            {
+                self.fail(server, &failure);
+            }
+        }
+
+        let groups = std::mem::take(&mut self.candidates).into_values();
+        let mut outcomes =
+            stream::iter(groups).map(|group| add_all(setup, group)).buffer_unordered(CONCURRENCY);
+        while let Some(group) = outcomes.next().await {
+            for (server, outcome) in group {
+                match outcome {
+                    Ok(()) => self.imported.push(server),
+                    Err(failure) => self.fail(server, &failure),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, server: &Server, failure: &Failure) {
+        self.failures.push(format!("{}: {}", untrusted::word(&server.label), failure.message));
+    }
+
+    fn conclude(&mut self) -> Result<(), Failure> {
+        let config = self.setup.config()?;
+        self.imported.retain(|server| config.upstreams.contains_key(&server.name));
+        if !self.imported.is_empty() {
+            self.print_next_steps(&config)?;
+        }
+        if self.failures.is_empty() {
+            return Ok(());
+        }
+
+        self.failures.sort();
+        let message = format!(
+            "could not import {}. Make any change, including to a key, in {}, and run the command again.\n\n{}",
+            counted(self.failures.len(), "server"),
+            self.flags.host_file.display(),
+            self.failures.join("\n")
+        );
+        Err(Failure::new(Exit::Negative, message))
+    }
+
+    fn print_next_steps(&self, config: &Config) -> Result<(), Failure> {
+        // Claude Desktop's file takes only commands.
+        let needs_bridge = self.flags.host_file.ends_with("claude_desktop_config.json");
+        let mut host = json!({});
+        for server in &self.imported {
+            let url = config.resource_url(&server.name);
+            let list = server.place.iter().fold(&mut host, |parent, member| &mut parent[member]);
+            list[&server.label] = if needs_bridge {
+                json!({"command": "npx", "args": ["-y", "mcp-remote", url]})
+            } else {
+                json!({"type": "http", "url": url})
+            };
+        }
+
+        print(&format!(
+            "\nScopes follow each server's own read-only hints, so review the *.tools.yaml files. \
+             After an edit,\nrun `{}`, and send the gateway SIGHUP.\nSecrets are in variables or \
+             under secrets/, where git ignores them.\n{}Then replace these entries in {}, which was not changed:\n\n{host:#}\n",
+            apply_command(config),
+            next_steps::start(config),
+            self.flags.host_file.display(),
+        ))?;
+
+        let mut names = self.imported.iter().map(|server| server.name.as_str());
+        print(&next_steps::people(config, names.clone()))?;
+        if names.any(|name| config.upstreams[name].allowed_people.is_none()) {
+            print("Or run this import again with --allow-everyone or --allow-group GROUP.\n")?;
+        }
+        Ok(())
+    }
+}
+
+async fn add_all<'a>(
+    setup: &Setup<'_>,
+    group: Vec<Candidate<'a>>,
+) -> Vec<(&'a Server, Result<(), Failure>)> {
+    let mut outcomes = Vec::new();
+    for Candidate { server, converted } in group {
+        outcomes.push((server, Box::pin(add(setup, server, converted.entry)).await));
+    }
+    outcomes
+}
+
+async fn add(setup: &Setup<'_>, server: &Server, entry: Entry) -> Result<(), Failure> {
+    let name = server.name.as_str();
+    let config = setup.preview(&entry)?;
+    let writes = entry.write_secrets()?;
+
+    let listing = Listing::fetch(&config, name, None).await;
+    if listing.is_err() && requires_sign_in(&config, name).await {
+        let url = quoted(config.upstreams[name].plain_url().unwrap_or("URL"));
+        let message = format!(
+            "each person must sign in to it, and personal accounts cannot share a gateway with \
+             commands. Add it to a second gateway, and run that as another user: `authrai gateway \
+             add {name} {url} --allow-everyone --config personal/gateway.yaml`"
+        );
+        return Err(Failure::new(Exit::Config, message));
+    }
+
+    let mut listing = listing?;
+    for (tool, settings) in &mut listing.pins.tools {
+        settings.hidden |= is_withheld(&server.definition, tool);
+    }
+
+    let tools = listing.into_tools_file(&config, name)?;
+    let config = Box::pin(setup.register(entry, tools, writes)).await?;
+    let tools = next_steps::tools(&config, name)?;
+    print(&format!("Added {name} to {}, with {tools}", config.path.display()))
+}
+
+/// Opens an upstream that an earlier import left closed.
+async fn admit_people(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
+    Box::pin(setup.admit_people(config, name)).await?;
+    print(&format!("People can now connect to {name}.\n"))
+}
+
+fn skip(server: &Server, why: &str) -> Result<(), Failure> {
+    print(&format!("Skipped {}: {why}.\n", untrusted::word(&server.label)))
+}

@@ -1,0 +1,160 @@
+//! Expands the `${…}` placeholders of a host's file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use authrai_cli::remote::items;
+
+use super::host_file::Server;
+use crate::commands::gateway::secrets::is_secret_name;
+
+/// A value without its placeholders.
+#[derive(Clone, Default)]
+pub struct Expanded {
+    pub text: String,
+    /// The environment variable that supplied all of the text.
+    pub variable: Option<String>,
+    /// Whether a placeholder evidently supplied a secret.
+    pub is_secret: bool,
+}
+
+impl Expanded {
+    pub fn literal(text: impl Into<String>) -> Self {
+        Self { text: text.into(), ..Self::default() }
+    }
+}
+
+pub struct Variables<'a> {
+    pub server: &'a Server,
+    pub environment: &'a BTreeMap<String, String>,
+    /// Variables that take precedence over the environment.
+    pub own: BTreeMap<String, Expanded>,
+    /// The environment variables that have been read, which the operator must see.
+    pub used: BTreeSet<String>,
+}
+
+impl Variables<'_> {
+    pub fn expand(&mut self, template: &str) -> Result<Expanded, String> {
+        let mut expanded = Expanded::default();
+        let mut rest = template;
+        while let Some((before, after)) = rest.split_once("${")
+            && let Some((placeholder, after)) = split_placeholder(after)
+        {
+            let value = self.resolve(placeholder)?;
+            expanded.text += before;
+            expanded.variable =
+                value.variable.filter(|_| expanded.text.is_empty() && after.is_empty());
+            expanded.text += &value.text;
+            expanded.is_secret |= value.is_secret;
+            rest = after;
+        }
+
+        expanded.text += rest;
+        Ok(expanded)
+    }
+
+    fn resolve(&mut self, placeholder: &str) -> Result<Expanded, String> {
+        if let Some(id) = placeholder.strip_prefix("input:") {
+            return self.input(id);
+        }
+
+        let (name, default) = match placeholder.split_once(":-") {
+            Some((name, default)) => (name, Some(default)),
+            None => (placeholder, None),
+        };
+        let workspace = &self.server.workspace;
+        let name = match name {
+            "workspaceFolder" | "workspaceRoot" | "cwd" | "CLAUDE_PROJECT_DIR" => {
+                return Ok(Expanded::literal(workspace.to_string_lossy()));
+            }
+            "workspaceFolderBasename" => {
+                return Ok(Expanded::literal(
+                    workspace.file_name().unwrap_or_default().to_string_lossy(),
+                ));
+            }
+            "pathSeparator" | "/" => return Ok(Expanded::literal("/")),
+            "userHome" => "HOME",
+            name => name.strip_prefix("env:").unwrap_or(name),
+        };
+        if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+            return Err(format!("only the host can expand ${{{name}}}. Replace it with its value"));
+        }
+
+        match (self.read(name)?, default) {
+            (Some(value), _) => Ok(value),
+            (None, Some(default)) => {
+                Ok(Expanded { is_secret: is_secret_name(name), ..self.expand(default)? })
+            }
+            (None, None) => Err(format!("the variable {name} is not set. Export it first")),
+        }
+    }
+
+    /// VS Code prompts once and stores the reply, so the value is copied rather than referenced.
+    fn input(&mut self, id: &str) -> Result<Expanded, String> {
+        let name = id.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
+        let given = self.read(&name)?.map(|value| value.text);
+
+        let input = items(&self.server.inputs).iter().find(|input| input["id"] == id);
+        let default = input.and_then(|input| input["default"].as_str()).map(str::to_owned);
+        let text = given.or(default).ok_or_else(|| {
+            format!("VS Code prompts for its input {id}. Export the value as {name} first")
+        })?;
+
+        let is_password = input.is_some_and(|input| input["password"] == true);
+        Ok(Expanded { text, variable: None, is_secret: is_password || is_secret_name(id) })
+    }
+
+    fn read(&mut self, name: &str) -> Result<Option<Expanded>, String> {
+        if name.starts_with("AUTHRAI_") && is_secret_name(name) {
+            return Err(format!("it asks for {name}, which no upstream may have. Remove that"));
+        }
+        if let Some(value) = self.own.get(name) {
+            return Ok(Some(value.clone()));
+        }
+        let Some(text) = self.environment.get(name).filter(|text| !text.is_empty()) else {
+            return Ok(None);
+        };
+
+        self.used.insert(name.to_owned());
+        let is_secret = is_secret_name(name) && name != "PWD";
+        Ok(Some(Expanded { text: text.clone(), variable: Some(name.to_owned()), is_secret }))
+    }
+}
+
+/// Splits at the brace that closes a placeholder, whose default may contain others.
+fn split_placeholder(text: &str) -> Option<(&str, &str)> {
+    let mut depth = 0;
+    for (at, character) in text.char_indices() {
+        match character {
+            '}' if depth == 0 => return Some((&text[..at], &text[at + 1..])),
+            '}' => depth -= 1,
+            '{' => depth += 1,
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Parses an `envFile`. An error is the number of the invalid line.
+pub fn parse_env_file(text: &str) -> Result<BTreeMap<String, Expanded>, usize> {
+    let mut variables = BTreeMap::new();
+    for (index, line) in text.lines().map(str::trim).enumerate() {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+
+        let (name, value) = line.trim_start_matches("export ").split_once('=').ok_or(index + 1)?;
+        let value = unquoted(value).ok_or(index + 1)?;
+        variables.insert(name.trim().to_owned(), Expanded::literal(value));
+    }
+    Ok(variables)
+}
+
+fn unquoted(value: &str) -> Option<String> {
+    let trimmed = value.trim();
+    if !trimmed.starts_with(['"', '\'']) {
+        return Some(value.split(" #").next()?.trim().to_owned());
+    }
+
+    let [text] = <[String; 1]>::try_from(shlex::split(trimmed)?).ok()?;
+    Some(if trimmed.starts_with('"') { text.replace("\\n", "\n") } else { text })
+}
