@@ -1,0 +1,99 @@
+//! The secret with which a gateway fetches people's upstream tokens.
+
+use authrai_cli::{
+    Failure, invocation,
+    output::{self, print},
+    remote::{Client, Key, Request, text},
+};
+use authrai_gateway::config::{Config, is_loopback};
+use reqwest::Method;
+use secrecy::ExposeSecret;
+use serde_json::{Value, json};
+use url::Url;
+
+use super::remote::failed;
+use crate::commands::gateway::{config_text::apply_command, draft::Writes, setup::Setup};
+
+/// Creates a new upstream's gateway secret, and says what remains to be done.
+pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
+    let resource = create(setup, config, name).await.map_err(|failure| {
+        let fix = how_to_create(config, name);
+        let message =
+            format!("{}\n{name} was added, but has no gateway secret. {fix}", failure.message);
+        Failure::new(failure.exit, message)
+    })?;
+
+    if resource["upstream"]["client_id"].is_string() {
+        let uri = text(&resource["upstream_redirect_uri"]);
+        print(&format!(
+            "\nBefore people connect, add this redirect URI to the OAuth client:\n\n  {uri}\n"
+        ))?;
+    }
+    Ok(())
+}
+
+/// Creates and saves the secret, and returns its resource.
+async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Value, Failure> {
+    let resource = setup.find_resource(config, name).await?;
+    let resource = resource.ok_or_else(|| failed("its resource was not found".to_owned()))?;
+    let route = format!("/v1/resources/{}/gateway-secret", text(&resource["id"]));
+    let created = setup.client.send(&Request::new(Method::POST, &route)).await?;
+
+    let file = config.upstreams[name].gateway_secret_file.as_ref();
+    let Some((file, secret)) = file.zip(created["secret"].as_str()) else {
+        return Err(failed("the node returned no secret".to_owned()));
+    };
+    let path = config.folder().join(file);
+    let mut writes = Writes::default();
+    writes.keep();
+    writes.write_secret(path.clone(), secret)?;
+
+    print(&format!(
+        "\nEach person connects their own account when they consent. The gateway fetches their \
+         credentials\nwith the secret in {}, which git ignores.\n",
+        path.display()
+    ))?;
+    Ok(resource)
+}
+
+/// Checks an upstream's gateway secret with an invalid token, which a node looks at last.
+pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Failure> {
+    let fix = how_to_create(config, name);
+    let secret = config.gateway_secret(name).map_err(|error| failed(format!("{error}. {fix}")))?;
+
+    let mut nodes = config.authrai.urls.iter().filter_map(|url| Url::parse(url).ok());
+    if !config.allow_http && nodes.any(|url| url.scheme() == "http" && !is_loopback(&url)) {
+        return Err(failed("it would be sent in plain text. Use https in authrai.urls".to_owned()));
+    }
+
+    let key = Key::new(secret.expose_secret(), "the gateway secret");
+    let ca_file = config.authrai.ca_file.as_ref();
+    let ca_file = ca_file.map(|file| config.folder().join(file).display().to_string());
+    let client = Client::with(&config.authrai.urls.join(","), key, ca_file.as_deref())?;
+
+    let body = json!({"token": "status", "upstream_url": config.upstreams[name].plain_url()});
+    let response = client.send_or_problem(&Request::post("/v1/upstream-tokens", body)).await?;
+    let Err((problem, failure)) = response else { return Ok(()) };
+    match problem["code"].as_str() {
+        Some("account_disconnected") => Ok(()),
+        Some("upstream_mismatch") => Err(failed(format!(
+            "its resource has another upstream URL. Run `{}`, and check that the secret is this \
+             upstream's",
+            apply_command(config)
+        ))),
+        _ if problem["status"] == 401 => Err(failed(format!("the node rejects it. {fix}"))),
+        _ => Err(failure),
+    }
+}
+
+fn how_to_create(config: &Config, name: &str) -> String {
+    let upstream = &config.upstreams[name];
+    let resource = invocation::quoted(upstream.resource_name.as_deref().unwrap_or(name));
+    let place = match &upstream.gateway_secret_file {
+        Some(file) => output::folder_of(&config.path).join(file).display().to_string(),
+        None => "the variable that gateway_secret_env names".to_owned(),
+    };
+    format!(
+        "Run `authrai resource create-gateway-secret {resource}`, and put the secret in {place}"
+    )
+}
