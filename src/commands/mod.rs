@@ -251,8 +251,9 @@ fn block_on_threads(
         Failure::new(Exit::Internal, format!("cannot start the runtime: {error}"))
     })?;
     let result = runtime.block_on(work);
-    // After a failure, tasks may still be running whose results nobody needs.
-    runtime.shutdown_background();
+    // After a failure, tasks may still be running whose results nobody needs. They must be
+    // dropped, because that kills the gateway's processes.
+    runtime.shutdown_timeout(std::time::Duration::from_millis(500));
     result
 }
 
@@ -265,7 +266,7 @@ mod tests {
 dev
 serve
 cluster init certs join status admit remove transfer-leader raise-version confirm-clock replace replace-operator-key
-gateway add pin run
+gateway add import pin run status
 backup create verify restore suspended lift
 audit verify monitor checkpoint proof consistency keys export
 config show reference

@@ -5,14 +5,16 @@ use std::{fs, path::Path};
 use clap::{Arg, Command, error::ErrorKind};
 use regex::Regex;
 
-/// Strings that only look like commands: cryptographic labels, and a flag chosen at run time.
-const EXEMPT: [&str; 6] = [
+/// Strings that only look like commands: cryptographic labels, and words chosen at run time.
+const EXEMPT: [&str; 8] = [
     "dashboard session",
     "idempotent replay",
     "key file 1",
     "signing key v1",
     "webhook secret v1",
     "cluster update-settings {flag} VALUE",
+    "gateway {words}",
+    "gateway {words} --config {}",
 ];
 
 /// Returns the production code below `path`, without comments and with continued strings joined.

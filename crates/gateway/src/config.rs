@@ -14,10 +14,11 @@ use authrai_client::Environment;
 use authrai_token::scope;
 use secrecy::SecretString;
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use url::{Host, Url};
 
 use crate::limits;
+pub use crate::setting::Setting;
 
 /// The default listen address.
 pub const LISTEN: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 8090);
@@ -103,8 +104,32 @@ pub struct Cluster {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpstreamConfig {
-    /// An MCP server's endpoint, or an HTTP API's base URL.
-    pub url: String,
+    /// An MCP server's endpoint, or an HTTP API's base URL. It can be a secret, if it contains a key.
+    pub url: Option<Setting>,
+    /// Instead of `url`, the program of an MCP server that speaks on standard input and output.
+    pub command: Option<String>,
+    /// The command's arguments. No shell interprets them.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub args: Vec<Setting>,
+    /// The command's working directory. Defaults to the file's.
+    pub cwd: Option<PathBuf>,
+    /// The command's variables, in addition to a minimal environment.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub env: BTreeMap<String, Setting>,
+    /// Maximum processes of the command.
+    pub max_processes: Option<NonZeroUsize>,
+    /// The same per agent and person.
+    pub processes_per_caller: Option<NonZeroUsize>,
+    /// How long an unused process keeps running.
+    pub idle_seconds: Option<NonZeroU32>,
+    /// How long a new process has to respond.
+    pub start_seconds: Option<NonZeroU32>,
+    /// How people connect their own accounts: the resource's `upstream`, without its `url`.
+    pub accounts: Option<Map<String, Value>>,
+    /// The variable with the resource's gateway secret, for which a node releases those accounts.
+    pub gateway_secret_env: Option<String>,
+    /// The file with that secret.
+    pub gateway_secret_file: Option<PathBuf>,
     /// What the server speaks.
     #[serde(default)]
     pub protocol: ProtocolName,
@@ -118,7 +143,7 @@ pub struct UpstreamConfig {
     pub secret_scheme: Option<String>,
     /// Fixed headers for every request, such as an API version.
     #[serde(default)]
-    pub headers: BTreeMap<String, String>,
+    pub headers: BTreeMap<String, Setting>,
     /// Further request headers that every operation of an HTTP API forwards, and that rules see.
     #[serde(default)]
     pub forward_headers: Vec<String>,
@@ -158,6 +183,13 @@ pub struct UpstreamConfig {
     pub documentation: Option<Value>,
 }
 
+impl UpstreamConfig {
+    /// Returns `url`, unless it is secret.
+    pub fn plain_url(&self) -> Option<&str> {
+        self.url.as_ref()?.as_plain()
+    }
+}
+
 /// The value of `max_body_bytes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "usize")]
@@ -186,7 +218,7 @@ impl TryFrom<usize> for BodyLimit {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ProtocolName {
-    /// MCP over Streamable HTTP.
+    /// MCP, over Streamable HTTP or stdio.
     #[default]
     Mcp,
     /// An HTTP API.
@@ -231,7 +263,49 @@ impl Config {
             return Err(ConfigError::at("authrai.organization", why));
         }
         parse_url("authrai.issuer", &self.authrai.issuer)?;
-        self.upstreams.keys().try_for_each(|name| check_name(name))
+        self.upstreams.keys().try_for_each(|name| check_name(name))?;
+        self.check_isolation()
+    }
+
+    /// Returns the name of an upstream that is a command, if any.
+    pub(crate) fn any_command(&self) -> Option<&String> {
+        self.upstreams.iter().find_map(|(name, own)| own.command.is_some().then_some(name))
+    }
+
+    /// Returns the name of an upstream with personal accounts, if any.
+    pub(crate) fn any_accounts(&self) -> Option<&String> {
+        self.upstreams.iter().find_map(|(name, own)| own.accounts.is_some().then_some(name))
+    }
+
+    fn check_isolation(&self) -> Result<(), ConfigError> {
+        let Some((command, accounts)) = self.any_command().zip(self.any_accounts()) else {
+            return Ok(());
+        };
+
+        Err(ConfigError(format!(
+            "one gateway cannot have both a command ({command}) and personal accounts \
+             ({accounts}), because the command could read the gateway secret. Put one of them in \
+             a second gateway, as with `--config personal/gateway.yaml`, and run that as another \
+             user"
+        )))
+    }
+
+    /// Reads the secret for which a node releases the personal accounts of the upstream `name`.
+    ///
+    /// # Errors
+    /// If the file names none, or it cannot be read.
+    pub fn gateway_secret(&self, name: &str) -> Result<SecretString, ConfigError> {
+        let own = &self.upstreams[name];
+        let variable = own.gateway_secret_env.as_deref();
+        let file = own.gateway_secret_file.as_deref();
+
+        read_secret(self.folder(), "gateway_secret", variable, file)?.ok_or_else(|| {
+            ConfigError(format!(
+                "`accounts` needs gateway_secret_file or gateway_secret_env. Get the secret from \
+                 `authrai resource create-gateway-secret {}`",
+                own.resource_name.as_deref().unwrap_or(name)
+            ))
+        })
     }
 
     /// Returns the URL that callers use for an upstream, which identifies its resource.
@@ -252,7 +326,7 @@ impl Config {
     }
 
     /// Returns the directory at which relative paths start.
-    pub(crate) fn folder(&self) -> &Path {
+    pub fn folder(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new(""))
     }
 

@@ -1,28 +1,26 @@
-//! The connection to an upstream, and the only code that sees its secret.
+//! The connection to an upstream over either transport, which masks the secrets that it was given.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use authrai_net::outbound::{TransportError, fault};
-use authrai_sys::{log_limit::log_limited, variables};
+use authrai_sys::log_limit::log_limited;
 use axum::{
     body::Bytes,
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
 };
-use base64::{Engine, engine::general_purpose::STANDARD};
-use memchr::memmem;
-use reqwest::{Certificate, Client, redirect};
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::SecretString;
 use serde_json::Value;
 use url::Url;
 
 use crate::{
-    config::{
-        Config, ConfigError, ProtocolName, UpstreamConfig, is_loopback, parse_url, read,
-        read_secret,
-    },
+    config::{Config, ConfigError, ProtocolName, UpstreamConfig},
     limits,
     media_type::JSON,
     rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
+    remote::Remote,
+    secrets::Secrets,
+    stdio::{self, Owner, Pool, Program, SendError},
+    target::Target,
     url_keys,
 };
 
@@ -36,21 +34,21 @@ pub struct Outgoing {
 }
 
 /// Sends requests to one upstream: each at most once, and without following redirects.
+#[derive(Clone)]
 pub struct Endpoint {
     pub name: String,
+    /// The server's URL, or `stdio:` for a command.
     pub url: Url,
     /// How long the upstream may stay silent.
     pub timeout: Duration,
-    /// The header that carries the secret.
-    pub secret_header: HeaderName,
     protocol: ProtocolName,
-    client: Client,
-    /// The configured headers, including the secret.
-    headers: HeaderMap,
-    /// Each form of the secret that a response could quote.
-    secrets: Vec<SecretString>,
-    /// The variable or file that the secret came from.
-    secret_source: Option<String>,
+    transport: Transport,
+}
+
+#[derive(Clone)]
+enum Transport {
+    Http(Remote),
+    Stdio(stdio::Client),
 }
 
 /// Sends `HEAD` to the URL of the HTTP upstream `name`. Returns a warning if that rejects the
@@ -63,7 +61,9 @@ pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, Config
     let (url, headers) = (endpoint.url.clone(), HeaderMap::new());
     match endpoint.send(Outgoing { method: Method::HEAD, url, headers, body: None }).await {
         Ok(_) => Ok(None),
-        Err(rejection) if rejection.code == CREDENTIAL_REJECTED => Ok(Some(rejection.detail)),
+        Err(rejection) if rejection.code == CREDENTIAL_REJECTED => {
+            Ok(config.upstreams[name].accounts.is_none().then_some(rejection.detail))
+        }
         Err(rejection) => Err(endpoint.setup_error(rejection)),
     }
 }
@@ -76,30 +76,59 @@ impl Endpoint {
 
     /// Like [`Endpoint::new`], with relative paths that start at `folder`.
     pub fn of(name: &str, own: &UpstreamConfig, folder: &Path) -> Result<Self, ConfigError> {
-        let url = parse_url("url", &own.url)?;
-        let (variable, file) = (own.secret_env.as_deref(), own.secret_file.as_deref());
-        let secret = read_secret(folder, "secret", variable, file)?;
-        let secret_header = header_name(own.secret_header.as_deref().unwrap_or("authorization"))?;
-        let mut headers = fixed_headers(own)?;
-        let mut secrets = Vec::new();
-        if let Some(secret) = secret {
-            let scheme = (secret_header == header::AUTHORIZATION).then_some("Bearer");
-            let scheme = own.secret_scheme.as_deref().or(scheme).unwrap_or_default();
-            secrets = forms_of(scheme, secret);
-            headers.insert(&secret_header, credential(scheme, &secrets[0])?);
-        }
+        let (url, transport) = match Target::of(own)? {
+            Target::Url(setting) => {
+                let mut secrets = Secrets::default();
+                let url = secrets.resolve_url(folder, setting)?;
+                let remote = Remote::new(&url, own, folder, secrets)?;
+                (url, Transport::Http(remote))
+            }
+            Target::Command(command) => {
+                let url = Url::parse("stdio:").map_err(|why| ConfigError::at("command", why))?;
+                let pool = Arc::new(Pool::new(Program::new(name, command, own, folder)?));
+                (url, Transport::Stdio(stdio::Client { pool, owner: Owner::Operator }))
+            }
+        };
+
         let seconds = own.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
-        Ok(Self {
-            name: name.to_owned(),
-            client: client(&url, own.ca_file.as_ref().map(|file| folder.join(file)).as_deref())?,
-            url,
-            timeout: Duration::from_secs(seconds.into()),
-            secret_header,
-            protocol: own.protocol,
-            headers,
-            secrets,
-            secret_source: own.secret_env.clone().or(file.map(|it| it.display().to_string())),
-        })
+        let timeout = Duration::from_secs(seconds.into());
+        Ok(Self { name: name.to_owned(), url, timeout, protocol: own.protocol, transport })
+    }
+
+    /// Returns a copy that sends and masks a person's own token.
+    pub fn with_account(&self, token: SecretString) -> Result<Self, ConfigError> {
+        let mut endpoint = self.clone();
+        let Transport::Http(remote) = &mut endpoint.transport else {
+            return Err(ConfigError("a command cannot use personal accounts".into()));
+        };
+
+        remote.set_account(token)?;
+        Ok(endpoint)
+    }
+
+    /// Returns a copy that reaches only the processes of `owner` in `pool`.
+    pub fn with_processes(&self, pool: &Arc<Pool>, owner: Owner) -> Self {
+        let transport = Transport::Stdio(stdio::Client { pool: Arc::clone(pool), owner });
+        Self { transport, ..self.clone() }
+    }
+
+    pub fn stdio(&self) -> Option<&stdio::Client> {
+        match &self.transport {
+            Transport::Stdio(client) => Some(client),
+            Transport::Http(_) => None,
+        }
+    }
+
+    /// Returns whether the upstream has responded to a person's token with 401.
+    pub fn was_rejected(&self) -> bool {
+        matches!(&self.transport, Transport::Http(remote) if remote.was_rejected())
+    }
+
+    fn secrets(&self) -> &Secrets {
+        match &self.transport {
+            Transport::Http(remote) => &remote.secrets,
+            Transport::Stdio(client) => &client.pool.program.secrets,
+        }
     }
 
     /// Sends a request, and returns the response with its body unread.
@@ -107,24 +136,42 @@ impl Endpoint {
     /// # Errors
     /// If the upstream is unreachable, does not respond in time, or rejects the secret.
     pub async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
+        let client = match &self.transport {
+            Transport::Http(remote) => return self.send_to(remote, outgoing).await,
+            Transport::Stdio(client) => client,
+        };
+
+        let body = outgoing.body.unwrap_or_default();
+        let response = client.send(&outgoing.method, &outgoing.headers, &body, self.timeout);
+        Box::pin(response).await.map_err(|error| match error {
+            SendError::Silent => self.silent(),
+            SendError::Rejected(rejection) => rejection,
+        })
+    }
+
+    async fn send_to(
+        &self,
+        remote: &Remote,
+        outgoing: Outgoing,
+    ) -> Result<reqwest::Response, Rejection> {
         let Outgoing { method, url, mut headers, body } = outgoing;
-        if body.is_some() {
+        if body.as_ref().is_some_and(|body| !body.is_empty()) {
             headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static(JSON));
         }
-        for (name, value) in &self.headers {
+        for (name, value) in &remote.headers {
             headers.insert(name, value.clone());
         }
 
         let mut request = reqwest::Request::new(method, url);
         *request.headers_mut() = headers;
         *request.body_mut() = body.map(Into::into);
-        match tokio::time::timeout(self.timeout, self.client.execute(request)).await {
+        match tokio::time::timeout(self.timeout, remote.client.execute(request)).await {
             Err(_) => Err(self.silent()),
             Ok(Err(error)) if error.is_connect() => Err(self.unreachable(fault::of(&error))),
             Ok(Err(error)) => Err(self.broken(&error)),
             // A relayed 401 would make the caller discard its own, valid token.
             Ok(Ok(response)) if response.status() == StatusCode::UNAUTHORIZED => {
-                Err(Box::pin(self.unauthorized(response)).await)
+                Err(Box::pin(self.unauthorized(remote, response)).await)
             }
             Ok(Ok(response)) if matches!(response.status().as_u16(), 101 | 407) => {
                 let why = format!("or the proxy before it responded with {}", response.status());
@@ -135,22 +182,20 @@ impl Endpoint {
     }
 
     /// Overwrites each verbatim copy of the secret, which some servers quote in error messages.
-    ///
-    /// A copy that spans two chunks is missed. Holding back a chunk's end while it could start the
-    /// secret would let a caller who controls the content guess the secret byte by byte.
-    pub fn mask(&self, mut bytes: Bytes) -> Bytes {
-        for secret in self.secrets.iter().map(|secret| secret.expose_secret().as_bytes()) {
-            if secret.len() < limits::MASKED_MIN_BYTES || memmem::find(&bytes, secret).is_none() {
-                continue;
-            }
+    pub fn mask(&self, bytes: Bytes) -> Bytes {
+        self.secrets().mask(bytes)
+    }
 
-            let mut masked = bytes.to_vec();
-            for at in memmem::find_iter(&bytes, secret) {
-                masked[at..at + secret.len()].fill(b'*');
-            }
-            bytes = masked.into();
-        }
-        bytes
+    /// Returns how many of a chunk's last bytes could start a secret that the next chunk completes.
+    ///
+    /// They are not compared with the secret, or the delay would let a caller who controls the
+    /// content guess it byte by byte. A complete line, such as an event, is never delayed.
+    pub fn unmasked_end(&self, chunk: &[u8]) -> usize {
+        // A process's messages are masked whole.
+        let Transport::Http(remote) = &self.transport else { return 0 };
+
+        let end = chunk.iter().rev().take(remote.secrets.longest());
+        end.take_while(|byte| !matches!(byte, b'\r' | b'\n')).count()
     }
 
     /// Masks a parsed value, in which no escape or chunk boundary hides the secret any longer.
@@ -176,10 +221,7 @@ impl Endpoint {
 
     /// Quotes something that the upstream said, without the secret.
     pub fn quote_text(&self, text: &str) -> String {
-        let text = url_keys::mask(&self.url, text);
-        // An upstream can quote a secret that is too short to mask everywhere.
-        let secrets = self.secrets.iter().map(ExposeSecret::expose_secret);
-        quote(secrets.fold(text, |text, secret| text.replace(secret, "***")).trim())
+        quote(self.secrets().redact(&url_keys::mask(&self.url, text)).trim())
     }
 
     /// Adds what the upstream said to a rejection, if it said anything.
@@ -212,6 +254,10 @@ impl Endpoint {
     /// Converts the failure of a request that has no effect, for `add` and `pin`.
     pub fn setup_error(&self, rejection: Rejection) -> ConfigError {
         ConfigError(match rejection.data()["cause"].as_str() {
+            Some(cause) if self.stdio().is_some() => format!(
+                "The upstream {} started, but {cause}. Run its command by hand to see why.",
+                self.name
+            ),
             Some(cause) => format!(
                 "The upstream {} did not respond: {cause}. Check the scheme and port of its url.",
                 self.name
@@ -240,20 +286,8 @@ impl Endpoint {
         self.bad_gateway(UNREACHABLE, &why)
     }
 
-    async fn unauthorized(&self, response: reqwest::Response) -> Rejection {
-        let why = match &self.secret_source {
-            Some(source) => format!(
-                "rejected the gateway's upstream credential (401). Check the secret in {source}, \
-                 and that the upstream expects it in the {} header (secret_header, or \
-                 --secret-header in `add`)",
-                self.secret_header
-            ),
-            None => "requires an upstream credential (401), but the gateway has none. Set its \
-                     secret_env (--secret-env in `add`) or secret_file"
-                .to_owned(),
-        };
-
-        let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &why);
+    async fn unauthorized(&self, remote: &Remote, response: reqwest::Response) -> Rejection {
+        let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &remote.record_rejection());
         self.with_quote(rejection, &start_of(response, |_| false).await)
     }
 
@@ -263,41 +297,6 @@ impl Endpoint {
         log_limited!(warn, &cause, "an upstream failed", %upstream, %error);
         rejection
     }
-}
-
-fn header_name(name: &str) -> Result<HeaderName, ConfigError> {
-    name.parse().map_err(|_| {
-        ConfigError(
-            "secret_header and headers need header names such as X-Api-Key, without a value".into(),
-        )
-    })
-}
-
-fn fixed_headers(own: &UpstreamConfig) -> Result<HeaderMap, ConfigError> {
-    let mut headers = HeaderMap::new();
-    // GitHub rejects requests without one.
-    headers.insert(header::USER_AGENT, HeaderValue::from_static("authrai-gateway"));
-    for (name, value) in &own.headers {
-        let invalid = |_| ConfigError(format!("the value of the header {name} is not valid"));
-        headers.insert(header_name(name)?, value.parse().map_err(invalid)?);
-    }
-    Ok(headers)
-}
-
-/// Returns the secret as it is sent, followed by any other form that the upstream knows.
-fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
-    let text = secret.expose_secret();
-    if !scheme.eq_ignore_ascii_case("basic") {
-        return vec![secret];
-    }
-
-    let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    let pair = decoded.as_deref().unwrap_or(text);
-    let Some((user, password)) = pair.split_once(':') else { return vec![secret] };
-
-    // A user is often an account ID that responses contain, unless the password is a dummy.
-    let key = if password.len() < limits::MASKED_MIN_BYTES { user } else { password };
-    vec![STANDARD.encode(pair).into(), key.into()]
 }
 
 /// Replaces each word that contains a URL, or a JSON escape that could disguise one.
@@ -333,38 +332,4 @@ pub async fn start_of(
     };
     let _ = tokio::time::timeout(limits::PROBE_TIMEOUT, reading).await;
     start
-}
-
-fn credential(scheme: &str, secret: &SecretString) -> Result<HeaderValue, ConfigError> {
-    let text = format!("{scheme} {}", secret.expose_secret());
-    let mut value = HeaderValue::from_str(text.trim_start()).map_err(|_| {
-        ConfigError("the secret has several lines or a control character. Copy it again".into())
-    })?;
-    value.set_sensitive(true);
-    Ok(value)
-}
-
-fn client(url: &Url, ca_file: Option<&Path>) -> Result<Client, ConfigError> {
-    // In HTTP/2, one slow reader would stall the other callers on its connection.
-    let mut builder = Client::builder()
-        .http1_only()
-        .redirect(redirect::Policy::none())
-        .retry(reqwest::retry::never())
-        .connect_timeout(limits::CONNECT_TIMEOUT)
-        .pool_idle_timeout(limits::POOL_IDLE_TIMEOUT);
-    match is_loopback(url) {
-        true => builder = builder.no_proxy(),
-        // reqwest ignores an invalid proxy and would connect directly.
-        false => variables::check(variables::PROXIES).map_err(|it| ConfigError(it.to_string()))?,
-    }
-    if let Some(path) = ca_file {
-        let pem = read(path, "Check ca_file")?;
-        let found = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|it| !it.is_empty());
-        let none = || ConfigError(format!("ca_file: {} has no PEM certificate", path.display()));
-        builder = builder.tls_certs_merge(found.ok_or_else(none)?);
-    }
-    builder.build().map_err(|error| {
-        let cause = fault::chain(&error).last().map(ToString::to_string).unwrap_or_default();
-        ConfigError(format!("cannot set up TLS: {cause}. Check ca_file and the system's CAs"))
-    })
 }

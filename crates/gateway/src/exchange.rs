@@ -16,8 +16,9 @@ use tracing::{Instrument, debug_span};
 
 use crate::{
     config::BodyLimit,
+    connector::Connector,
     credential::Credential,
-    endpoint::Outgoing,
+    endpoint::{Endpoint, Outgoing},
     limits,
     outcome::{Outcome, Report},
     rejection::{CREDENTIAL_REJECTED, Rejection, UNAVAILABLE, UNREACHABLE},
@@ -44,6 +45,7 @@ pub struct Exchange {
     pub permit: Arc<Permit<CallerKey>>,
     /// Whether the arguments may take long to validate.
     pub is_long: bool,
+    connector: Arc<Connector>,
     key: CallerKey,
     /// Whether a node has allowed it as a call.
     is_allowed: bool,
@@ -54,6 +56,7 @@ impl Exchange {
     /// Starts a request, unless its caller has too many.
     pub fn new(
         shared: &Arc<Shared>,
+        connector: &Arc<Connector>,
         credential: &Arc<Credential>,
         report: &Arc<Report>,
     ) -> Result<Self, Rejection> {
@@ -65,6 +68,7 @@ impl Exchange {
             shared: Arc::clone(shared),
             credential: Arc::clone(credential),
             report: Arc::clone(report),
+            connector: Arc::clone(connector),
             is_long: false,
             is_allowed: false,
             body: shared.bodies.empty_permit(Arc::clone(permit.key())),
@@ -87,6 +91,12 @@ impl Exchange {
             return Err(self.upstream.insufficient_scope(&self.caller, Some(scope)));
         }
         Ok(())
+    }
+
+    /// Returns the caller's endpoint. Call this before the decision, so that an account that cannot
+    /// be used spends no approval.
+    pub async fn connect(&self) -> Result<Arc<Endpoint>, Rejection> {
+        self.connector.connect(&self.upstream, &self.caller).await
     }
 
     /// Returns the headers that tell the upstream who is calling, if it is to know.
@@ -232,13 +242,17 @@ impl Exchange {
     }
 
     /// Sends the request upstream if its token is valid, and waits for the response's headers.
-    pub async fn forward(self, outgoing: Outgoing) -> Result<Reply, Rejection> {
+    pub async fn forward(
+        self,
+        endpoint: &Arc<Endpoint>,
+        outgoing: Outgoing,
+    ) -> Result<Reply, Rejection> {
         if !self.is_allowed {
             self.admit_undecided().await?;
         }
 
         let deadline = Instant::now() + self.upstream.max_call;
-        let reply = self.send(outgoing, self.lease(Some(deadline))).await;
+        let reply = self.send(endpoint, outgoing, self.lease(Some(deadline))).await;
         reply.map_err(|rejection| match rejection.code {
             UNREACHABLE | CREDENTIAL_REJECTED if self.is_allowed => rejection.with_note(CHARGED),
             _ => rejection,
@@ -246,9 +260,13 @@ impl Exchange {
     }
 
     /// Requests a stream of notifications, which has no deadline. Unlike a call, this can be retried.
-    pub async fn open_stream(&self, outgoing: Outgoing) -> Result<Reply, Rejection> {
+    pub async fn open_stream(
+        &self,
+        endpoint: &Arc<Endpoint>,
+        outgoing: Outgoing,
+    ) -> Result<Reply, Rejection> {
         self.admit_undecided().await?;
-        self.send(outgoing, self.lease(None)).await
+        self.send(endpoint, outgoing, self.lease(None)).await
     }
 
     /// Starts watching the token, which a node must have confirmed during this request.
@@ -262,14 +280,28 @@ impl Exchange {
         }
     }
 
-    async fn send(&self, mut outgoing: Outgoing, lease: Lease) -> Result<Reply, Rejection> {
+    async fn send(
+        &self,
+        endpoint: &Arc<Endpoint>,
+        mut outgoing: Outgoing,
+        lease: Lease,
+    ) -> Result<Reply, Rejection> {
         let span = debug_span!("upstream", otel.kind = "client");
         if let Some(traceparent) = telemetry::traceparent(&span) {
             outgoing.headers.insert("traceparent", traceparent);
         }
 
         self.report.facts().outcome = Outcome::Unknown;
-        let response = lease.guard(self.upstream.endpoint.send(outgoing).instrument(span)).await?;
-        Ok(Reply::new(Arc::clone(&self.upstream), response, lease))
+        let response = lease.guard(endpoint.send(outgoing).instrument(span)).await;
+
+        // Connecting again has a node refresh the person's token, or end the grant if it cannot.
+        let is_rejected = response.as_ref().is_err_and(|error| error.code == CREDENTIAL_REJECTED);
+        if is_rejected
+            && let Err(disconnected) = self.connect().await
+            && disconnected.status == StatusCode::UNAUTHORIZED
+        {
+            return Err(disconnected);
+        }
+        Ok(Reply::new(Arc::clone(&self.upstream), Arc::clone(endpoint), response?, lease))
     }
 }

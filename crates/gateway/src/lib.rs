@@ -8,8 +8,10 @@
 //! `router` finds a request's upstream, and `credential` its caller. [`mcp`] or [`http`] turns it into a
 //! call, `exchange` has a node decide it, and `reply` streams the response back.
 
+mod accounts;
 mod arguments;
 pub mod config;
+mod connector;
 mod cors;
 mod credential;
 mod declared;
@@ -20,16 +22,23 @@ pub mod fuzz;
 pub mod http;
 mod limits;
 pub mod mcp;
+mod mcp_names;
 mod media_type;
+pub mod openapi;
 mod outcome;
 mod rejection;
+mod remote;
 mod reply;
 mod response_headers;
 mod route;
 mod router;
 mod schema;
+mod secrets;
 mod server;
+mod setting;
 mod shared;
+mod stdio;
+mod target;
 mod telemetry;
 mod token;
 mod upstream;
@@ -38,5 +47,7 @@ mod watcher;
 
 pub use declared::{DeclaredTool, ToolSettings, ToolsFileError};
 pub use endpoint::probe;
+pub use remote::http_client;
 pub use route::declared_tools;
+pub use router::LOADED_AT;
 pub use server::Gateway;

@@ -1,8 +1,9 @@
 //! Limits on what callers and upstreams can make the gateway hold.
 
-use std::time::Duration;
+use std::{num::NonZeroU32, time::Duration};
 
 use authrai_token::json::Limits;
+use governor::Quota;
 
 /// The default for `max_body_bytes`.
 pub const BODY_DEFAULT_BYTES: usize = 1 << 20;
@@ -143,3 +144,53 @@ pub const SESSION_KEY_MIN_BYTES: usize = 32;
 pub const MASKED_MIN_BYTES: usize = 12;
 /// Maximum length of an upstream's name.
 pub const NAME_MAX_BYTES: usize = 40;
+
+/// How long the end of an unfinished line waits for the next chunk, in case a secret spans both.
+pub const HOLD_BACK_MAX: Duration = Duration::from_millis(500);
+/// How long the nodes have to release an account's token, which they may have to refresh.
+pub const RELEASE_TIMEOUT: Duration = Duration::from_secs(25);
+/// How long a released token is reused at most, and so outlasts the gateway secret.
+pub const ACCOUNT_REUSE_MAX: Duration = Duration::from_secs(300);
+
+/// The default for `max_processes`.
+pub const PROCESSES_MAX: usize = 64;
+/// The default for `processes_per_caller`.
+pub const PROCESSES_PER_CALLER: usize = 4;
+/// The default for `idle_seconds`.
+pub const PROCESS_IDLE_S: u32 = 600;
+/// The default for `start_seconds`. `npx` and `uvx` first download their package.
+pub const PROCESS_START_S: u32 = 120;
+/// How long a process has to exit after its input is closed, and again after SIGTERM.
+pub const PROCESS_EXIT_GRACE: Duration = Duration::from_secs(2);
+/// Maximum messages that wait for a process to read them.
+pub const PROCESS_QUEUE_MAX: usize = 256;
+/// The minimum time between two starts of an upstream's command.
+pub const START_INTERVAL: Duration = Duration::from_millis(20);
+/// The same for one caller.
+pub const CALLER_START_INTERVAL: Duration = Duration::from_millis(100);
+/// The delay after a caller's second crash in a row. It doubles with each further one.
+pub const BACKOFF_MIN: Duration = Duration::from_millis(500);
+/// The longest such delay.
+pub const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// A request waits out a delay of up to this length. Otherwise, it is rejected.
+pub const START_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a process that responds to pings may ignore `server/discover`.
+pub const DISCOVER_PATIENCE: Duration = Duration::from_secs(2);
+/// Maximum size of the parameters of `initialize`, which become part of a stdio session's ID.
+pub const HANDSHAKE_MAX_BYTES: usize = 1024;
+/// How many closed sessions an upstream remembers. An older one's caller could resume it.
+pub const CLOSED_SESSIONS_MAX: usize = 4_096;
+/// Maximum length of a line on standard output, and of all that its caller has yet to read.
+pub const LINE_MAX_BYTES: usize = 16 << 20;
+/// What even the shortest of those messages is charged.
+pub const UNREAD_MESSAGE_MIN_BYTES: usize = 1024;
+/// Maximum unread notifications on a session's own stream. Further ones are dropped.
+pub const UNREAD_NOTIFICATIONS_MAX_BYTES: usize = 4 << 20;
+/// Maximum length of a line on standard error.
+pub const STDERR_LINE_MAX_BYTES: usize = 64 * 1024;
+/// How much of such a line is logged.
+pub const LOGGED_LINE_MAX_CHARS: usize = 500;
+/// How many lines an upstream's processes may log.
+pub const LOGGED_LINES: Quota = Quota::per_minute(NonZeroU32::new(600).unwrap());
+/// How many of a process's last lines explain its failure.
+pub const QUOTED_LINES_MAX: usize = 20;

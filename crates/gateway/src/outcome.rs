@@ -86,7 +86,7 @@ impl Report {
 
     /// Records the caller's response, whose body may still be on its way from the upstream.
     pub fn responded(&self, response: &Response) {
-        telemetry::record_latency(&self.upstream.endpoint.name, self.start.elapsed());
+        telemetry::record_latency(&self.upstream.name, self.start.elapsed());
 
         let mut facts = self.facts();
         if let Some(Rejected(code)) = response.extensions().get() {
@@ -101,7 +101,7 @@ impl Report {
 impl Drop for Report {
     fn drop(&mut self) {
         let facts = std::mem::take(&mut *self.facts());
-        let upstream = self.upstream.endpoint.name.as_str();
+        let upstream = self.upstream.name.as_str();
         let outcome = facts.outcome.as_str();
         self.span.record("outcome", outcome);
         telemetry::count_request(upstream, outcome);

@@ -14,6 +14,7 @@ use http_body_util::BodyExt;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
+    endpoint::Endpoint,
     limits,
     outcome::{Outcome, Report},
     rejection::Rejection,
@@ -76,13 +77,25 @@ pub fn holding(response: Response, held: impl Send + Sync + 'static) -> Response
 /// An upstream's response, with its body unread.
 pub struct Reply {
     pub upstream: Arc<Upstream>,
+    /// The endpoint that sent the request, which knows what to mask.
+    pub endpoint: Arc<Endpoint>,
     response: reqwest::Response,
+    /// How many bytes have yet to be read, if that is known.
+    remaining: Option<u64>,
+    /// The end of the last chunk, which is masked again together with the next.
+    held: Bytes,
     pub lease: Lease,
 }
 
 impl Reply {
-    pub fn new(upstream: Arc<Upstream>, response: reqwest::Response, lease: Lease) -> Self {
-        Self { upstream, response, lease }
+    pub fn new(
+        upstream: Arc<Upstream>,
+        endpoint: Arc<Endpoint>,
+        response: reqwest::Response,
+        lease: Lease,
+    ) -> Self {
+        let remaining = response.content_length();
+        Self { upstream, endpoint, response, remaining, held: Bytes::new(), lease }
     }
 
     pub fn status(&self) -> StatusCode {
@@ -120,24 +133,63 @@ impl Reply {
     }
 
     pub fn masked(&self, value: &HeaderValue) -> HeaderValue {
-        let bytes = self.upstream.endpoint.mask(Bytes::copy_from_slice(value.as_bytes()));
+        let bytes = self.endpoint.mask(Bytes::copy_from_slice(value.as_bytes()));
         HeaderValue::from_maybe_shared(bytes).unwrap_or(HeaderValue::from_static(""))
     }
 
     /// Returns the next chunk, however long the upstream stays silent.
     pub async fn next_event(&mut self) -> Result<Option<Bytes>, Rejection> {
-        let Self { upstream, response, lease } = self;
-        let chunk = async { response.chunk().await.map_err(|it| upstream.endpoint.broken(&it)) };
-        let Some(chunk) = lease.guard(chunk).await? else { return Ok(None) };
+        loop {
+            let chunk = if self.held.is_empty() {
+                self.read().await?
+            } else {
+                tokio::time::timeout(limits::HOLD_BACK_MAX, self.read())
+                    .await
+                    .unwrap_or(Ok(None))?
+            };
 
-        lease.report.facts().response_bytes += chunk.len();
-        Ok(Some(upstream.endpoint.mask(chunk)))
+            let held = std::mem::take(&mut self.held);
+            let Some(chunk) = chunk else { return Ok(Some(held).filter(|held| !held.is_empty())) };
+            let joined = if held.is_empty() { chunk } else { [held, chunk].concat().into() };
+
+            let mut ready = self.endpoint.mask(joined);
+            if !self.has_ended() {
+                let end = ready.split_off(ready.len() - self.endpoint.unmasked_end(&ready));
+                self.held = Bytes::copy_from_slice(&end);
+            }
+            if !ready.is_empty() {
+                return Ok(Some(ready));
+            }
+        }
+    }
+
+    async fn read(&mut self) -> Result<Option<Bytes>, Rejection> {
+        if self.has_ended() {
+            return Ok(None);
+        }
+
+        let Self { endpoint, response, lease, remaining, .. } = self;
+        let chunk = async { response.chunk().await.map_err(|error| endpoint.broken(&error)) };
+        let chunk = lease.guard(chunk).await?;
+
+        match &chunk {
+            Some(chunk) => {
+                lease.report.facts().response_bytes += chunk.len();
+                *remaining = remaining.map(|bytes| bytes.saturating_sub(chunk.len() as u64));
+            }
+            None => *remaining = Some(0),
+        }
+        Ok(chunk)
+    }
+
+    fn has_ended(&self) -> bool {
+        self.remaining == Some(0)
     }
 
     /// Returns the next chunk, within the upstream's timeout.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
-        let chunk = tokio::time::timeout(self.upstream.endpoint.timeout, self.next_event()).await;
-        chunk.map_err(|_| self.upstream.endpoint.silent())?
+        let chunk = tokio::time::timeout(self.endpoint.timeout, self.next_event()).await;
+        chunk.map_err(|_| self.endpoint.silent())?
     }
 
     /// Returns the start of the body, which is all of it unless it exceeds the read-ahead. It is
@@ -149,7 +201,7 @@ impl Reply {
         {
             start.extend_from_slice(&chunk);
         }
-        Ok(self.upstream.endpoint.mask(start.into()))
+        Ok(self.endpoint.mask(start.into()))
     }
 
     /// Discards the rest of the body, so that the connection can be reused.
@@ -173,11 +225,10 @@ impl Reply {
         }
 
         self.discard_headers();
-        let rest = stream::try_unfold(self, move |mut reply| async move {
+        let rest = stream::try_unfold(self, |mut reply| async move {
             let chunk = reply.next().await?;
             // A body of known length is not polled again after its last byte.
-            let received = reply.lease.report.facts().response_bytes as u64;
-            if chunk.is_none() || length == Some(received) {
+            if reply.has_ended() {
                 reply.complete(false);
             }
             Ok::<_, Rejection>(chunk.map(|chunk| (chunk, reply)))

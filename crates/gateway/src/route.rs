@@ -6,6 +6,7 @@ use axum::{extract::Request, http::StatusCode, response::Response};
 
 use crate::{
     config::{Config, ConfigError, ProtocolName, read},
+    connector::Connector,
     credential::{Callers, Credential},
     declared::{DeclaredTool, ToolsFileError},
     endpoint::Endpoint,
@@ -15,6 +16,7 @@ use crate::{
     rejection::Rejection,
     reply::holding,
     shared::Shared,
+    target::Target,
     upstream::{Nodes, Upstream},
 };
 
@@ -65,6 +67,10 @@ pub fn declared_tools(
     name: &str,
     text: &str,
 ) -> Result<Vec<DeclaredTool>, ToolsFileError> {
+    Target::of(&config.upstreams[name]).map_err(|why| {
+        ConfigError::at(config.path.display(), format!("upstreams.{name}: {why}"))
+    })?;
+
     match config.upstreams[name].protocol {
         ProtocolName::Mcp => {
             let pins = pins(config, name, text)?;
@@ -78,12 +84,18 @@ pub fn declared_tools(
 /// Serves the requests under one upstream's path.
 pub struct Route {
     pub upstream: Arc<Upstream>,
+    pub connector: Arc<Connector>,
     protocol: Protocol,
     callers: Arc<Callers>,
 }
 
 impl Route {
-    pub fn load(config: &Config, nodes: &Nodes, name: &str) -> Result<Self, ConfigError> {
+    pub fn load(
+        config: &Config,
+        nodes: &Nodes,
+        name: &str,
+        previous: Option<&Self>,
+    ) -> Result<Self, ConfigError> {
         let path = config.tools_file(name);
         let text = read(&path, "Create it with `authrai gateway pin`")?;
         let protocol = Protocol::parse(config, name, &text).map_err(|error| match error {
@@ -92,9 +104,15 @@ impl Route {
         })?;
 
         let endpoint = Endpoint::new(config, name)?;
+        let connector = Connector::new(config, endpoint, previous.map(|route| &*route.connector))?;
         let upstream =
-            Upstream::new(config, nodes, endpoint, protocol.scopes().into_values().collect());
-        Ok(Self { upstream: Arc::new(upstream?), protocol, callers: Arc::default() })
+            Upstream::new(config, nodes, name, protocol.scopes().into_values().collect())?;
+        Ok(Self {
+            upstream: Arc::new(upstream),
+            connector: Arc::new(connector),
+            protocol,
+            callers: Arc::default(),
+        })
     }
 
     pub async fn serve(
@@ -113,7 +131,7 @@ impl Route {
 
         let credential = Credential::identify(upstream, &self.callers, request.headers()).await?;
         report.facts().caller = Some(Arc::clone(&credential.caller));
-        let response = match Exchange::new(shared, &credential, report) {
+        let response = match Exchange::new(shared, &self.connector, &credential, report) {
             Ok(exchange) => self.exchange(exchange, sessions, request).await,
             Err(rejection) => Err(rejection),
         };

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -40,6 +40,9 @@ const HARDENING: [(&str, &str); 4] = [
     ("x-accel-buffering", "no"),
 ];
 
+/// The header in which `/readyz` says when the files were loaded, in milliseconds since the epoch.
+pub const LOADED_AT: &str = "x-authrai-loaded-at";
+
 /// The upstreams by name. One that failed to load has no route.
 pub type Routes = BTreeMap<String, Option<Arc<Route>>>;
 
@@ -50,6 +53,8 @@ pub struct Router {
     /// Whether the last probe found a ready node.
     pub has_node: AtomicBool,
     pub routes: ArcSwap<Routes>,
+    /// The time of the start, or of the last reload without errors.
+    pub loaded_at_ms: AtomicU64,
     pub shared: Arc<Shared>,
     pub sessions: Arc<mcp::Sessions>,
 }
@@ -84,7 +89,7 @@ impl Router {
     }
 
     async fn proxy(&self, route: &Route, request: Request) -> Response {
-        let name = &route.upstream.endpoint.name;
+        let name = &route.upstream.name;
         let span = telemetry::request_span(name, request.headers());
         let report = Report::new(&route.upstream, span.clone());
         let may_be_retry = idempotency::has_key(request.headers());
@@ -128,7 +133,12 @@ impl Router {
     fn readiness(&self) -> Result<Response, Rejection> {
         let detail = match self.has_node.load(Ordering::Relaxed) {
             _ if self.shared.stopping.is_cancelled() => "The gateway is shutting down.",
-            true => return Ok(json_response(StatusCode::OK, r#"{"status":"ready"}"#.into())),
+            true => {
+                let mut response = json_response(StatusCode::OK, r#"{"status":"ready"}"#.into());
+                let loaded_at_ms = self.loaded_at_ms.load(Ordering::Relaxed);
+                response.headers_mut().insert(LOADED_AT, loaded_at_ms.into());
+                return Ok(response);
+            }
             false => "No AuthRAI node is ready. Check authrai.urls, and the nodes.",
         };
         Err(Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", detail))
@@ -140,6 +150,9 @@ impl Router {
             tokio::time::sleep(limits::SWEEP_INTERVAL).await;
             self.shared.sweep();
             self.sessions.open.sweep();
+            for route in self.routes.load().values().flatten() {
+                route.connector.sweep();
+            }
         }
     }
 

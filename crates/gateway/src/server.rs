@@ -4,20 +4,21 @@ use std::{
     collections::BTreeMap,
     convert::Infallible,
     net::{SocketAddr, TcpListener},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 
 use arc_swap::ArcSwap;
-use authrai_client::{Options, Transport};
 use authrai_net::server::{
     self, ConnectionLimiter, Listener, Tls, TlsFiles, TrustedProxies, Unserved,
 };
+use authrai_sys::clock::now_ms;
 use axum::{
     body::Body,
     extract::Request,
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use futures_util::future::join_all;
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tower::service_fn;
 
@@ -28,8 +29,9 @@ use crate::{
     route::Route,
     router::{Router, Routes},
     shared::Shared,
+    stdio::Pool,
     telemetry,
-    upstream::Nodes,
+    upstream::{Nodes, transport},
 };
 
 /// Maximum connections to the metrics listener.
@@ -40,6 +42,12 @@ pub struct Gateway {
     router: Arc<Router>,
     listener: Listener,
     address: SocketAddr,
+    /// The commands that a reload has replaced, which may still be serving calls.
+    retired: Vec<Arc<Pool>>,
+    /// Whether it has ever had a command. The processes may outlive their configuration.
+    has_had_command: bool,
+    /// Whether it has ever had personal accounts, whose secret and tokens may remain too.
+    has_had_accounts: bool,
     _metrics: Option<Listener>,
     _background: AbortOnDropHandle<()>,
 }
@@ -55,6 +63,11 @@ impl Gateway {
         listen: Option<SocketAddr>,
         metrics_listen: Option<SocketAddr>,
     ) -> Result<Self, ConfigError> {
+        let loaded_at_ms = now_ms().into();
+        let has_had_command = config.any_command().is_some();
+        let has_had_accounts = config.any_accounts().is_some();
+        protect_accounts(&config)?;
+
         let nodes = Nodes { requests: transport(&config)?, background: transport(&config)? };
         let (routes, errors) = load_routes(&config, &nodes, &Routes::new());
         if routes.values().all(Option::is_none) {
@@ -70,8 +83,15 @@ impl Gateway {
         let address = listen.or(config.listen).unwrap_or(LISTEN);
         let (listener, address) = bind("listen", address, limiter, tls(&config)?)?;
         let routes = ArcSwap::from_pointee(routes);
-        let router =
-            Arc::new(Router { config, nodes, has_node: false.into(), routes, shared, sessions });
+        let router = Arc::new(Router {
+            config,
+            nodes,
+            has_node: false.into(),
+            routes,
+            loaded_at_ms,
+            shared,
+            sessions,
+        });
         let serving = Arc::clone(&router);
         listener.open(service_fn(move |request| {
             let router = Arc::clone(&serving);
@@ -81,7 +101,16 @@ impl Gateway {
         let background = AbortOnDropHandle::new(tokio::spawn(async move {
             tokio::join!(running.shared.watcher.run(), running.probe_nodes(), running.sweep());
         }));
-        Ok(Self { router, listener, address, _metrics: metrics, _background: background })
+        Ok(Self {
+            router,
+            listener,
+            address,
+            retired: Vec::new(),
+            has_had_command,
+            has_had_accounts,
+            _metrics: metrics,
+            _background: background,
+        })
     }
 
     /// Returns the address that serves callers.
@@ -100,58 +129,87 @@ impl Gateway {
 
     /// Rereads the upstreams with their files and secrets, and logs the outcome. Whatever fails to
     /// load keeps its previous configuration. Requests in flight are not affected.
-    pub fn reload(&self) {
+    pub fn reload(&mut self) {
+        let started_at_ms = now_ms();
         let errors = self.swap_routes().unwrap_or_else(|error| vec![error.0]);
         telemetry::count_reload(errors.is_empty());
         for error in &errors {
             tracing::error!(%error, "cannot reload; the previous configuration stays in use");
         }
         if errors.is_empty() {
+            self.router.loaded_at_ms.store(started_at_ms, Ordering::Relaxed);
             tracing::info!("reloaded the configuration");
         }
     }
 
-    fn swap_routes(&self) -> Result<Vec<String>, ConfigError> {
+    fn swap_routes(&mut self) -> Result<Vec<String>, ConfigError> {
         let Router { config: old, nodes, routes, .. } = &*self.router;
         let new = Config::load(&old.path)?;
         if (Config { upstreams: old.upstreams.clone(), ..new.clone() }) != *old {
             let why = "a key outside `upstreams` has changed, which needs a restart";
             return Err(ConfigError::at(old.path.display(), why));
         }
-        let (loaded, errors) = load_routes(&new, nodes, &routes.load());
+
+        let has_command = self.has_had_command || new.any_command().is_some();
+        let has_accounts = self.has_had_accounts || new.any_accounts().is_some();
+        if has_command && has_accounts {
+            let why = "switching between commands and personal accounts needs a restart";
+            return Err(ConfigError::at(old.path.display(), why));
+        }
+        self.has_had_command = has_command;
+        self.has_had_accounts = has_accounts;
+        protect_accounts(&new)?;
+
+        let previous = routes.load_full();
+        let (loaded, errors) = load_routes(&new, nodes, &previous);
+        self.retired.retain(|pool| pool.has_processes());
+        for pool in pools(&previous) {
+            if !pools(&loaded).any(|kept| Arc::ptr_eq(kept, pool)) {
+                pool.retired.cancel();
+                self.retired.push(Arc::clone(pool));
+            }
+        }
+
         routes.store(Arc::new(loaded));
         Ok(errors)
     }
 
-    /// Stops accepting connections, ends idle streams, and waits for calls in flight to finish.
+    /// Stops accepting connections, ends idle streams, waits for calls in flight, and stops all
+    /// processes.
     pub async fn stop(self) {
         self.router.shared.stopping.cancel();
         self.listener.drain();
         self.listener.close();
         self.listener.closed(limits::SHUTDOWN_GRACE, CancellationToken::new()).await;
+
+        let routes = self.router.routes.load_full();
+        join_all(pools(&routes).chain(&self.retired).map(|pool| pool.stop())).await;
     }
+}
+
+fn pools(routes: &Routes) -> impl Iterator<Item = &Arc<Pool>> {
+    routes.values().flatten().filter_map(|route| route.connector.pool())
+}
+
+/// Keeps people's tokens out of core dumps, and away from the user's other processes.
+fn protect_accounts(config: &Config) -> Result<(), ConfigError> {
+    if config.any_accounts().is_none() {
+        return Ok(());
+    }
+    authrai_sys::platform::hide_memory()
+        .map_err(|why| ConfigError::at("cannot hide the gateway's memory", why))
 }
 
 /// Loads every upstream. One that fails keeps its route in `old`, and adds an error.
 fn load_routes(config: &Config, nodes: &Nodes, old: &Routes) -> (Routes, Vec<String>) {
     let (mut routes, mut errors) = (Routes::new(), Vec::new());
     for name in config.upstreams.keys() {
-        let route = Route::load(config, nodes, name).map(Arc::new);
+        let previous = old.get(name).and_then(Option::as_deref);
+        let route = Route::load(config, nodes, name, previous).map(Arc::new);
         let route = route.map_err(|error| errors.push(format!("upstream {name}: {error}")));
         routes.insert(name.clone(), route.ok().or_else(|| old.get(name)?.clone()));
     }
     (routes, errors)
-}
-
-fn transport(config: &Config) -> Result<Transport, ConfigError> {
-    let options = Options {
-        timeout: Some(limits::NODE_TIMEOUT),
-        allow_http: config.allow_http,
-        ca_file: config.authrai.ca_file.as_ref().map(|it| config.resolve(it)),
-        ..Options::default()
-    };
-    let transport = Transport::new(&config.authrai.urls.join(","), options);
-    transport.map_err(|error| ConfigError::at("authrai.urls or authrai.ca_file", error))
 }
 
 fn tls(config: &Config) -> Result<Option<Tls>, ConfigError> {
@@ -177,7 +235,7 @@ fn bind(
         Ok((Listener::start(socket, transport)?, address))
     };
     start().map_err(|error: std::io::Error| {
-        ConfigError(format!("cannot listen on {address}: {error}. Set `{key}` to another address"))
+        ConfigError(format!("cannot listen on {address}: {error}. Stop what runs there, or set `{key}` to another address"))
     })
 }
 

@@ -14,6 +14,7 @@ const REQUESTS: &str = "authrai_gateway_requests_total";
 const REQUEST_SECONDS: &str = "authrai_gateway_request_seconds";
 const CALLS: &str = "authrai_gateway_calls_total";
 const IN_FLIGHT: &str = "authrai_gateway_forwarded_in_flight";
+const PROCESSES: &str = "authrai_gateway_processes";
 const RELOADS: &str = "authrai_gateway_reloads_total";
 const BUCKETS_S: &[f64] = &[0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0, 60.0];
 /// Histogram samples accumulate until they are drained.
@@ -26,6 +27,7 @@ pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
     describe_histogram!(REQUEST_SECONDS, "Time until a response's headers, by upstream.");
     describe_counter!(CALLS, "Requests that name a tool, by upstream, tool and outcome.");
     describe_gauge!(IN_FLIGHT, "Forwarded requests that have not ended, including open streams.");
+    describe_gauge!(PROCESSES, "Running stdio servers, by upstream.");
     describe_counter!(RELOADS, "Reloads, by outcome: ok or failed.");
     gauge!(IN_FLIGHT).set(0);
     let upkeep = handle.clone();
@@ -73,12 +75,19 @@ pub fn count_reload(is_ok: bool) {
     counter!(RELOADS, "outcome" => if is_ok { "ok" } else { "failed" }).increment(1);
 }
 
-/// Counts a forwarded request until it is dropped.
+/// Counts a forwarded request or a process until it is dropped.
 pub struct InFlight(metrics::Gauge);
 
 impl InFlight {
     pub fn new() -> Self {
-        let gauge = gauge!(IN_FLIGHT);
+        Self::count(gauge!(IN_FLIGHT))
+    }
+
+    pub fn process(upstream: &str) -> Self {
+        Self::count(gauge!(PROCESSES, "upstream" => upstream.to_owned()))
+    }
+
+    fn count(gauge: metrics::Gauge) -> Self {
         gauge.increment(1);
         Self(gauge)
     }

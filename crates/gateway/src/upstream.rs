@@ -3,16 +3,16 @@
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
-use authrai_client::{Caller, Error, ErrorKind, Request, Transport, Verifier};
+use authrai_client::{Caller, Error, ErrorKind, Options, Request, Transport, Verifier};
 use authrai_sys::log_limit::log_limited;
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use serde_json::{Value, json};
 
 use crate::{
     config::{BodyLimit, Config, ConfigError},
-    endpoint::Endpoint,
     limits,
     rejection::{Rejection, UNAVAILABLE},
+    remote::secret_header,
     token::{self, NoToken},
 };
 
@@ -25,9 +25,21 @@ pub struct Nodes {
     pub background: Transport,
 }
 
+/// Builds a new set of connections to the nodes.
+pub fn transport(config: &Config) -> Result<Transport, ConfigError> {
+    let options = Options {
+        timeout: Some(limits::NODE_TIMEOUT),
+        allow_http: config.allow_http,
+        ca_file: config.authrai.ca_file.as_ref().map(|it| config.resolve(it)),
+        ..Options::default()
+    };
+    let transport = Transport::new(&config.authrai.urls.join(","), options);
+    transport.map_err(|error| ConfigError::at("authrai.urls or authrai.ca_file", error))
+}
+
 /// A protected server.
 pub struct Upstream {
-    pub endpoint: Endpoint,
+    pub name: String,
     /// The resource's URL.
     pub url: String,
     /// The path of that URL.
@@ -44,6 +56,8 @@ pub struct Upstream {
     /// How long a call may take, including its response.
     pub max_call: Duration,
     pub forwards_identity: bool,
+    /// Where stock clients put their key.
+    secret_header: HeaderName,
     nodes: Transport,
     scopes: BTreeSet<String>,
     metadata_url: String,
@@ -53,10 +67,10 @@ impl Upstream {
     pub fn new(
         config: &Config,
         nodes: &Nodes,
-        endpoint: Endpoint,
+        name: &str,
         scopes: BTreeSet<String>,
     ) -> Result<Self, ConfigError> {
-        let url = config.resource_url(&endpoint.name);
+        let url = config.resource_url(name);
         let path = url[config.public_url.len()..].to_owned();
         let verifier = |transport: &Transport| {
             let verifier = Verifier::new(transport.clone(), &url, &config.authrai.organization);
@@ -64,7 +78,7 @@ impl Upstream {
             Ok::<_, ConfigError>(verifier.environment(config.authrai.environment))
         };
 
-        let own = &config.upstreams[&endpoint.name];
+        let own = &config.upstreams[name];
         let max_call_s = own.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from);
         Ok(Self {
             max_body: own.max_body_bytes,
@@ -76,13 +90,14 @@ impl Upstream {
             first_verifier: verifier(&nodes.requests)?,
             metadata: json!({
                 "resource": url,
-                "resource_name": endpoint.name,
+                "resource_name": name,
                 "authorization_servers": [config.authrai.issuer],
                 "scopes_supported": scopes,
                 "bearer_methods_supported": ["header"],
             }),
             metadata_url: format!("{}{METADATA_PREFIX}{path}", config.public_url),
-            endpoint,
+            name: name.to_owned(),
+            secret_header: secret_header(own)?,
             url,
             path,
             scopes,
@@ -91,7 +106,7 @@ impl Upstream {
 
     /// Returns the request's token.
     pub fn token<'a>(&self, headers: &'a HeaderMap) -> Result<Cow<'a, str>, Rejection> {
-        match token::find(headers, &self.endpoint.secret_header) {
+        match token::find(headers, &self.secret_header) {
             Ok(token) => Ok(token),
             Err(NoToken::Ambiguous) => {
                 Err(self.invalid_token("The request must carry exactly one token."))
@@ -193,13 +208,13 @@ impl Upstream {
             self.url
         );
 
-        let upstream = &self.endpoint.name;
+        let upstream = &self.name;
         let cause = format!("{upstream} unregistered");
         log_limited!(warn, &cause, "an upstream is not registered", %upstream, %detail);
         Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "resource_not_registered", detail)
     }
 
-    fn invalid_token(&self, detail: impl Into<String>) -> Rejection {
+    pub fn invalid_token(&self, detail: impl Into<String>) -> Rejection {
         let rejection = Rejection::new(StatusCode::UNAUTHORIZED, "invalid_token", detail);
         self.challenge(rejection, r#"error="invalid_token", "#, self.scopes.iter())
     }

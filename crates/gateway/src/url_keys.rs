@@ -4,6 +4,8 @@ use url::Url;
 
 /// Path segments that are usually followed by a key.
 const LABELS: [&str; 7] = ["s", "key", "apikey", "api-key", "api_key", "token", "secret"];
+/// How the names of query parameters with a key usually end.
+const NAME_ENDINGS: [&str; 4] = ["key", "token", "secret", "password"];
 /// How well-known keys start.
 const PREFIXES: [&str; 7] = ["sk-", "sk_", "ghp_", "github_pat_", "glpat-", "xoxb-", "xoxp-"];
 const KEY_MIN_BYTES: usize = 8;
@@ -21,13 +23,23 @@ pub fn keys_in_path(url: &Url) -> Vec<&str> {
     keys
 }
 
+/// Returns whatever looks like a key in the path or query, still percent-encoded.
+pub fn keys(url: &Url) -> Vec<&str> {
+    let mut keys = keys_in_path(url);
+    for parameter in url.query().unwrap_or_default().split('&') {
+        let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
+        let name = name.to_ascii_lowercase();
+        let is_labeled = NAME_ENDINGS.iter().any(|ending| name.ends_with(ending));
+        if is_key(value) || (is_labeled && value.len() >= KEY_MIN_BYTES) {
+            keys.push(value);
+        }
+    }
+    keys
+}
+
 /// Masks whatever looks like a key in `url`. Error pages and redirects often repeat the URL.
 pub fn mask(url: &Url, text: &str) -> String {
-    let query = url.query().unwrap_or_default().split(['&', '=']);
-    let mut keys = keys_in_path(url);
-    keys.extend(query.filter(|value| is_key(value)));
-
-    keys.into_iter().fold(text.to_owned(), |text, key| text.replace(key, "***"))
+    keys(url).into_iter().fold(text.to_owned(), |text, key| text.replace(key, "***"))
 }
 
 /// Returns whether `text` starts like a well-known vendor's key.
@@ -35,7 +47,8 @@ pub fn has_key_prefix(text: &str) -> bool {
     text.len() >= KEY_MIN_BYTES && PREFIXES.iter().any(|prefix| text.starts_with(prefix))
 }
 
-fn is_key(text: &str) -> bool {
+/// Returns whether `text` looks like a key. It may only be an ID.
+pub fn is_key(text: &str) -> bool {
     let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
     let is_bot_token = text.starts_with("bot") && text.contains(':');
     let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
@@ -67,6 +80,7 @@ mod tests {
             ("/fc-0123456789abcdef/v2/mcp", "/***/v2/mcp"),
             ("/sk-ak-example/mcp", "/***/mcp"),
             ("/mcp?team=acme&key=7f3a9c1e5b", "/mcp?team=acme&key=***"),
+            ("/mcp?tavilyApiKey=open-sesame", "/mcp?tavilyApiKey=***"),
         ] {
             assert_eq!(masked(path), expected);
         }

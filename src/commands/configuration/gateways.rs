@@ -62,7 +62,10 @@ pub fn add(files: &mut Files, source: Source) -> Result<Config, Failure> {
     for name in config.upstreams.keys() {
         let tools_file = Source::read(config.tools_file(name)).map_err(|failure| {
             let place = source.place(0, &format!("upstreams.{name}"));
-            let fix = format!("To create it, run `authrai gateway pin {name}`");
+            let fix = format!(
+                "If you renamed the upstream, rename its tools file too. To create it, run \
+                 `authrai gateway pin {name}`"
+            );
             Failure::new(failure.exit, format!("{place}: {}\n{fix}", failure.message))
         })?;
 

@@ -1,44 +1,45 @@
-//! `authrai gateway add`: from an upstream's URL to a protected one.
+//! `authrai gateway add`: from an upstream's URL or command to a protected URL.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write,
-    path::{Path, PathBuf},
-    rc::Rc,
-};
+use std::path::{Path, PathBuf};
 
 use authrai_cli::{
-    Exit, Failure, invocation,
-    output::{self, counted, print},
-    remote::{
-        Access, Client, Request,
-        configuration::{Files, Plan, Source, findings},
-        items, text,
-    },
+    Exit, Failure,
+    output::{self, print},
 };
 use authrai_gateway::{
-    config::{Config, check_name},
-    http::Operations,
-    mcp::{Pins, flow_list, scalar},
+    config::{Config, ProtocolName, check_name},
     probe,
 };
-use authrai_token::target;
 use clap::{ArgMatches, Args};
-use serde_json::Value;
-use url::Url;
+use serde_json::{Map, Value, json};
 
 use super::{
+    accounts::{self, OAuthFlags, Operator},
     caveats::Caveats,
-    config_text::{self, ConfigFlag, apply_command, invalid},
-    draft::{self, Draft},
+    command_line::{NOT_A_SANDBOX, reject_exposure},
+    config_text::{apply_command, different_key, invalid},
+    draft::{Draft, Writes, read_if_present},
+    entry::Entry,
     header_flags::HeaderFlags,
-    pin::{self, read_if_present},
-    resource::{self, Upstream},
-    update::Update,
+    listing::Listing,
+    next_steps,
+    openapi::OpenApiFlags,
+    secrets,
+    setup::{Setup, SetupFlags},
 };
 
-/// How many tools to name per scope.
-const TOOLS_SHOWN: usize = 5;
+/// The arguments that make no sense for a command.
+const URL_ONLY: [&str; 9] = [
+    "upstream_url",
+    "http",
+    "secret_file",
+    "secret_header",
+    "secret_scheme",
+    "header",
+    "upstream_ca_file",
+    "personal_keys",
+    "callback_port",
+];
 
 /// `authrai gateway add`
 #[derive(Debug, Args)]
@@ -47,13 +48,23 @@ pub struct Add {
     name: String,
     /// The MCP server's endpoint, or the HTTP API's base URL
     #[arg(value_name = "URL")]
-    upstream_url: String,
+    upstream_url: Option<String>,
+    /// Instead of a URL, the command that starts a stdio MCP server
+    #[arg(last = true, value_name = "COMMAND", conflicts_with_all = URL_ONLY)]
+    command_line: Vec<String>,
+    /// Set a variable for the command, but never a secret; can be repeated
+    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "upstream_url")]
+    env: Vec<String>,
+    /// The command's working directory [default: the current one]
+    #[arg(long, value_name = "DIRECTORY", conflicts_with = "upstream_url")]
+    cwd: Option<PathBuf>,
     /// The upstream is an HTTP API, whose operations you list in NAME.tools.yaml
     #[arg(long)]
     http: bool,
-    /// The environment variable with the upstream's API key
+    /// The environment variable with the upstream's API key. A command gets it under that name, and
+    /// can have several
     #[arg(long, value_name = "VARIABLE", conflicts_with = "secret_file")]
-    secret_env: Option<String>,
+    secret_env: Vec<String>,
     /// The file with the upstream's API key
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
@@ -68,317 +79,300 @@ pub struct Add {
     /// Also trust the certificates in this PEM file for the upstream
     #[arg(long, value_name = "FILE")]
     upstream_ca_file: Option<PathBuf>,
-    /// Let members of this group connect; can be repeated [default: nobody can]
-    #[arg(long, value_name = "GROUP", conflicts_with = "allow_everyone")]
-    allow_group: Vec<String>,
-    /// Let every person in the organization connect
-    #[arg(long)]
-    allow_everyone: bool,
-    /// Where callers reach the gateway, for a new file [default: http://127.0.0.1:8090]
-    #[arg(long, value_name = "URL")]
-    public_url: Option<Url>,
     #[command(flatten)]
-    file: ConfigFlag,
+    setup: SetupFlags,
+    /// Have each person enter their own API key. Yours, from --secret-env, only lists the tools
+    #[arg(long)]
+    personal_keys: bool,
+    #[command(flatten)]
+    oauth: OAuthFlags,
+    /// The port of your own sign-in's redirect URI, http://127.0.0.1:PORT/callback [default: any]
+    #[arg(long, value_name = "PORT")]
+    callback_port: Option<u16>,
+    #[command(flatten)]
+    openapi: OpenApiFlags,
 }
 
 /// Runs `authrai gateway add`. A failure leaves the files as they were, so it can be repeated.
 pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
-    let name = &add.name;
-    let path = &add.file.config;
-    check_name(name).map_err(|error| Failure::new(Exit::Usage, error.0))?;
+    let name = add.name.as_str();
+    check_name(name).map_err(|error| usage(&error.0))?;
+    if let Some(operations) = add.openapi.list()? {
+        return print(&operations);
+    }
 
-    let access = Access::of(flags, false)?;
-    let client = Client::new(flags, false)?;
-    let session = client.send(&Request::get("/v1/session")).await?;
-    let existing = read_if_present(path)?;
-    let base = match &existing {
-        Some(text) => text.clone(),
-        None => config_text::new_file(add.public_url.as_ref(), &access, &session),
+    let entry = add.entry()?;
+    let setup = Setup::connect(&add.setup, flags).await?;
+    let before = setup.config()?;
+    let file = before.path.display();
+
+    let (config, outcome) = if add.is_extension(&before, &entry)? {
+        let config = Box::pin(setup.extend(name, add.operations(&before)?)).await?;
+        (config, format!("Updated {name} in {file}"))
+    } else if add.only_admits_people(&before, &entry)? {
+        let config = Box::pin(setup.admit_people(&before, name)).await?;
+        (config, format!("Updated {name} in {file}"))
+    } else {
+        (Box::pin(add.create(&setup, entry)).await?, format!("Added {name} to {file}"))
     };
-    add.check_file(&base, &session)?;
 
-    // The upstream's `default_scope` depends on its tools, which need the rest of its keys.
-    let config = Config::parse(&add.edit(&base, &[])?, path).map_err(invalid)?;
-    let tools_file = add.tools_file(&config).await?;
-    let tools_source = Source::new(tools_file.path.clone(), tools_file.new.clone());
-    let default_scope = add.default_scope(&Upstream::new(&config, name, tools_source)?);
-    let new = add.edit(&base, &default_scope)?;
-    let config = Config::parse(&new, path).map_err(invalid)?;
-
-    let tools_source = Source::new(tools_file.path.clone(), tools_file.new.clone());
-    let upstream = Upstream::new(&config, name, tools_source)?;
-    let mut files = Files::default();
-    upstream.add_to(&mut files, &Rc::new(Source::new(path.clone(), new.clone())))?;
-
-    reject_existing(&client, &config, name).await?;
-    let drafts = [tools_file, Draft { path: path.clone(), old: existing, new }];
-    let plan = write_and_apply(&client, &config, name, &files, &drafts).await?;
-
-    print(&add.review(&config, &upstream))?;
-    findings::show(&files, plan.warnings())?;
-    print(&add.next_steps(&config))
-}
-
-/// Fails if a resource has the upstream's name or URL. Adopting it would move or overwrite it.
-async fn reject_existing(client: &Client, config: &Config, name: &str) -> Result<(), Failure> {
-    let url = config.resource_url(name);
-    let resources = client.all(Request::get("/v1/resources")).await?;
-    let taken = items(&resources["data"]).iter().find(|resource| {
-        resource["name"].as_str().is_some_and(|own| own.to_lowercase() == name)
-            || resource["identifier"].as_str().is_some_and(|own| target::is_same(own, &url))
-    });
-    let Some(taken) = taken else { return Ok(()) };
-
-    let message = format!(
-        "the resource {} already exists, at {}, and `gateway add` never takes one over. Choose \
-         another name for the upstream, or delete that resource first. Nothing was changed",
-        text(&taken["name"]),
-        text(&taken["identifier"]),
-    );
-    Err(Failure::new(Exit::Config, message))
-}
-
-/// Writes the files and creates their one resource. Returns the plan that was applied.
-async fn write_and_apply(
-    client: &Client,
-    config: &Config,
-    name: &str,
-    files: &Files,
-    drafts: &[Draft],
-) -> Result<Plan, Failure> {
-    let mut plan = Plan::fetch(client, files, false, Vec::new()).await?;
-    if !items(&plan.response["conflicts"]).is_empty() {
-        // A resource with this name was deleted, and the command asks for it again.
-        plan = Plan::fetch(client, files, false, vec![name.to_owned()]).await?;
+    print(&format!("{outcome}, with {}", next_steps::tools(&config, name)?))?;
+    if config.upstreams[name].accounts.is_some() && !before.upstreams.contains_key(name) {
+        Box::pin(accounts::finish(&setup, &config, name)).await?;
     }
-
-    if !matches!(plan.changes(), [only] if only["action"] == "create") {
-        let message = "someone else has just registered this resource. Nothing was changed";
-        return Err(Failure::new(Exit::TryAgain, message));
-    }
-    plan.check_permissions()?;
-
-    draft::write_all(drafts)?;
-    match plan.apply(client, files).await {
-        Ok(_) => Ok(plan),
-        // The resource may exist now, and would then have no definition without the files.
-        Err(failure) if failure.exit == Exit::Unavailable => {
-            let message = format!(
-                "{}\nThe files are complete, but the resource may not be registered. To finish, \
-                 run `{}`",
-                failure.message,
-                apply_command(config)
-            );
-            Err(Failure::new(failure.exit, message))
-        }
-        Err(failure) => {
-            draft::restore_all(drafts);
-            Err(failure)
-        }
-    }
+    print(&next_steps::review(&config, name)?)?;
+    print(&next_steps::start(&config))?;
+    print(&next_steps::connect(&config, name))?;
+    print(&next_steps::people(&config, [name]))
 }
 
 impl Add {
-    /// Checks that the configuration file with this text can take the upstream.
-    fn check_file(&self, text: &str, session: &Value) -> Result<(), Failure> {
+    fn is_http(&self) -> bool {
+        self.http || self.openapi.is_given()
+    }
+
+    fn has_secret(&self) -> bool {
+        !self.secret_env.is_empty() || self.secret_file.is_some()
+    }
+
+    /// Returns the keys that say how to reach the upstream.
+    fn entry(&self) -> Result<Entry, Failure> {
+        match (&self.upstream_url, self.command_line.as_slice()) {
+            (Some(url), _) => self.url_entry(url),
+            (None, [program, args @ ..]) => self.command_entry(program, args),
+            (None, []) => Err(usage("give the upstream's URL, or its command after `--`")),
+        }
+    }
+
+    fn url_entry(&self, url: &str) -> Result<Entry, Failure> {
+        if self.secret_env.len() > 1 {
+            return Err(usage(
+                "a URL takes one --secret-env. List further secrets under the upstream's `headers` \
+                 in gateway.yaml, as `Name: {secret_env: VARIABLE}`",
+            ));
+        }
+        if self.oauth.is_given() && (self.has_secret() || self.personal_keys) {
+            return Err(usage(
+                "people either sign in with OAuth or use a key. Omit the OAuth flags, or \
+                 --secret-env, --secret-file and --personal-keys",
+            ));
+        }
+
+        let mut entry = Entry::new(&self.name, self.setup.path());
+        entry.set("url", url);
+        entry.set("protocol", self.is_http().then_some("http"));
+        if !self.personal_keys {
+            entry.set("secret_env", self.secret_env.first().cloned());
+            if let Some(file) = &self.secret_file {
+                entry.set_path("secret_file", file);
+            }
+        }
+        entry.set("secret_header", self.secret_header.clone());
+        entry.set("secret_scheme", self.secret_scheme.clone());
+        if let Some(file) = &self.upstream_ca_file {
+            entry.set_path("ca_file", file);
+        }
+        entry.set("headers", json!(self.headers.parse(self.secret_header.as_deref())?));
+        Ok(entry)
+    }
+
+    fn command_entry(&self, program: &str, args: &[String]) -> Result<Entry, Failure> {
+        if self.openapi.is_given() || self.oauth.is_given() {
+            return Err(usage("the OpenAPI and OAuth flags need a URL instead of a command"));
+        }
+
+        let cwd = self.cwd.as_deref().unwrap_or(Path::new("."));
+        if program.contains([' ', '=']) && !cwd.join(program).exists() {
+            return Err(usage(
+                "no shell runs the command. Pass the program and its arguments as separate words, \
+                 and its variables with --env or --secret-env",
+            ));
+        }
+
+        let mut entry = Entry::new(&self.name, self.setup.path());
+        let mut settings = Vec::new();
+        let mut previous = "";
+        for (index, arg) in args.iter().enumerate() {
+            if secrets::is_secret_argument(previous, arg, cwd) {
+                let label = format!("arg-{index}");
+                let file = entry.secret_path(&label);
+                output::note(&format!(
+                    "note: an argument looks like a secret, so it goes in {file}"
+                ));
+                settings.push(entry.store(&label, arg));
+            } else {
+                settings.push(json!(arg));
+            }
+            previous = arg;
+        }
+
+        entry.set("command", program);
+        entry.set("args", settings);
+        entry.set_path("cwd", cwd);
+        entry.set("env", self.variables(cwd)?);
+        Ok(entry)
+    }
+
+    /// Returns the command's `env`. Errors quote no value, since it may be a secret.
+    fn variables(&self, cwd: &Path) -> Result<Map<String, Value>, Failure> {
+        let mut env = Map::new();
+        for variable in &self.secret_env {
+            accounts::secret_in("--secret-env", variable)?;
+            env.insert(variable.clone(), json!({"secret_env": variable}));
+        }
+
+        for assignment in &self.env {
+            let pair = assignment.split_once('=').filter(|(name, _)| !name.is_empty());
+            let (name, value) = pair.ok_or_else(|| usage("--env must be NAME=VALUE"))?;
+            if secrets::is_secret(name, value, cwd) {
+                return Err(usage(&format!(
+                    "--env {name} looks like a credential. Export it, and pass `--secret-env {name}`"
+                )));
+            }
+            if env.insert(name.to_owned(), json!(value)).is_some() {
+                return Err(usage(&format!("--env {name} is already set by another flag")));
+            }
+        }
+        Ok(env)
+    }
+
+    /// Returns whether the command repeats an earlier one, which lacked a flag for people.
+    fn only_admits_people(&self, config: &Config, entry: &Entry) -> Result<bool, Failure> {
+        let Some(old) = config.upstreams.get(&self.name) else { return Ok(false) };
+        let lacks_accounts =
+            old.accounts.is_none() && (self.personal_keys || self.oauth.is_given());
+        if old.allowed_people.is_some() || self.setup.allowed_people().is_none() || lacks_accounts {
+            return Ok(false);
+        }
+
+        entry.check_secrets()?;
+        Ok(different_key(config, entry)?.is_none())
+    }
+
+    /// Returns whether the command adds operations to an existing upstream.
+    fn is_extension(&self, config: &Config, entry: &Entry) -> Result<bool, Failure> {
+        let Some(old) = config.upstreams.get(&self.name) else { return Ok(false) };
+        if !self.openapi.is_given()
+            || old.protocol != ProtocolName::Http
+            || old.plain_url() != self.upstream_url.as_deref()
+        {
+            return Ok(false);
+        }
+
+        let wants_accounts = self.personal_keys || self.oauth.is_given();
+        let key = match different_key(config, entry)? {
+            Some(key) => key,
+            None if wants_accounts && old.accounts.is_none() => "accounts",
+            None => return Ok(true),
+        };
+
+        Err(usage(&format!(
+            "{} already has the upstream {}, and its `{key}` differs. Omit that flag, or edit the \
+             file and run `{}`",
+            config.path.display(),
+            self.name,
+            apply_command(config)
+        )))
+    }
+
+    async fn create(&self, setup: &Setup<'_>, mut entry: Entry) -> Result<Config, Failure> {
+        let name = self.name.as_str();
+        let config = setup.preview(&entry)?;
+        if self.upstream_url.is_none() {
+            reject_exposure(&config, name)?;
+            Box::pin(setup.rehearse(&entry)).await?;
+            output::note(&format!("note: {NOT_A_SANDBOX}"));
+            Caveats { config: &config, name }.of_command();
+        }
+
+        let mut writes = entry.write_secrets()?;
+        let tools = match Box::pin(self.contact(&config)).await? {
+            Contact::Tools(tools) => tools,
+            Contact::Accounts(accounts) => {
+                Box::pin(self.with_accounts(setup, &mut entry, accounts, &mut writes)).await?
+            }
+        };
+
+        Caveats { config: &config, name }.of_url();
+        Box::pin(setup.register(entry, tools, writes)).await
+    }
+
+    async fn contact(&self, config: &Config) -> Result<Contact, Failure> {
         let name = &self.name;
-        let config = Config::parse(text, &self.file.config).map_err(invalid)?;
-        resource::check_tenant(&config, session)?;
-
-        if config.upstreams.contains_key(name) {
-            let apply = apply_command(&config);
-            let why = format!("already has the upstream {name}. Edit it there, and run `{apply}`");
-            return Err(self.unsuitable(&why));
+        if self.personal_keys {
+            return Ok(Contact::Accounts(json!({"type": "api_key"})));
+        }
+        if self.oauth.is_given() {
+            return self.oauth.require(config, name).await.map(Contact::Accounts);
         }
 
-        let origin = self.public_url.as_ref().map(|url| url.origin().ascii_serialization());
-        if origin.is_some_and(|origin| origin != config.public_url) {
-            let why =
-                format!("already has the public URL {}. Omit --public-url", config.public_url);
-            return Err(self.unsuitable(&why));
-        }
-        Ok(())
-    }
-
-    fn unsuitable(&self, why: &str) -> Failure {
-        Failure::new(Exit::Usage, format!("{} {why}", self.file.config.display()))
-    }
-
-    /// Returns the configuration file's text with this upstream.
-    fn edit(&self, text: &str, default_scope: &[String]) -> Result<String, Failure> {
-        let mut keys = self.connection_keys();
-        let headers = self.headers.parse(self.secret_header.as_deref())?;
-        if !headers.is_empty() {
-            let members: Vec<_> = headers
-                .iter()
-                .map(|(name, value)| format!("{}: {}", scalar(name), scalar(value)))
-                .collect();
-            keys.push(("headers", format!("{{{}}}", members.join(", "))));
-        }
-
-        if self.allow_everyone {
-            keys.push(("allowed_people", "everyone".to_owned()));
-        } else if !self.allow_group.is_empty() {
-            keys.push(("allowed_people", format!("{{groups: {}}}", flow_list(&self.allow_group))));
-        }
-        if !default_scope.is_empty() {
-            keys.push(("default_scope", flow_list(default_scope)));
-        }
-
-        config_text::with_upstream(text, &self.name, &keys).ok_or_else(|| {
-            self.unsuitable("needs a line with only `upstreams:`, followed by indented entries")
-        })
-    }
-
-    /// Returns the keys that say how to reach the upstream, with their values as YAML.
-    fn connection_keys(&self) -> Vec<(&'static str, String)> {
-        let keys = [
-            ("url", Some(self.upstream_url.clone())),
-            ("protocol", self.http.then(|| "http".to_owned())),
-            ("secret_env", self.secret_env.clone()),
-            ("secret_file", self.secret_file.as_deref().map(|path| self.path_in_file(path))),
-            ("secret_header", self.secret_header.clone()),
-            ("secret_scheme", self.secret_scheme.clone()),
-            ("ca_file", self.upstream_ca_file.as_deref().map(|path| self.path_in_file(path))),
-        ];
-        keys.into_iter().filter_map(|(key, value)| Some((key, scalar(&value?)))).collect()
-    }
-
-    /// Paths in the file start at its directory.
-    fn path_in_file(&self, path: &Path) -> String {
-        let is_here = output::folder_of(&self.file.config) == Path::new(".");
-        let absolute = std::path::absolute(path).ok().filter(|_| !is_here);
-        absolute.as_deref().unwrap_or(path).display().to_string()
-    }
-
-    /// Contacts the upstream, and returns its tools file. An existing one is updated as by `pin`.
-    async fn tools_file(&self, config: &Config) -> Result<Draft, Failure> {
-        let name = &self.name;
-        let path = config.tools_file(name);
-        let old = read_if_present(&path)?;
-
-        let new = if self.http {
+        if self.is_http() {
+            let operations = self.operations(config)?;
             if let Some(warning) = probe(config, name).await.map_err(invalid)? {
+                if let Some(accounts) = self.oauth.detect(config, name).await? {
+                    return Ok(Contact::Accounts(accounts));
+                }
                 output::note(&format!("warning: {warning}"));
             }
-            old.clone().unwrap_or_else(|| Operations::example(name))
-        } else {
-            self.pinned_tools(config, old.as_deref()).await?
-        };
+            return Ok(Contact::Tools(operations));
+        }
 
-        Caveats { config, name }.of_url();
-        Ok(Draft { path, old, new })
-    }
-
-    /// Returns the text of an MCP server's tools file, given that of an `existing` one.
-    async fn pinned_tools(
-        &self,
-        config: &Config,
-        existing: Option<&str>,
-    ) -> Result<String, Failure> {
-        let name = &self.name;
-        let old = match existing {
-            Some(text) => Pins::parse(text, &config.tools_file(name)).map_err(invalid)?,
-            None => Pins::default(),
-        };
-
-        let (offered, capabilities) = pin::fetch(config, name).await?;
-        let (text, pins) = match existing {
-            Some(text) => {
-                let update = Update::new(name, &old, offered);
-                let is_current = update.is_empty() && old.definitions == update.pins.definitions;
-                let text = if is_current { text.to_owned() } else { update.pins.to_yaml() };
-                (text, update.pins)
+        match Listing::fetch(config, name, None).await {
+            Ok(listing) => listing.into_tools_file(config, name).map(Contact::Tools),
+            Err(failure) => {
+                self.oauth.detect(config, name).await?.map(Contact::Accounts).ok_or(failure)
             }
-            None => (offered.to_yaml(), offered),
-        };
-
-        let caveats = Caveats { config, name };
-        caveats.of_tools(&old, &pins);
-        caveats.of_features(&capabilities, &pins);
-        Ok(text)
+        }
     }
 
-    /// Some MCP hosts request no scope. Their users still see each one when they consent.
-    fn default_scope(&self, upstream: &Upstream<'_>) -> Vec<String> {
-        if self.http {
-            return Vec::new();
-        }
-
-        let scopes: BTreeSet<_> = upstream.callable().map(|tool| &tool.settings.scope).collect();
-        // An existing tools file may have stricter scopes, which nobody should get by default.
-        let proposed = ["read", "write"].map(|access| format!("{}.{access}", self.name));
-        proposed.into_iter().filter(|scope| scopes.contains(scope)).collect()
-    }
-
-    /// Summarizes the tools by scope, and asks for their review.
-    fn review(&self, config: &Config, upstream: &Upstream<'_>) -> String {
-        let mut groups = BTreeMap::<&str, Vec<&str>>::new();
-        for tool in &upstream.tools {
-            let group =
-                if tool.settings.hidden { "(hidden)" } else { tool.settings.scope.as_str() };
-            groups.entry(group).or_default().push(&tool.name);
-        }
-
-        let width = groups.keys().map(|group| group.len()).max().unwrap_or_default();
-        let mut rows = String::new();
-        for (group, tools) in groups {
-            let (shown, rest) = tools.split_at(tools.len().min(TOOLS_SHOWN));
-            let more =
-                if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-            let _ = writeln!(rows, "  {group:width$}  {}{more}", shown.join(", "));
-        }
-
-        let count = upstream.tools.len();
-        let file = config.tools_file(&self.name).display().to_string();
-        let request = if !self.http {
-            format!(
-                "These scopes follow the server's own read-only hints, so review them and the \
-                 descriptions\nin {file}. To change a scope or hide a tool, edit it"
-            )
-        } else if count == 0 {
-            format!("List its operations in {file}")
-        } else {
-            format!("To change its operations, edit {file}")
-        };
-        format!(
-            "Added {} to {}, with {}.\n{rows}\n{request}, then run `{}`.\n",
-            self.name,
-            config.path.display(),
-            counted(count, if self.http { "operation" } else { "tool" }),
-            apply_command(config),
-        )
-    }
-
-    fn next_steps(&self, config: &Config) -> String {
+    /// Adds personal accounts to `entry`, and returns the tools that the operator's own one sees.
+    async fn with_accounts(
+        &self,
+        setup: &Setup<'_>,
+        entry: &mut Entry,
+        accounts: Value,
+        writes: &mut Writes,
+    ) -> Result<Draft, Failure> {
         let name = &self.name;
-        let url = config.resource_url(name);
-        let program = invocation::program();
-        let file = Some(&config.path).filter(|it| *it != Path::new("gateway.yaml"));
-        let file =
-            file.map(|it| format!(" --config {}", invocation::quoted(it))).unwrap_or_default();
-        let start = format!(
-            "\nStart the gateway, or send a running one SIGHUP:\n\n  {program} gateway run{file}\n\n"
-        );
-        if self.http {
-            return format!(
-                "{start}Then use this base URL in any client, with an AuthRAI token for it as the \
-                 API key:\n\n  {url}\n"
-            );
+        let secret_file = entry.secret_path("gateway-secret");
+        entry.set("gateway_secret_file", secret_file.as_str());
+        entry.set("accounts", accounts);
+
+        let config = setup.preview(entry)?;
+        Box::pin(setup.rehearse(entry)).await?;
+        writes.hide_from_git(&config.folder().join(secret_file))?;
+        if self.is_http() {
+            probe(&config, name).await.map_err(invalid)?;
+            return self.operations(&config);
         }
-        let closed = format!(
-            "\nOnly agents can get tokens for it so far. To let people connect their hosts, add\n\
-             `allowed_people: everyone` to {name} in {}, and run `{}`.\n",
-            config.path.display(),
-            apply_command(config),
-        );
-        format!(
-            "{start}Then add {url} to an MCP host:\n\n  \
-             claude mcp add --transport http {name} {url} && claude mcp login {name}\n  \
-             codex mcp add {name} --url {url}\n  \
-             gemini mcp add --scope user --transport http {name} {url}\n  \
-             {{\"mcpServers\": {{\"{name}\": {{\"url\": \"{url}\"}}}}}}\n{}",
-            if config.upstreams[name].allowed_people.is_none() { closed.as_str() } else { "" }
-        )
+
+        let operator = Operator {
+            secret_env: self.secret_env.first().map(String::as_str),
+            secret_file: self.secret_file.as_deref(),
+            callback_port: self.callback_port,
+        };
+        let token = operator.token(&config, name).await?;
+        Listing::fetch(&config, name, token).await?.into_tools_file(&config, name)
     }
+
+    /// Returns an HTTP API's tools file.
+    fn operations(&self, config: &Config) -> Result<Draft, Failure> {
+        let path = config.tools_file(&self.name);
+        let old = read_if_present(&path)?;
+
+        let upstream = &config.upstreams[&self.name];
+        let new = self.openapi.tools_file(&self.name, upstream, old.as_deref())?;
+        Ok(Draft::new(path, old, new))
+    }
+}
+
+/// The result of the first contact with an upstream.
+enum Contact {
+    Tools(Draft),
+    /// It needs personal accounts, with this value of `accounts`.
+    Accounts(Value),
+}
+
+fn usage(message: &str) -> Failure {
+    Failure::new(Exit::Usage, message)
 }

@@ -6,8 +6,11 @@ use authrai_gateway::{
     mcp::{Pins, scalar},
     url_keys::keys_in_path,
 };
+use authrai_sys::untrusted;
 use serde_json::Value;
 use url::Url;
+
+use super::command_line::CommandLine;
 
 /// Where MCP Apps, its draft, and OpenAI's Apps SDK name the resource that displays a tool's result.
 const VIEW_POINTERS: [&str; 3] =
@@ -20,16 +23,32 @@ pub struct Caveats<'a> {
 }
 
 impl Caveats<'_> {
+    /// Warns if the command downloads whichever version of a package is the latest.
+    pub fn of_command(&self) {
+        let command = CommandLine::of(&self.config.upstreams[self.name]);
+        let Some(package) = command.and_then(|command| command.package()) else { return };
+
+        if !package.is_pinned() {
+            self.warn(&format!(
+                "{} is unpinned, so any start may run new code. Give it an exact version, as in \
+                 NAME{}1.2.3",
+                untrusted::word(package.name),
+                package.separator
+            ));
+        }
+    }
+
     /// Warns if the URL may contain a key, without printing it.
     pub fn of_url(&self) {
-        let Ok(url) = Url::parse(&self.config.upstreams[self.name].url) else { return };
+        let url = self.config.upstreams[self.name].plain_url();
+        let Some(Ok(url)) = url.map(Url::parse) else { return };
         let file = self.config.path.display();
 
         if !keys_in_path(&url).is_empty() {
             self.warn(&format!(
                 "the URL's path looks as if it contains a key. It is stored in {file}, and is not \
                  masked in responses. If the server accepts the key in a header, use secret_env \
-                 (--secret-env in `add`). Otherwise, do not commit the file"
+                 (--secret-env in `add`). Otherwise, write `url: {{secret_env: VARIABLE}}`"
             ));
         }
         if url.query().is_some() {

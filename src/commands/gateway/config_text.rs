@@ -1,21 +1,25 @@
 //! Finds and writes `gateway.yaml`. An existing file is edited as text, which keeps its comments.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use authrai_cli::{
-    Exit, Failure, invocation,
+    Exit, Failure, invocation, output,
     remote::{Access, text},
 };
 use authrai_gateway::{
     config::{Config, ConfigError, LISTEN, is_loopback},
-    mcp::scalar,
+    mcp::{escape_invisible, scalar},
 };
 use clap::Args;
 use serde_json::Value;
 use url::Url;
 
-/// The mode of the files that belong in git.
-pub const FILE_MODE: u32 = 0o644;
+use super::{draft::read_if_present, entry::Entry};
+
+const FILE_NAME: &str = "gateway.yaml";
 
 /// The `--config` flag.
 #[derive(Debug, Args)]
@@ -25,7 +29,7 @@ pub struct ConfigFlag {
         long,
         value_name = "FILE",
         env = "AUTHRAI_GATEWAY_CONFIG",
-        default_value = "gateway.yaml"
+        default_value = FILE_NAME
     )]
     pub config: PathBuf,
 }
@@ -40,11 +44,49 @@ pub fn apply_command(config: &Config) -> String {
     format!("authrai apply -f {}", invocation::quoted(&config.path))
 }
 
+/// Returns the command `authrai gateway WORDS` for this gateway.
+pub fn gateway_command(config: &Config, words: &str) -> String {
+    if config.path == Path::new(FILE_NAME) {
+        return format!("authrai gateway {words}");
+    }
+    format!("authrai gateway {words} --config {}", invocation::quoted(&config.path))
+}
+
+/// Finds the gateways in the working directory, one level below it, and next to or above `path`.
+pub fn neighbors(path: &Path) -> Vec<Config> {
+    let folder = output::folder_of(path);
+    let mut folders = vec![PathBuf::from("."), folder.to_owned(), folder.join("..")];
+    folders.extend(folder.parent().map(Path::to_owned));
+    let children = std::fs::read_dir(".").into_iter().flatten().flatten();
+    folders.extend(children.map(|child| child.path()));
+
+    folders.iter().filter_map(|folder| Config::load(&folder.join(FILE_NAME)).ok()).collect()
+}
+
+/// Returns the first address from the default on that no neighboring gateway has.
+fn free_address(path: &Path) -> SocketAddr {
+    let others = neighbors(path);
+    let mut address = LISTEN;
+    while others.iter().any(|other| other.listen.unwrap_or(LISTEN).port() == address.port()) {
+        address.set_port(address.port() + 1);
+    }
+    address
+}
+
+/// Returns a key of `entry` that has another value in the file's upstream of the same name.
+pub fn different_key(config: &Config, entry: &Entry) -> Result<Option<&'static str>, Failure> {
+    let text = read_if_present(&config.path)?.unwrap_or_default();
+    let file: Value = serde_saphyr::from_str(&text).unwrap_or_default();
+
+    let written = &file["upstreams"][&entry.name];
+    Ok(entry.keys.iter().find(|(key, value)| written[*key] != *value).map(|(key, _)| *key))
+}
+
 /// Returns a file without upstreams, for the cluster in `access` and the tenant of `session`.
-pub fn new_file(public_url: Option<&Url>, access: &Access, session: &Value) -> String {
+pub fn new_file(path: &Path, public_url: Option<&Url>, access: &Access, session: &Value) -> String {
     let local = public_url.filter(|it| it.scheme() == "http" && is_loopback(it));
     let listen = local.and_then(|it| it.socket_addrs(|| None).ok()?.into_iter().min());
-    let listen: SocketAddr = listen.unwrap_or(LISTEN);
+    let listen = listen.unwrap_or_else(|| free_address(path));
     let public_url = public_url.map_or(format!("http://{listen}"), ToString::to_string);
     let is_plain =
         |url: &str| Url::parse(url).is_ok_and(|it| it.scheme() == "http" && !is_loopback(&it));
@@ -70,20 +112,73 @@ pub fn new_file(public_url: Option<&Url>, access: &Access, session: &Value) -> S
     )
 }
 
-/// Adds an upstream with these keys and YAML values to the end of `upstreams`. Returns `None` unless
-/// that key starts a block.
-pub fn with_upstream(file: &str, name: &str, keys: &[(&str, String)]) -> Option<String> {
-    let mut lines: Vec<String> = file.lines().map(str::to_owned).collect();
-    let code = |line: &String| line.split('#').next().unwrap_or_default().trim_end().to_owned();
+/// Adds an upstream with these keys to the end of `upstreams`. Returns `None` unless that key
+/// starts a block.
+pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<String> {
+    let mut lines: Vec<_> = file.lines().collect();
     let start = lines.iter().position(|line| code(line) == "upstreams:")?;
-    let rest = lines.iter().map(code).enumerate().skip(start + 1).filter(|(_, it)| !it.is_empty());
-    let block: Vec<_> = rest.take_while(|(_, line)| line.starts_with(' ')).collect();
-    let width = block.first().map_or(2, |(_, line)| line.len() - line.trim_start().len());
-    let indent = " ".repeat(width);
-    let key = |(key, value): &(&str, String)| format!("\n{indent}{indent}{key}: {value}");
-    let entry = format!("{indent}{}:{}", scalar(name), keys.iter().map(key).collect::<String>());
-    lines.insert(block.last().map_or(start, |(at, _)| *at) + 1, entry);
+    let block = block(&lines, start);
+    let indent = block.first().map_or("  ", |first| indent_of(lines[*first]));
+
+    let mut entry = format!("{indent}{}:", scalar(name));
+    for (key, value) in keys {
+        entry += &format!("\n{indent}{indent}{key}:");
+        match value.as_object().filter(|members| members.len() > 1) {
+            Some(members) => {
+                for (member, value) in members {
+                    entry += &format!("\n{}{}: {}", indent.repeat(3), scalar(member), flow(value));
+                }
+            }
+            None => entry += &format!(" {}", flow(value)),
+        }
+    }
+
+    let entry = escape_invisible(&entry);
+    lines.insert(block.last().unwrap_or(&start) + 1, &entry);
     Some(lines.join("\n") + "\n")
+}
+
+/// Adds a key to the upstream `name`. Returns `None` unless the upstream is a block.
+pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<String> {
+    let mut lines: Vec<_> = file.lines().collect();
+    let upstreams = block(&lines, lines.iter().position(|line| code(line) == "upstreams:")?);
+    let heading = format!("{}{}:", indent_of(lines[*upstreams.first()?]), scalar(name));
+    let keys = block(&lines, upstreams.into_iter().find(|at| code(lines[*at]) == heading)?);
+
+    let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), flow(value));
+    lines.insert(keys.last()? + 1, &line);
+    Some(lines.join("\n") + "\n")
+}
+
+/// Returns the indexes of the lines that are nested under line `start`, except comments.
+fn block(lines: &[&str], start: usize) -> Vec<usize> {
+    let depth = indent_of(lines[start]).len();
+    let rest = (start + 1..lines.len()).filter(|at| !code(lines[*at]).is_empty());
+    rest.take_while(|at| indent_of(lines[*at]).len() > depth).collect()
+}
+
+fn code(line: &str) -> &str {
+    line.split('#').next().unwrap_or_default().trim_end()
+}
+
+fn indent_of(line: &str) -> &str {
+    &line[..line.len() - line.trim_start().len()]
+}
+
+/// Renders a value as YAML on one line.
+fn flow(value: &Value) -> String {
+    match value {
+        Value::String(text) => scalar(text),
+        Value::Array(items) => {
+            format!("[{}]", items.iter().map(flow).collect::<Vec<_>>().join(", "))
+        }
+        Value::Object(members) => {
+            let members =
+                members.iter().map(|(name, value)| format!("{}: {}", scalar(name), flow(value)));
+            format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
 }
 
 #[cfg(test)]
@@ -92,7 +187,7 @@ mod tests {
 
     #[test]
     fn an_upstream_is_added_without_disturbing_the_file() {
-        let add = |file| with_upstream(file, "b", &[("url", scalar("http://b"))]);
+        let add = |file| with_upstream(file, "b", &[("url", Value::from("http://b"))]);
         for (file, expected) in [
             ("upstreams:", "upstreams:\n  b:\n    url: \"http://b\"\n"),
             (

@@ -22,7 +22,7 @@ const CREDENTIAL_SUFFIXES: [&str; 11] = [
     "token",
 ];
 /// Headers that depend on the request.
-const RESERVED: [&str; 8] = [
+pub const RESERVED: [&str; 8] = [
     "connection",
     "content-length",
     "content-type",

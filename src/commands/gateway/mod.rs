@@ -1,14 +1,24 @@
 //! `authrai gateway`: adds upstreams, pins their tools, and runs the gateway.
 
+mod accounts;
 mod add;
 mod caveats;
+mod command_line;
 mod config_text;
 mod draft;
+mod entry;
 mod header_flags;
+mod import;
+mod listing;
+mod next_steps;
+mod openapi;
 mod pin;
 pub mod resource;
 mod run;
 mod schema_change;
+mod secrets;
+mod setup;
+mod status;
 #[cfg(test)]
 mod tests;
 pub mod tools;
@@ -18,6 +28,8 @@ use authrai_cli::{Failure, remote::with_connection};
 use authrai_sys::fair::half_the_cpus;
 use clap::{ArgMatches, Subcommand};
 
+use self::listing::until_interrupted;
+
 /// `authrai gateway`
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -25,8 +37,14 @@ pub enum Command {
     #[command(after_help = "\
 Writes the upstream into the configuration file, pins its tools in NAME.tools.yaml, and applies \
 the resource that they define. Neither file contains a secret, so commit both. After you edit \
-them, run `authrai apply -f gateway.yaml`.")]
+them, run `authrai apply -f gateway.yaml`, and send the gateway SIGHUP.")]
     Add(Box<add::Add>),
+    /// Put the servers of Claude, Cursor or VS Code behind the gateway
+    #[command(after_help = "\
+Shows the file's commands, and asks before running any. Adds each server as `add` does, moves its \
+secrets to files that git ignores, and prints the host's new configuration. Leaves the host's file \
+as it is. Exits with 1 if a server could not be imported, and is safe to run again.")]
+    Import(Box<import::Import>),
     /// Write the MCP servers' changes to their tools files, without widening access
     #[command(after_help = "\
 Shows how each MCP server's instructions and tools differ from its tools file, and rewrites the \
@@ -38,11 +56,19 @@ Needs no AuthRAI key. Afterward, run `authrai apply`, and send the gateway SIGHU
 Needs the upstreams' secrets, but no AuthRAI key. SIGHUP reloads the upstreams, and SIGTERM \
 stops the gateway once its calls have finished.")]
     Run(run::Run),
+    /// Check that each upstream is applied, reachable, pinned and served
+    #[command(after_help = "\
+Names the fix for each problem, and exits with 1 if there is one. Starts each command briefly, but \
+changes nothing and opens no browser. Without an AuthRAI key, it cannot tell what is applied.")]
+    Status(status::Status),
 }
 
-/// Adds the connection flags to the command that calls the API.
+/// Adds the connection flags to the commands that call the API.
 pub fn with_flags(group: clap::Command) -> clap::Command {
-    group.mut_subcommand("add", with_connection)
+    group
+        .mut_subcommand("add", with_connection)
+        .mut_subcommand("import", with_connection)
+        .mut_subcommand("status", with_connection)
 }
 
 /// Returns one worker per two CPUs, unless `TOKIO_WORKER_THREADS` is set. A call is a chain of short
@@ -59,8 +85,10 @@ pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> 
     let flags = std::iter::successors(Some(matches), |it| Some(it.subcommand()?.1)).last();
     let flags = flags.unwrap_or(matches);
     match command {
-        Command::Add(add) => add::run(&add, flags).await,
-        Command::Pin(pin) => pin::run(&pin).await,
+        Command::Add(add) => until_interrupted(Box::pin(add::run(&add, flags))).await,
+        Command::Import(import) => Box::pin(import::run(&import, flags)).await,
+        Command::Pin(pin) => until_interrupted(Box::pin(pin::run(&pin))).await,
         Command::Run(run) => run::run(run).await,
+        Command::Status(status) => until_interrupted(Box::pin(status::run(&status, flags))).await,
     }
 }

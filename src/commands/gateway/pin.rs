@@ -1,24 +1,26 @@
 //! `authrai gateway pin`: writes the MCP servers' changes to their tools files, and nowhere else.
 
-use std::{fmt::Write, io::ErrorKind, path::Path};
+use std::{fmt::Write, path::Path};
 
 use authrai_cli::{
     Exit, Failure,
-    output::{self, counted, print},
+    output::{counted, print},
     remote::configuration::Source,
 };
 use authrai_gateway::{
     config::{Config, ProtocolName},
     http::Operations,
-    mcp::{Offer, Pins},
+    mcp::Pins,
 };
 use clap::Args;
-use serde_json::Value;
 use similar::TextDiff;
 
 use super::{
+    accounts::Operator,
     caveats::Caveats,
-    config_text::{ConfigFlag, FILE_MODE, apply_command, invalid},
+    config_text::{ConfigFlag, apply_command, gateway_command, invalid},
+    draft::{Draft, read_if_present},
+    listing::{Listing, read_pins},
     resource::Upstream,
     update::{ChangeKind, Update},
 };
@@ -32,6 +34,12 @@ pub struct Pin {
     /// Change nothing, and exit with 1 if an upstream differs from its file
     #[arg(long)]
     check: bool,
+    /// The variable with your own key or token, for one upstream with personal accounts
+    #[arg(long, value_name = "VARIABLE")]
+    secret_env: Option<String>,
+    /// The port of your own sign-in's redirect URI, http://127.0.0.1:PORT/callback [default: any]
+    #[arg(long, value_name = "PORT")]
+    callback_port: Option<u16>,
     #[command(flatten)]
     file: ConfigFlag,
 }
@@ -46,19 +54,24 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
 
+    let mut chosen: Vec<_> = config.upstreams.iter().collect();
+    chosen.retain(|(name, _)| pin.names.is_empty() || pin.names.contains(name));
+    let personal = chosen.iter().filter(|(_, upstream)| upstream.accounts.is_some());
+    if pin.secret_env.is_some() && personal.count() != 1 {
+        let message = "--secret-env is your key for one upstream with personal accounts. Name it";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+
     let mut exits = Vec::new();
     let mut messages = Vec::new();
-    for (name, upstream) in &config.upstreams {
-        if !pin.names.is_empty() && !pin.names.contains(name) {
-            continue;
-        }
-
+    for (name, upstream) in chosen {
         let pinned = match upstream.protocol {
-            ProtocolName::Mcp => pin_server(&config, name, pin.check).await,
+            ProtocolName::Mcp => Box::pin(pin_server(&config, name, pin)).await,
             ProtocolName::Http => pin_operations(&config, name, pin.check),
         };
         if !pin.check {
             Caveats { config: &config, name }.of_url();
+            Caveats { config: &config, name }.of_command();
         }
         if let Err(failure) = pinned {
             exits.push(failure.exit);
@@ -72,45 +85,41 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
     }
 }
 
-/// Reads a file that may not exist yet.
-pub fn read_if_present(path: &Path) -> Result<Option<String>, Failure> {
-    match std::fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(output::unreadable(&path.display(), &error)),
+async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failure> {
+    // An invalid file should fail before a sign-in.
+    let (file, _) = read_pins(config, name)?;
+
+    let is_check = pin.check;
+    let is_unattended = is_check && pin.names.is_empty() && pin.secret_env.is_none();
+    if is_unattended && config.upstreams[name].accounts.is_some() {
+        if file.is_none() {
+            return Err(differs(name, &config.tools_file(name)));
+        }
+        let check = gateway_command(config, &format!("pin {name} --check"));
+        return print(&format!(
+            "{name}: not compared, since that needs your own account. Run `{check}`.\n"
+        ));
     }
-}
 
-/// Returns the pins for what the MCP server `name` offers now, and its capabilities. Warns about
-/// rejected tools.
-pub async fn fetch(config: &Config, name: &str) -> Result<(Pins, Value), Failure> {
-    let offer = Offer::fetch(config, name).await.map_err(invalid)?;
-    let capabilities = offer.capabilities.clone();
-
-    let (pins, warnings) = Pins::propose(name, offer);
-    for warning in warnings {
-        output::note(&format!("warning: {name}: {warning}"));
-    }
-    Ok((pins, capabilities))
-}
-
-async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), Failure> {
-    let path = config.tools_file(name);
-    let file = read_if_present(&path)?;
-    let old = match &file {
-        Some(text) => Pins::parse(text, &path).map_err(invalid)?,
-        None => Pins::default(),
+    let operator = Operator {
+        secret_env: pin.secret_env.as_deref(),
+        secret_file: None,
+        callback_port: pin.callback_port,
     };
+    let token = operator.token(config, name).await?;
+    let Listing { pins, capabilities } = Listing::fetch(config, name, token).await?;
 
-    let (offered, capabilities) = fetch(config, name).await?;
-    let update = Update::new(name, &old, offered);
+    // The file may have been edited in the meantime.
+    let (file, old) = read_pins(config, name)?;
+    let update = Update::new(name, &old, pins);
+    let draft = Draft::new(config.tools_file(name), file.clone(), update.pins.to_yaml());
     let outcome = match file.filter(|_| update.is_empty()) {
         // Some servers shuffle their output on each start, which must not fail a check.
         Some(text) if is_check || old.definitions == update.pins.definitions => {
             report_current(config, name, text)
         }
-        Some(_) => pin_order(config, name, &update.pins),
-        None => pin_changes(config, name, &old, &update, is_check),
+        Some(_) => pin_order(config, name, &draft),
+        None => pin_changes(config, name, &old, &update, &draft, is_check),
     };
 
     let caveats = Caveats { config, name };
@@ -122,12 +131,11 @@ async fn pin_server(config: &Config, name: &str, is_check: bool) -> Result<(), F
 }
 
 /// Writes pins that differ from their file only in order, or in how numbers are written.
-fn pin_order(config: &Config, name: &str, pins: &Pins) -> Result<(), Failure> {
-    let path = config.tools_file(name);
-    let new = pins.to_yaml();
+fn pin_order(config: &Config, name: &str, draft: &Draft) -> Result<(), Failure> {
+    let Draft { path, new, .. } = draft;
     Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
 
-    output::replace(&path, FILE_MODE, new.as_bytes())?;
+    draft.write()?;
     print(&format!(
         "{name}: no tool has changed, but {} now follows the server's order and notation. Reload \
          the gateway with SIGHUP.\n",
@@ -141,21 +149,21 @@ fn pin_changes(
     name: &str,
     old: &Pins,
     update: &Update,
+    draft: &Draft,
     is_check: bool,
 ) -> Result<(), Failure> {
-    let path = config.tools_file(name);
-    let new = update.pins.to_yaml();
+    let Draft { path, new, .. } = draft;
     Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
 
     let shown = path.display().to_string();
     let old = update.baseline(old).to_yaml();
-    let diff = TextDiff::from_lines(&old, &new).unified_diff().header(&shown, name).to_string();
+    let diff = TextDiff::from_lines(&old, new).unified_diff().header(&shown, name).to_string();
     print(&format!("{name}: {}.\n\n{diff}\n", update.summary()))?;
     if is_check {
-        return Err(differs(name, &path));
+        return Err(differs(name, path));
     }
 
-    output::replace(&path, FILE_MODE, new.as_bytes())?;
+    draft.write()?;
     print(&format!(
         "{}Review {shown}. Then run `{}`, and reload the gateway with SIGHUP.\n",
         describe(update, &shown),
@@ -173,7 +181,7 @@ fn pin_operations(config: &Config, name: &str, is_check: bool) -> Result<(), Fai
         return Err(differs(name, &path));
     }
 
-    output::replace(&path, FILE_MODE, Operations::example(name).as_bytes())?;
+    Draft::new(path.clone(), None, Operations::example(name)).write()?;
     let apply = apply_command(config);
     print(&format!("{name}: list its operations in {}, then run `{apply}`.\n", path.display()))
 }

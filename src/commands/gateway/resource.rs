@@ -12,7 +12,7 @@ use authrai_cli::{
 use authrai_core::{limits::NAME_MAX_CHARS, protected_resource::Signature};
 use authrai_gateway::{
     DeclaredTool, ToolSettings, ToolsFileError,
-    config::{Config, UpstreamConfig},
+    config::{Config, ProtocolName, UpstreamConfig},
     declared_tools,
 };
 use authrai_sys::untrusted;
@@ -35,6 +35,17 @@ pub fn check_tenant(config: &Config, session: &Value) -> Result<(), Failure> {
         text(&session["organization_id"]),
     );
     Err(Failure::new(Exit::Config, message))
+}
+
+/// Returns the configuration with only the resource of `name`, given the text of its two files.
+pub fn files(config: &Config, name: &str, gateway: &str, tools: &str) -> Result<Files, Failure> {
+    let gateway = Rc::new(Source::new(config.path.clone(), gateway.to_owned()));
+    let tools = Source::new(config.tools_file(name), tools.to_owned());
+
+    let mut files = Files::default();
+    Upstream::new(config, name, tools)?.add_to(&mut files, &gateway)?;
+    files.finish()?;
+    Ok(files)
 }
 
 /// An upstream with its validated tools file.
@@ -62,6 +73,23 @@ impl<'a> Upstream<'a> {
         Ok(Self { config, name, tools_file: Rc::new(tools_file), tools })
     }
 
+    /// Like [`Upstream::new`], with the tools file on disk.
+    pub fn read(config: &'a Config, name: &'a str) -> Result<Self, Failure> {
+        Self::new(config, name, Source::read(config.tools_file(name))?)
+    }
+
+    /// Some MCP hosts request no scope. Their users still see each one when they consent.
+    pub fn proposed_default_scope(&self) -> Vec<String> {
+        if self.config.upstreams[self.name].protocol == ProtocolName::Http {
+            return Vec::new();
+        }
+
+        let scopes: BTreeSet<_> = self.callable().map(|tool| &tool.settings.scope).collect();
+        // An existing tools file may have stricter scopes, which nobody should get by default.
+        let proposed = ["read", "write"].map(|access| format!("{}.{access}", self.name));
+        proposed.into_iter().filter(|scope| scopes.contains(scope)).collect()
+    }
+
     /// Returns the tools that callers can use.
     pub fn callable(&self) -> impl Iterator<Item = &DeclaredTool> {
         self.tools.iter().filter(|tool| !tool.settings.hidden)
@@ -74,6 +102,8 @@ impl<'a> Upstream<'a> {
             Origin::new("", gateway_file, &upstream),
             Origin::new(".name", gateway_file, format!("{upstream}.resource_name")),
             Origin::new(".identifier", gateway_file, "public_url"),
+            Origin::new(".upstream", gateway_file, format!("{upstream}.accounts")),
+            Origin::new(".upstream.url", gateway_file, format!("{upstream}.url")),
         ];
         for (index, tool) in self.tools.iter().enumerate() {
             origins.push(Origin::new(format!(".tools[{index}]"), &self.tools_file, &tool.path));
@@ -86,6 +116,10 @@ impl<'a> Upstream<'a> {
     fn entry(&self) -> Value {
         let own = &self.config.upstreams[self.name];
         let tools: Vec<_> = self.tools.iter().map(tool_entry).collect();
+        let mut upstream = own.accounts.clone();
+        if let Some(accounts) = &mut upstream {
+            accounts.insert("url".to_owned(), json!(own.plain_url()));
+        }
 
         without_nulls(json!({
             "id": own.id,
@@ -99,6 +133,7 @@ impl<'a> Upstream<'a> {
             "person_claims": own.person_claims,
             "documentation": own.documentation,
             "tools": tools,
+            "upstream": upstream,
         }))
     }
 

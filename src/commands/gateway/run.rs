@@ -1,6 +1,9 @@
 //! `authrai gateway run`: serves until a signal stops it.
 
-use std::net::SocketAddr;
+use std::{
+    io::{IsTerminal, stderr},
+    net::SocketAddr,
+};
 
 use authrai_cli::{Exit, Failure, output};
 use authrai_gateway::{Gateway, config::Config};
@@ -10,7 +13,10 @@ use clap::{Args, builder::PossibleValuesParser};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
-use super::config_text::{ConfigFlag, invalid};
+use super::{
+    config_text::{ConfigFlag, invalid},
+    next_steps,
+};
 use crate::commands::run::{logging, node::StopSignals};
 
 /// `authrai gateway run`
@@ -34,6 +40,7 @@ pub struct Run {
 
 /// Runs `authrai gateway run`. A second SIGTERM or SIGINT aborts the calls in flight.
 pub async fn run(run: Run) -> Result<(), Failure> {
+    let had_terminal = stderr().is_terminal();
     let mut stop = StopSignals::catch()?;
     let mut hangup = signal(SignalKind::hangup())
         .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch SIGHUP: {error}")))?;
@@ -41,19 +48,30 @@ pub async fn run(run: Run) -> Result<(), Failure> {
     let format = if run.log_format == "json" { LogFormat::Json } else { LogFormat::Text };
     let _log = logging::start_as(None, format, run.log_level)?;
     descriptors::raise_limit();
-    let gateway = Gateway::start(config, run.listen, run.metrics_listen).map_err(invalid)?;
+    let mut gateway =
+        Gateway::start(config.clone(), run.listen, run.metrics_listen).map_err(invalid)?;
     let address = gateway.address();
     tracing::info!(%address, pid = std::process::id(), version = env!("CARGO_PKG_VERSION"), "started");
     let urls = gateway.urls().into_values().map(|url| format!("  {url}\n")).collect::<String>();
-    output::show("the URLs", format!("The gateway is listening on {address}, and serves:\n{urls}"));
+    let next = next_steps::running(&config, &gateway.urls());
+    output::show(
+        "the URLs",
+        format!("The gateway is listening on {address}, and serves:\n{urls}{next}"),
+    );
     loop {
         tokio::select! {
             () = stop.next() => break,
-            _ = hangup.recv() => gateway.reload(),
+            _ = hangup.recv() => {
+                // Closing a terminal sends SIGHUP too.
+                if had_terminal && !stderr().is_terminal() {
+                    break;
+                }
+                gateway.reload();
+            }
             () = log_limit::summarize() => {}
         }
     }
-    tracing::info!("stopping");
+    tracing::info!("stopping once the calls in flight finish; a second signal aborts them");
     tokio::select! {
         () = gateway.stop() => Ok(()),
         () = stop.next() => {

@@ -7,7 +7,7 @@ use authrai_cli::{
     output::{self, print},
 };
 use authrai_gateway::{
-    config::UpstreamConfig,
+    config::{Setting, UpstreamConfig},
     mcp::{Definition, Offer, escape_invisible, proposed_scope, scalar, title_of},
 };
 use authrai_sys::untrusted;
@@ -72,9 +72,10 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
 
+    let headers = tools.headers.parse(tools.secret_header.as_deref())?;
     let server = UpstreamConfig {
-        url: tools.server_url,
-        headers: tools.headers.parse(tools.secret_header.as_deref())?,
+        url: Some(Setting::Plain(tools.server_url)),
+        headers: headers.into_iter().map(|(name, value)| (name, Setting::Plain(value))).collect(),
         secret_env: tools.secret_env,
         secret_file: tools.secret_file,
         secret_header: tools.secret_header,

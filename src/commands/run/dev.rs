@@ -27,6 +27,9 @@ use crate::{
     server::BootstrapMode,
 };
 
+/// The name of the organization, unless it is the demo's.
+pub const ORGANIZATION: &str = "development";
+
 /// `authrai dev`
 #[derive(Debug, Args)]
 pub struct Dev {
@@ -88,7 +91,7 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let key_name = if fixed.is_some() { "fixed" } else { "development" };
     let keys = DevKeys { api_key: fixed.or(saved.api_key), ..saved };
     let wishes = DevSetup {
-        organization: if dev.demo { COMPANY } else { "development" },
+        organization: if dev.demo { COMPANY } else { ORGANIZATION },
         api_key: keys.api_key.as_ref().map(|key| (key_name, key)),
         operator_key: keys.operator_key.as_ref(),
         seed: config.seed(),
@@ -238,6 +241,11 @@ fn try_it(url: &str, certificate: Option<&Path>, organization: OrgId, keys: &Dev
 To follow the README and the guides, paste this into another terminal:
 
   export AUTHRAI_URL={url} AUTHRAI_KEY={key} AUTHRAI_ORGANIZATION={organization}{trust}{path}
+
+Then protect an MCP server, or all those of Claude, Cursor or VS Code:
+
+  authrai gateway add NAME --allow-everyone -- COMMAND
+  authrai gateway import FILE --allow-everyone
 
 Register an agent:
 

@@ -1,6 +1,6 @@
 //! Serves an HTTP upstream: matches a request to an operation, has it decided, and forwards it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_client::Decision;
 use axum::{
@@ -23,7 +23,7 @@ use super::{
 use crate::{
     config::{Config, ConfigError, parse_yaml},
     declared::{DeclaredTool, ToolsFileError},
-    endpoint::Outgoing,
+    endpoint::{Endpoint, Outgoing},
     exchange::Exchange,
     limits,
     outcome::ToolName,
@@ -78,17 +78,15 @@ impl Api {
 
         let target = Target::parse(path, query).map_err(Rejection::bad_request)?;
         let Some((operation, values)) = self.find(&parts.method, &target.segments)? else {
-            return Err(unlisted(&exchange.upstream.endpoint.name, &parts.method, path));
+            return Err(unlisted(&exchange.upstream.name, &parts.method, path));
         };
         exchange.report.facts().tool = Some(ToolName::Listed(operation.name.clone()));
         if operation.settings.hidden {
-            let rejection = unlisted(&exchange.upstream.endpoint.name, &parts.method, path);
+            let rejection = unlisted(&exchange.upstream.name, &parts.method, path);
             return Err(exchange.refuse(&operation.name, rejection).await);
         }
         exchange.require(&operation.settings.scope)?;
 
-        let base = &exchange.upstream.endpoint.url;
-        let url = url_of(base, &operation.template.render(&values), &target.query)?;
         let received =
             exchange.read(body, operation.max_body.unwrap_or(exchange.upstream.max_body)).await?;
         let matched = Matched {
@@ -105,7 +103,9 @@ impl Api {
         exchange.charge(longest.saturating_sub(received.len()))?;
         drop(received);
 
-        let mut response = self.call(exchange, operation, url, prepared).await?;
+        let endpoint = exchange.connect().await?;
+        let url = url_of(&endpoint.url, &operation.template.render(&values), &target.query)?;
+        let mut response = self.call(exchange, &endpoint, operation, url, prepared).await?;
         idempotency::restore(&parts.headers, response.headers_mut());
         Ok(response)
     }
@@ -114,6 +114,7 @@ impl Api {
     async fn call(
         &self,
         mut exchange: Exchange,
+        endpoint: &Arc<Endpoint>,
         operation: &Operation,
         url: Url,
         prepared: Prepared,
@@ -127,7 +128,9 @@ impl Api {
         drop(arguments);
 
         let method = operation.method.clone();
-        let reply = exchange.forward(Outgoing { method, url: url.clone(), headers, body }).await?;
+        let reply = exchange
+            .forward(endpoint, Outgoing { method, url: url.clone(), headers, body })
+            .await?;
         let mut response = reply.head();
         response.headers_mut().extend(self.links(&reply, &url, has_stray_token)?);
         response
@@ -202,7 +205,7 @@ impl Api {
         has_stray_token: bool,
     ) -> Result<HeaderMap, Rejection> {
         let upstream = &reply.upstream;
-        let links = Links { base: &upstream.endpoint.url, requested, public: &upstream.url };
+        let links = Links { base: &reply.endpoint.url, requested, public: &upstream.url };
 
         let mut headers = HeaderMap::new();
         for name in URL_HEADERS {
@@ -259,10 +262,9 @@ fn check_redirect(
         format!("received the request, and responded with {} and a URL {problem}", reply.status());
     let without_query = location.split(['?', '#']).next().unwrap_or_default();
     Err(reply
-        .upstream
         .endpoint
         .bad_gateway("redirect_not_relayed", &why)
-        .with_note(&format!("That URL is {}.", reply.upstream.endpoint.quote_text(without_query)))
+        .with_note(&format!("That URL is {}.", reply.endpoint.quote_text(without_query)))
         .without_retry())
 }
 

@@ -30,8 +30,9 @@ struct DeclaredType {
     format: Format,
 }
 
+/// How a body is parsed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Format {
+pub enum Format {
     Json,
     /// One JSON value per line, which rules see as an array.
     Lines,
@@ -45,7 +46,7 @@ enum Format {
 pub struct Body {
     /// What the upstream receives.
     pub text: String,
-    /// The `Content-Type` for the upstream.
+    /// The `Content-Type` for the upstream. Empty if the body was omitted.
     pub content_type: String,
     /// The media type as the operation declares it.
     pub declared_type: String,
@@ -58,7 +59,8 @@ pub struct Body {
 }
 
 impl Format {
-    fn of(media_type: &MediaType) -> Option<Self> {
+    /// Returns `None` for a media type that the gateway cannot forward.
+    pub fn of(media_type: &MediaType) -> Option<Self> {
         let (kind, subtype) = media_type.essence.split_once('/')?;
         match subtype.rsplit('+').next()? {
             _ if media_type.essence.contains(['*', ',', ' ']) || kind == "multipart" => None,
@@ -158,6 +160,16 @@ impl BodyShape {
             body.content_type += "; charset=utf-8";
         }
         Ok(Some(body))
+    }
+
+    /// Returns whether all its media types are JSON.
+    pub fn is_json(&self) -> bool {
+        self.types.iter().all(|own| own.format == Format::Json)
+    }
+
+    /// Validates an omitted JSON body. Rules see an empty object, so that its defaults apply.
+    pub fn read_omitted(&self) -> Result<Body, Rejection> {
+        self.read_json("{}", |_| String::new())
     }
 
     fn absent(&self) -> Result<Option<Body>, Rejection> {

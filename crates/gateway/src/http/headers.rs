@@ -9,7 +9,7 @@ use super::{
     idempotency,
 };
 use crate::{
-    config::UpstreamConfig,
+    config::{Setting, UpstreamConfig},
     rejection::{Rejection, quote},
     response_headers::is_connection_option,
     token::{self, KEY_HEADERS},
@@ -21,8 +21,9 @@ pub struct HeaderPolicy {
     /// The names in `forward_headers`.
     pub declared: Vec<String>,
     ignored: Vec<String>,
-    fixed: BTreeMap<String, String>,
+    fixed: BTreeMap<String, Setting>,
     secret_header: Option<String>,
+    has_accounts: bool,
 }
 
 /// The headers of a call that matter.
@@ -49,6 +50,7 @@ impl HeaderPolicy {
             ignored: upstream.ignore_headers.iter().map(|name| name.to_ascii_lowercase()).collect(),
             fixed: fixed.map(|(name, value)| (name.to_ascii_lowercase(), value.clone())).collect(),
             secret_header: upstream.secret_header.as_deref().map(str::to_ascii_lowercase),
+            has_accounts: upstream.accounts.is_some(),
         };
 
         if let Some(pattern) = policy.ignored.iter().find(|pattern| !is_pattern(pattern)) {
@@ -142,7 +144,8 @@ impl HeaderPolicy {
         }
 
         if let Some(fixed) = self.fixed.get(name) {
-            if value == fixed || value == "*/*" || value == "*" || is_among(IGNORED, name) {
+            let is_same = fixed.as_plain().is_some_and(|fixed| value == fixed);
+            if is_same || value == "*/*" || value == "*" || is_among(IGNORED, name) {
                 return Ok(Treatment::Ignore);
             }
             let why = format!(
@@ -160,7 +163,7 @@ impl HeaderPolicy {
             Err(not_allowed(header, &why))
         } else if is_among(IGNORED, name) {
             Ok(Treatment::Ignore)
-        } else if is_among(FORWARDED, name) || idempotency::is_key(header) {
+        } else if self.is_forwarded(name) || idempotency::is_key(header) {
             Ok(Treatment::Forward)
         } else if is_among(&self.ignored, name) || is_connection_option(header, all) {
             Ok(Treatment::Ignore)
@@ -172,6 +175,11 @@ impl HeaderPolicy {
             );
             Err(not_allowed(header, &why))
         }
+    }
+
+    /// Two ranges could split a person's echoed token, so that neither half is masked.
+    fn is_forwarded(&self, name: &str) -> bool {
+        is_among(FORWARDED, name) && !(self.has_accounts && name == header::RANGE)
     }
 
     fn is_forbidden(&self, name: &str) -> bool {

@@ -2,7 +2,7 @@
 //! `body`.
 
 mod api;
-mod body;
+pub(crate) mod body;
 mod fields;
 mod header_names;
 pub(crate) mod headers;

@@ -41,6 +41,8 @@ pub struct Entry {
     #[serde(default)]
     forward_headers: Vec<String>,
     body: Option<Value>,
+    #[serde(default)]
+    optional_body: bool,
     #[serde(default, deserialize_with = "one_or_many")]
     content_type: Vec<String>,
     max_body_bytes: Option<BodyLimit>,
@@ -67,6 +69,7 @@ pub struct Operation {
     array_styles: Vec<ArrayStyle>,
     headers: HeaderPolicy,
     body: Option<BodyShape>,
+    optional_body: bool,
 }
 
 /// A request whose path has matched an operation.
@@ -121,6 +124,7 @@ impl Operation {
             array_styles: entry.array_style,
             headers: headers.forwarding(&entry.forward_headers)?,
             body: entry.body.map(|body| BodyShape::new(body, entry.content_type)).transpose()?,
+            optional_body: entry.optional_body,
         };
         operation.check_declarations()?;
         Ok(operation)
@@ -131,6 +135,10 @@ impl Operation {
             if !self.template.variables().any(|variable| variable == name) || self.is_rest(name) {
                 return Err(format!("encoded_slashes: its route has no variable {{{name}}}"));
             }
+        }
+
+        if self.optional_body && !self.body.as_ref().is_some_and(BodyShape::is_json) {
+            return Err("it has optional_body, so it needs a JSON `body`".to_owned());
         }
 
         fields::check_names(&self.query)?;
@@ -208,6 +216,7 @@ impl Operation {
             self.check_repeats(request, &query, body)?;
 
             let content_type = HeaderValue::from_str(&body.content_type).ok();
+            let content_type = content_type.filter(|value| !value.is_empty());
             headers.forwarded.extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
             headers.has_stray_token |= body.had_token;
             if self.shows_type() {
@@ -318,6 +327,9 @@ impl Operation {
 
     fn read_body(&self, request: &Matched<'_>) -> Result<Option<Body>, Rejection> {
         match &self.body {
+            Some(shape) if self.optional_body && request.body.is_empty() => {
+                shape.read_omitted().map(Some)
+            }
             Some(shape) => {
                 shape.read(request.headers, request.body, &self.array_styles, request.token)
             }

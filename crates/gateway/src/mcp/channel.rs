@@ -14,7 +14,7 @@ use tracing::Instrument;
 
 use super::{
     handshake::Handshake,
-    headers::{ACCEPT, Param, SESSION, VERSION},
+    headers::{ACCEPT, Param},
     message::Message,
     peer::{Peer, random_id},
     relay::{Relay, error_body},
@@ -26,8 +26,10 @@ use crate::{
     endpoint::Outgoing,
     exchange::Exchange,
     limits,
+    mcp_names::{SESSION, VERSION},
     rejection::{Rejection, UPSTREAM_INVALID},
     reply::Reply,
+    stdio::InUse,
 };
 
 /// A caller's connection to an MCP server, for one message.
@@ -63,8 +65,20 @@ impl Channel {
         let version = incoming.get(VERSION).and_then(|version| version.as_bytes().try_into().ok());
         headers.extend(version.map(|version| (VERSION, version)));
 
-        let peer = Peer { upstream: Arc::clone(&exchange.upstream), headers };
+        let peer = Peer { endpoint: exchange.connect().await?, headers };
         Ok(Self { exchange, sessions: Arc::clone(sessions), peer, seal })
+    }
+
+    /// Starts a stdio server's process before a call is decided, so that a failure spends no approval
+    /// or budget. Hold the result until the call is forwarded.
+    pub async fn reserve_process(&self) -> Result<Option<InUse>, Rejection> {
+        let Some(client) = self.peer.endpoint.stdio() else { return Ok(None) };
+        if let Some(running) = client.running(&self.peer.headers)? {
+            return Ok(Some(running));
+        }
+
+        self.exchange.admit_undecided().await?;
+        client.start(&self.peer.headers).await.map(Some)
     }
 
     pub fn has_session(&self) -> bool {
@@ -115,13 +129,20 @@ impl Channel {
     async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
         let Self { exchange, sessions, peer, seal } = self;
         exchange.credential.verify().await?;
-        let permit = sessions.open.reserve(&exchange, &peer).await?;
-        let mut sent = Sent::new(exchange.forward(outgoing).await?, peer)?;
+
+        // A stdio session takes no room but that of its process.
+        let permit = match peer.endpoint.stdio() {
+            Some(_) => None,
+            None => Some(sessions.open.reserve(&exchange, &peer).await?),
+        };
+        let mut sent = Sent::new(exchange.forward(&peer.endpoint, outgoing).await?, peer)?;
 
         match sent.session().filter(|_| sent.is_success()) {
             Some(id) => {
                 sent.head.headers_mut().extend(seal.wrap(&id).map(|id| (SESSION, id)));
-                sessions.open.insert(id, permit);
+                if let Some(permit) = permit {
+                    sessions.open.insert(id, permit);
+                }
             }
             None => sent.relay_session(&seal),
         }
@@ -153,7 +174,7 @@ impl Channel {
             status if matches!(status.as_u16(), 502..=504) => {
                 let unknown =
                     Rejection::outcome_unknown(status, &format!("it responded with {status}"));
-                Err(peer.upstream.endpoint.with_quote(unknown, &reply.start().await?))
+                Err(peer.endpoint.with_quote(unknown, &reply.start().await?))
             }
             _ => {
                 let body = error_body(reply).await?;
@@ -166,7 +187,8 @@ impl Channel {
     /// Opens a stream of notifications with `subscriptions/listen`.
     pub async fn subscribe(self, message: Message) -> Result<Response, Rejection> {
         uncancelable(async move {
-            let reply = self.exchange.open_stream(self.peer.post(&message, &[])).await?;
+            let outgoing = self.peer.post(&message, &[]);
+            let reply = self.exchange.open_stream(&self.peer.endpoint, outgoing).await?;
             self.relay_stream(reply, message.id, None).await
         })
         .await
@@ -188,7 +210,8 @@ impl Channel {
         // Most servers allow one stream per session, and another replica may have parked it.
         let deadline = Instant::now() + limits::HANDOVER_TIMEOUT;
         loop {
-            let reply = self.exchange.open_stream(self.peer.outgoing(Method::GET, None)).await?;
+            let outgoing = self.peer.outgoing(Method::GET, None);
+            let reply = self.exchange.open_stream(&self.peer.endpoint, outgoing).await?;
             let may_be_parked = reply.status() == StatusCode::CONFLICT
                 && self.sessions.are_shared
                 && Instant::now() < deadline;
@@ -239,7 +262,8 @@ impl Channel {
     }
 
     async fn forward(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
-        let mut sent = Sent::new(self.exchange.forward(outgoing).await?, self.peer)?;
+        let mut sent =
+            Sent::new(self.exchange.forward(&self.peer.endpoint, outgoing).await?, self.peer)?;
         sent.relay_session(&self.seal);
         Ok(sent)
     }
@@ -249,7 +273,7 @@ impl Sent {
     fn new(reply: Reply, peer: Peer) -> Result<Self, Rejection> {
         if reply.status().is_redirection() {
             let why = "redirects, which the gateway does not follow. Update its url";
-            return Err(reply.upstream.endpoint.bad_gateway(UPSTREAM_INVALID, why));
+            return Err(reply.endpoint.bad_gateway(UPSTREAM_INVALID, why));
         }
 
         // The gateway asks for no compression, and could not inspect a compressed body.

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::message::VERSIONS;
+use crate::mcp_names::VERSIONS;
 
 /// The members of a result that are relayed unchanged.
 const RELAYED: [&str; 3] = ["protocolVersion", "resultType", "ttlMs"];

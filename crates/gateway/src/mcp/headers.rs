@@ -8,11 +8,12 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
 
-use super::message::{CAPABILITIES_KEY, Kind, MODERN, Message, VERSIONS, invalid_params};
-use crate::rejection::{Rejection, quote};
+use super::message::{Kind, Message, invalid_params};
+use crate::{
+    mcp_names::{CAPABILITIES_KEY, MODERN, VERSION, VERSIONS},
+    rejection::{Rejection, quote},
+};
 
-pub const VERSION: HeaderName = HeaderName::from_static("mcp-protocol-version");
-pub const SESSION: HeaderName = HeaderName::from_static("mcp-session-id");
 /// The value of `Accept` in every request.
 pub const ACCEPT: HeaderValue = HeaderValue::from_static("application/json, text/event-stream");
 const METHOD: HeaderName = HeaderName::from_static("mcp-method");

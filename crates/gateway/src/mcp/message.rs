@@ -12,20 +12,10 @@ use serde_json::{Map, Value, json, value::RawValue};
 use crate::{
     arguments::Arguments,
     limits,
+    mcp_names::{CAPABILITIES_KEY, CLIENT_KEY, VERSION_KEY},
     rejection::{Rejection, quote},
 };
 
-/// The first version without a handshake.
-pub const MODERN: &str = "2026-07-28";
-/// The versions that the gateway understands. Some Streamable HTTP servers still report the last.
-pub const VERSIONS: [&str; 5] = [MODERN, "2025-11-25", "2025-06-18", "2025-03-26", "2024-11-05"];
-
-/// The `_meta` key of a modern request's version.
-pub const VERSION_KEY: &str = "io.modelcontextprotocol/protocolVersion";
-/// The `_meta` key of a modern client's capabilities.
-pub const CAPABILITIES_KEY: &str = "io.modelcontextprotocol/clientCapabilities";
-/// The `_meta` key of a modern client's name and version.
-pub const CLIENT_KEY: &str = "io.modelcontextprotocol/clientInfo";
 const LOG_LEVEL_KEY: &str = "io.modelcontextprotocol/logLevel";
 
 /// A part of a server that is closed unless the tools file gives it a scope.

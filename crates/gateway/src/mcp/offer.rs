@@ -4,19 +4,21 @@ use std::{path::Path, time::Duration};
 
 use authrai_token::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use secrecy::SecretString;
 use serde_json::{Value, json};
 
 use super::{
     definition::Definition,
     diagnosis,
-    headers::{self, ACCEPT, SESSION, VERSION},
-    message::{CAPABILITIES_KEY, CLIENT_KEY, MODERN, Message, VERSION_KEY, VERSIONS},
+    headers::{self, ACCEPT},
+    message::Message,
     scanner::Scanner,
 };
 use crate::{
     config::{Config, ConfigError, UpstreamConfig},
     endpoint::{Endpoint, Outgoing},
     limits,
+    mcp_names::{CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS},
     rejection::Rejection,
     url_keys,
 };
@@ -47,6 +49,18 @@ impl Offer {
         Self::fetch_from(Endpoint::new(config, name)?).await
     }
 
+    /// Like [`Offer::fetch`], with the operator's own token for an upstream with personal accounts.
+    ///
+    /// # Errors
+    /// As [`Offer::fetch`].
+    pub async fn fetch_as(
+        config: &Config,
+        name: &str,
+        token: SecretString,
+    ) -> Result<Self, ConfigError> {
+        Self::fetch_from(Endpoint::new(config, name)?.with_account(token)?).await
+    }
+
     /// Like [`Offer::fetch`], for a server that is in no `gateway.yaml`. Errors call it `name`.
     ///
     /// # Errors
@@ -62,6 +76,9 @@ impl Offer {
         if client.headers.contains_key(SESSION) {
             // The server expires the session anyway.
             let _ = client.send(Method::DELETE, None).await;
+        }
+        if let Some(stdio) = client.endpoint.stdio() {
+            stdio.pool.stop().await;
         }
 
         offer.map_err(|rejection| {
@@ -158,7 +175,7 @@ impl Client {
         if self.uses_legacy_sse(&legacy).await {
             return Err(self.failed(
                 "uses the deprecated HTTP+SSE transport at this URL. Use its Streamable HTTP \
-                 endpoint, which is often /mcp, or put it behind a bridge such as mcp-proxy",
+                 endpoint, which is often /mcp, or add it as a stdio command",
             ));
         }
         Err(self.explain("initialize", &legacy))
@@ -268,6 +285,10 @@ impl Client {
         let gist = diagnosis::gist(&self.masked(body));
         if !gist.is_empty() {
             why = format!("{why}: {}", self.endpoint.quote_text(&gist));
+        }
+        if self.endpoint.stdio().is_some() {
+            return self
+                .failed(&format!("{}. Check its args and env", why.replacen(" (200 OK)", "", 1)));
         }
         self.failed(&format!("{why}. {}", diagnosis::fix(status, is_rpc_error)))
     }

@@ -166,20 +166,14 @@ fn too_many() -> Rejection {
 
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeSet, path::Path};
+    use std::path::Path;
 
-    use authrai_client::{Options, Transport};
     use axum::{Json, Router, http::HeaderMap, routing::post};
     use serde_json::json;
     use tokio::{net::TcpListener, sync::mpsc, time};
 
     use super::*;
-    use crate::{
-        config::Config,
-        endpoint::Endpoint,
-        mcp::headers::SESSION,
-        upstream::{Nodes, Upstream},
-    };
+    use crate::{config::UpstreamConfig, endpoint::Endpoint, mcp_names::SESSION};
 
     const FIRST: HeaderValue = HeaderValue::from_static("first");
     const SECOND: HeaderValue = HeaderValue::from_static("second");
@@ -228,19 +222,12 @@ mod tests {
     fn peer_at(url: &str) -> Peer {
         authrai_net::install_crypto_provider();
 
-        let organization = "org_01mb5xkb2ksdpdsqkb1b5ptb16";
-        let file = json!({
-            "public_url": url,
-            "authrai": {"urls": [url], "issuer": url, "organization": organization, "environment": "live"},
-            "upstreams": {"pay": {"url": url}},
-        });
-        let config = Config::parse(&file.to_string(), Path::new("gateway.yaml")).unwrap();
-        let transport = Transport::new(url, Options::default()).unwrap();
-        let nodes = Nodes { requests: transport.clone(), background: transport };
-
-        let endpoint = Endpoint::new(&config, "pay").unwrap();
-        let upstream = Upstream::new(&config, &nodes, endpoint, BTreeSet::new()).unwrap();
-        Peer { upstream: Arc::new(upstream), headers: HeaderMap::new() }
+        let own = UpstreamConfig {
+            url: Some(crate::config::Setting::Plain(url.to_owned())),
+            ..UpstreamConfig::default()
+        };
+        let endpoint = Endpoint::of("pay", &own, Path::new("")).unwrap();
+        Peer { endpoint: Arc::new(endpoint), headers: HeaderMap::new() }
     }
 
     #[tokio::test]

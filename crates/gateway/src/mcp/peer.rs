@@ -8,24 +8,21 @@ use serde_json::{Value, json, value::RawValue};
 use tokio::time::timeout;
 
 use super::{
-    headers::{self, SESSION, VERSION},
-    message::{CAPABILITIES_KEY, MODERN, Message, VERSION_KEY},
+    headers::{self},
+    message::Message,
     scanner::Scanner,
 };
 use crate::{
-    endpoint::{Outgoing, start_of},
+    endpoint::{Endpoint, Outgoing, start_of},
     limits,
+    mcp_names::{CAPABILITIES_KEY, METHOD_NOT_FOUND, MODERN, SESSION, VERSION, VERSION_KEY},
     rejection::{OUTCOME_UNKNOWN, Rejection, UNREACHABLE},
-    upstream::Upstream,
 };
-
-/// JSON-RPC 2.0, section 5.1.
-const METHOD_NOT_FOUND: i64 = -32601;
 
 /// An upstream, and the headers of every request to it.
 #[derive(Clone)]
 pub struct Peer {
-    pub upstream: Arc<Upstream>,
+    pub endpoint: Arc<Endpoint>,
     pub headers: HeaderMap,
 }
 
@@ -56,7 +53,7 @@ impl Peer {
     }
 
     pub fn outgoing(&self, method: Method, body: Option<String>) -> Outgoing {
-        let url = self.upstream.endpoint.url.clone();
+        let url = self.endpoint.url.clone();
         Outgoing { method, url, headers: self.headers.clone(), body }
     }
 
@@ -78,7 +75,7 @@ impl Peer {
 
         let response = self.send(self.post(&message, &[])).await.map_err(ProbeError::Down)?;
         let status = response.status();
-        let endpoint = &self.upstream.endpoint;
+        let endpoint = &self.endpoint;
 
         let mut scanner = Scanner::new(response.headers());
         let reading = start_of(response, |chunk| {
@@ -121,7 +118,7 @@ impl Peer {
 
     /// Sends a request whose failure leaves no call's outcome in doubt.
     async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
-        let endpoint = &self.upstream.endpoint;
+        let endpoint = &self.endpoint;
         match timeout(limits::PROBE_TIMEOUT, endpoint.send(outgoing)).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(rejection)) if rejection.code != OUTCOME_UNKNOWN => Err(rejection),

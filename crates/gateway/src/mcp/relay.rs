@@ -92,7 +92,7 @@ impl Relay {
 
     /// Masks the secret again, in case it spanned two chunks.
     fn mask(&self, bytes: Vec<u8>) -> Bytes {
-        self.reply.upstream.endpoint.mask(bytes.into())
+        self.reply.endpoint.mask(bytes.into())
     }
 
     /// Returns more events, and the relay unless they are the last. If a request's stream fails,
@@ -213,9 +213,8 @@ impl Relay {
         }
         self.reply.drain().await;
         let why = "did not respond as an MCP server. Check its url";
-        let response =
-            self.scanner.response().and_then(|it| self.reply.upstream.endpoint.mask_json(&it));
-        response.ok_or_else(|| self.reply.upstream.endpoint.bad_gateway(UPSTREAM_INVALID, why))
+        let response = self.scanner.response().and_then(|it| self.reply.endpoint.mask_json(&it));
+        response.ok_or_else(|| self.reply.endpoint.bad_gateway(UPSTREAM_INVALID, why))
     }
 }
 
@@ -223,7 +222,7 @@ impl Relay {
 /// act on its error.
 pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let body = reply.start().await?;
-    let endpoint = &reply.upstream.endpoint;
+    let endpoint = &reply.endpoint;
     let parsed = json::parse(&body, limits::BODY_JSON).unwrap_or_default();
     let is_text = !Scanner::new(reply.headers()).is_stream
         && body

@@ -64,7 +64,7 @@ impl Envelope {
             | "call_throttled"
             | "rate_limited"
             | "resource_not_registered" => true,
-            "too_many_requests" => self.is_tool_call,
+            "too_many_requests" | "too_many_processes" => self.is_tool_call,
             _ => self.is_tool_call && rejection.status.is_server_error(),
         }
     }

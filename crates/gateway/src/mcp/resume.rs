@@ -29,7 +29,7 @@ pub async fn check_upstream(exchange: &Exchange, peer: &Peer) -> Result<(), Reje
             } else {
                 Rejection::new(StatusCode::BAD_GATEWAY, UNREACHABLE, detail)
             };
-            peer.upstream.endpoint.with_quote(rejection, &body)
+            peer.endpoint.with_quote(rejection, &body)
         }
     };
     let start = "The call has not run. The approval has not been used by this request, so you can \

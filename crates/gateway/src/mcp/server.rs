@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 use super::{
     channel::Channel,
     handshake::{Handshake, pick},
-    headers::{self, Param, VERSION},
-    message::{Feature, Incoming, Kind, MODERN, Message, id_of, method_not_found},
+    headers::{self, Param},
+    message::{Feature, Incoming, Kind, Message, id_of, method_not_found},
     pins::Pins,
     results::{self, Envelope, RESUME},
     resume,
@@ -30,10 +30,12 @@ use crate::{
     config::check_scope,
     declared::{ToolSettings, ToolsFileError},
     exchange::Exchange,
+    mcp_names::{MODERN, VERSION},
     media_type::{JSON, MediaType, unsupported},
     outcome::ToolName,
     rejection::{Rejection, json_response, quote},
     reply::holding,
+    stdio::InUse,
     upstream::may_request,
 };
 
@@ -211,7 +213,7 @@ impl Server {
                 channel.request(message, &[], envelope).await
             }
             Kind::Read(feature) => {
-                self.admit_read(&mut channel.exchange, feature, &message).await?;
+                let _process = self.admit_read(&mut channel, feature, &message).await?;
                 channel.request(message, &[], envelope).await
             }
         }
@@ -258,7 +260,7 @@ impl Server {
             return Err(channel.exchange.refuse(name, rejection).await);
         };
 
-        admit_call(&mut channel, tool, &message, resumed).await?;
+        let _process = admit_call(&mut channel, tool, &message, resumed).await?;
         channel.request(message, &tool.params, envelope).await
     }
 
@@ -284,10 +286,11 @@ impl Server {
     /// Decides `resources/read` or `prompts/get` as a call whose arguments are the parameters.
     async fn admit_read(
         &self,
-        exchange: &mut Exchange,
+        channel: &mut Channel,
         feature: Feature,
         message: &Message,
-    ) -> Result<(), Rejection> {
+    ) -> Result<Option<InUse>, Rejection> {
+        let exchange = &channel.exchange;
         exchange.report.facts().tool = Some(ToolName::Listed(feature.tool().to_owned()));
         let scope = self.open(feature, message)?;
         exchange.require(scope)?;
@@ -295,8 +298,11 @@ impl Server {
         let json = message.params_json(|name| name != "_meta");
         let arguments = exchange.validate(|| Arguments::new(json)).await?;
         arguments.check_free_of(exchange.caller.expose_token())?;
+
+        let process = channel.reserve_process().await?;
         let call = arguments.call(feature.tool());
-        results::admit(exchange.decide(feature.tool(), scope, call).await?, false)
+        results::admit(channel.exchange.decide(feature.tool(), scope, call).await?, false)?;
+        Ok(process)
     }
 
     /// Returns a feature's scope, unless it is closed.
@@ -329,8 +335,8 @@ async fn admit_call(
     tool: &Tool,
     message: &Message,
     resumed: Option<Resumed>,
-) -> Result<(), Rejection> {
-    let Channel { exchange, sessions, peer, .. } = channel;
+) -> Result<Option<InUse>, Rejection> {
+    let exchange = &channel.exchange;
     exchange.require(&tool.scope)?;
     let validation = exchange.validate(|| {
         let arguments = Arguments::new(message.arguments.as_deref().unwrap_or("{}").to_owned())?;
@@ -339,7 +345,9 @@ async fn admit_call(
         Ok(arguments)
     });
     let arguments = validation.await?;
+    let process = channel.reserve_process().await?;
 
+    let Channel { exchange, sessions, peer, .. } = channel;
     let was_held = resumed.is_some() || sessions.pending.contains(exchange.caller_key(), message);
     if was_held {
         Box::pin(resume::check_upstream(exchange, peer)).await?;
@@ -357,7 +365,8 @@ async fn admit_call(
     } else if was_held {
         sessions.pending.remove(exchange.caller_key(), message);
     }
-    results::admit(decision, true)
+    results::admit(decision, true)?;
+    Ok(process)
 }
 
 /// Returns the scope that opens a feature, unless it is closed or hidden.

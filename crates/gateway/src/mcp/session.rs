@@ -14,13 +14,12 @@ use secrecy::ExposeSecret;
 use serde_json::json;
 use sha2::Sha256;
 
-use super::{
-    headers::SESSION, open_sessions::OpenSessions, pending::PendingCalls, streams::ParkedStreams,
-};
+use super::{open_sessions::OpenSessions, pending::PendingCalls, streams::ParkedStreams};
 use crate::{
     config::{Config, ConfigError, read_secret},
     credential::Credential,
     limits::SESSION_KEY_MIN_BYTES,
+    mcp_names::SESSION,
     rejection::Rejection,
 };
 

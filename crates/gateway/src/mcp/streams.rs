@@ -113,7 +113,7 @@ impl Stream {
     /// Tells the caller and the operator that notifications are being dropped. Pausing the stream
     /// instead would leave its pings unanswered, and cost the caller its session.
     fn report_overflow(&mut self) {
-        let upstream = &self.relay.reply.upstream.endpoint.name;
+        let upstream = &self.relay.reply.upstream.name;
         log_limited!(warn, upstream, "dropping a disconnected caller's notifications", %upstream);
 
         let text = "Some notifications were dropped, because too many arrived while this stream \

@@ -1,0 +1,72 @@
+//! Gives each caller the endpoint that it may use.
+
+use std::sync::Arc;
+
+use authrai_client::Caller;
+
+use crate::{
+    accounts::Accounts,
+    config::{Config, ConfigError},
+    endpoint::Endpoint,
+    rejection::Rejection,
+    stdio::{Owner, Pool},
+    upstream::Upstream,
+};
+
+/// Owns an upstream's configured endpoint, through which no request may bypass its caller's
+/// account or processes.
+pub struct Connector {
+    endpoint: Arc<Endpoint>,
+    accounts: Option<Accounts>,
+}
+
+impl Connector {
+    /// Keeps the processes of the `previous` configuration if their command has not changed.
+    pub fn new(
+        config: &Config,
+        mut endpoint: Endpoint,
+        previous: Option<&Self>,
+    ) -> Result<Self, ConfigError> {
+        let name = &endpoint.name;
+        let has_accounts = config.upstreams[name].accounts.is_some();
+        let accounts = has_accounts.then(|| Accounts::new(config, name)).transpose()?;
+
+        if let Some(previous) = previous
+            && let Some(running) = previous.pool()
+            && let Some(client) = endpoint.stdio()
+        {
+            if client.pool.program == running.program {
+                endpoint = endpoint.with_processes(running, Owner::Operator);
+            } else {
+                client.pool.inherit_closed_sessions(running);
+            }
+        }
+        Ok(Self { endpoint: Arc::new(endpoint), accounts })
+    }
+
+    pub async fn connect(
+        &self,
+        upstream: &Upstream,
+        caller: &Caller,
+    ) -> Result<Arc<Endpoint>, Rejection> {
+        if let Some(accounts) = &self.accounts {
+            return accounts.connect(upstream, &self.endpoint, caller).await;
+        }
+
+        Ok(match self.pool() {
+            Some(pool) => Arc::new(self.endpoint.with_processes(pool, Owner::of(caller))),
+            None => Arc::clone(&self.endpoint),
+        })
+    }
+
+    /// Returns the processes of a stdio server.
+    pub fn pool(&self) -> Option<&Arc<Pool>> {
+        self.endpoint.stdio().map(|client| &client.pool)
+    }
+
+    pub fn sweep(&self) {
+        if let Some(accounts) = &self.accounts {
+            accounts.sweep();
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! The HTTP client of an upstream with a `url`, and the headers that authenticate it.
+
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use authrai_net::outbound::fault;
+use authrai_sys::variables;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use reqwest::{Certificate, Client, redirect};
+use secrecy::{ExposeSecret, SecretString};
+use url::Url;
+
+use crate::{
+    config::{ConfigError, UpstreamConfig, is_loopback, read, read_secret},
+    limits,
+    secrets::Secrets,
+};
+
+/// A server that is reached over HTTP. Clones share their connections.
+#[derive(Clone)]
+pub struct Remote {
+    pub client: Client,
+    /// The configured headers, including the secret.
+    pub headers: HeaderMap,
+    pub secrets: Secrets,
+    secret_header: HeaderName,
+    scheme: String,
+    source: Source,
+}
+
+/// Where the secret is from.
+#[derive(Clone)]
+enum Source {
+    None,
+    /// This variable or file.
+    Shared(String),
+    Account {
+        was_rejected: Arc<AtomicBool>,
+    },
+}
+
+impl Remote {
+    /// Reads the upstream's CAs, and adds to its `secrets`. Relative paths start at `folder`.
+    pub fn new(
+        url: &Url,
+        own: &UpstreamConfig,
+        folder: &Path,
+        mut secrets: Secrets,
+    ) -> Result<Self, ConfigError> {
+        let variable = own.secret_env.as_deref();
+        let file = own.secret_file.as_deref();
+        let secret = read_secret(folder, "secret", variable, file)?;
+        let source = own.secret_env.clone().or(file.map(|path| path.display().to_string()));
+
+        let secret_header = secret_header(own)?;
+        let usual_scheme = if secret_header == header::AUTHORIZATION { "Bearer" } else { "" };
+        let ca_file = own.ca_file.as_ref().map(|file| folder.join(file));
+        let mut remote = Self {
+            headers: fixed_headers(own, folder, &mut secrets)?,
+            client: http_client(url, ca_file.as_deref())?,
+            secrets,
+            secret_header,
+            scheme: own.secret_scheme.as_deref().unwrap_or(usual_scheme).to_owned(),
+            source: source.map_or(Source::None, Source::Shared),
+        };
+
+        if let Some(secret) = secret {
+            remote.set_secret(secret)?;
+        }
+        Ok(remote)
+    }
+
+    /// Authenticates with a person's own token.
+    pub fn set_account(&mut self, token: SecretString) -> Result<(), ConfigError> {
+        self.source = Source::Account { was_rejected: Arc::default() };
+        self.set_secret(token)
+    }
+
+    fn set_secret(&mut self, secret: SecretString) -> Result<(), ConfigError> {
+        let forms = forms_of(&self.scheme, secret);
+        for form in &forms {
+            self.secrets.add(form.expose_secret());
+        }
+
+        self.headers.insert(&self.secret_header, credential(&self.scheme, &forms[0])?);
+        Ok(())
+    }
+
+    /// Returns whether the upstream has responded to a person's token with 401.
+    pub fn was_rejected(&self) -> bool {
+        match &self.source {
+            Source::Account { was_rejected } => was_rejected.load(Ordering::Relaxed),
+            Source::None | Source::Shared(_) => false,
+        }
+    }
+
+    /// Records a 401, and explains it in words that continue "The upstream NAME".
+    pub fn record_rejection(&self) -> String {
+        match &self.source {
+            Source::Account { was_rejected } => {
+                was_rejected.store(true, Ordering::Relaxed);
+                "rejected the token of your own account (401), and the request was not repeated. \
+                 Try again, and if that fails too, reconnect the account"
+                    .to_owned()
+            }
+            Source::Shared(source) => format!(
+                "rejected the gateway's upstream credential (401). Check the secret in {source}, \
+                 and that the upstream expects it in the {} header (secret_header, or \
+                 --secret-header in `add`)",
+                self.secret_header
+            ),
+            Source::None => "requires an upstream credential (401), but the gateway has none. Set \
+                             its secret_env (--secret-env in `add`) or secret_file"
+                .to_owned(),
+        }
+    }
+}
+
+/// Returns the header that carries an upstream's secret.
+pub fn secret_header(own: &UpstreamConfig) -> Result<HeaderName, ConfigError> {
+    header_name(own.secret_header.as_deref().unwrap_or("authorization"))
+}
+
+fn header_name(name: &str) -> Result<HeaderName, ConfigError> {
+    name.parse().map_err(|_| {
+        ConfigError(
+            "secret_header and headers need header names such as X-Api-Key, without a value".into(),
+        )
+    })
+}
+
+fn fixed_headers(
+    own: &UpstreamConfig,
+    folder: &Path,
+    secrets: &mut Secrets,
+) -> Result<HeaderMap, ConfigError> {
+    let mut headers = HeaderMap::new();
+    // GitHub rejects requests without one.
+    headers.insert(header::USER_AGENT, HeaderValue::from_static("authrai-gateway"));
+
+    for (name, setting) in &own.headers {
+        let header = header_name(name)?;
+        let text = secrets.resolve(folder, setting);
+        let text = text.map_err(|why| ConfigError::at(format!("headers.{name}"), why))?;
+
+        let invalid = |_| ConfigError(format!("the value of the header {name} is not valid"));
+        let mut value: HeaderValue = text.parse().map_err(invalid)?;
+        value.set_sensitive(setting.as_plain().is_none());
+        headers.insert(header, value);
+    }
+    Ok(headers)
+}
+
+/// Returns the secret as it is sent, followed by any other form that the upstream knows.
+fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
+    let text = secret.expose_secret();
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return vec![secret];
+    }
+
+    let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let pair = decoded.as_deref().unwrap_or(text);
+    let Some((user, password)) = pair.split_once(':') else { return vec![secret] };
+
+    // A user is often an account ID that responses contain, unless the password is a dummy.
+    let key = if password.len() < limits::MASKED_MIN_BYTES { user } else { password };
+    vec![STANDARD.encode(pair).into(), key.into()]
+}
+
+fn credential(scheme: &str, secret: &SecretString) -> Result<HeaderValue, ConfigError> {
+    let text = format!("{scheme} {}", secret.expose_secret());
+    let mut value = HeaderValue::from_str(text.trim_start()).map_err(|_| {
+        ConfigError("the secret has several lines or a control character. Copy it again".into())
+    })?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// Builds a client for `url` that neither retries nor follows redirects.
+///
+/// # Errors
+/// If the CAs or the proxy variables are invalid.
+pub fn http_client(url: &Url, ca_file: Option<&Path>) -> Result<Client, ConfigError> {
+    // In HTTP/2, one slow reader would stall the other callers on its connection.
+    let mut builder = Client::builder()
+        .http1_only()
+        .redirect(redirect::Policy::none())
+        .retry(reqwest::retry::never())
+        .connect_timeout(limits::CONNECT_TIMEOUT)
+        .pool_idle_timeout(limits::POOL_IDLE_TIMEOUT);
+    match is_loopback(url) {
+        true => builder = builder.no_proxy(),
+        // reqwest ignores an invalid proxy and would connect directly.
+        false => variables::check(variables::PROXIES).map_err(|it| ConfigError(it.to_string()))?,
+    }
+    if let Some(path) = ca_file {
+        let pem = read(path, "Check ca_file")?;
+        let found = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|it| !it.is_empty());
+        let none = || ConfigError(format!("ca_file: {} has no PEM certificate", path.display()));
+        builder = builder.tls_certs_merge(found.ok_or_else(none)?);
+    }
+    builder.build().map_err(|error| {
+        let cause = fault::chain(&error).last().map(ToString::to_string).unwrap_or_default();
+        ConfigError(format!("cannot set up TLS: {cause}. Check ca_file and the system's CAs"))
+    })
+}

@@ -1,0 +1,168 @@
+//! The secrets that an upstream has been given, and could quote back.
+
+use std::{fmt::Write, path::Path};
+
+use axum::body::Bytes;
+use memchr::memmem;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use secrecy::{ExposeSecret, SecretString};
+use serde_json::Value;
+use url::Url;
+
+use crate::{
+    config::{ConfigError, Setting, parse_url, read_secret},
+    limits, url_keys,
+};
+
+/// Everything but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Each form in which a secret is recognized, longest first.
+#[derive(Clone, Default)]
+pub struct Secrets(Vec<SecretString>);
+
+impl Secrets {
+    /// Returns a setting's value, and adds it if it is secret. Relative paths start at `folder`.
+    pub fn resolve(&mut self, folder: &Path, setting: &Setting) -> Result<String, ConfigError> {
+        let secret = match setting {
+            Setting::Plain(text) => return Ok(text.clone()),
+            Setting::SecretEnv(name) if name.starts_with("AUTHRAI_") && name.ends_with("_KEY") => {
+                let why = "would let the upstream change its own rules. Remove it";
+                return Err(ConfigError(format!("{name} {why}")));
+            }
+            Setting::SecretEnv(name) => read_secret(folder, "secret", Some(name), None)?,
+            Setting::SecretFile(path) => read_secret(folder, "secret", None, Some(path))?,
+        };
+
+        let secret = secret.unwrap_or_default();
+        self.add(secret.expose_secret());
+        Ok(secret.expose_secret().to_owned())
+    }
+
+    /// Like [`Secrets::resolve`], but also adds the keys inside a secret URL.
+    pub fn resolve_url(&mut self, folder: &Path, setting: &Setting) -> Result<Url, ConfigError> {
+        let text = self.resolve(folder, setting).map_err(|why| ConfigError::at("url", why))?;
+        let url = parse_url("url", &text)?;
+
+        if setting.as_plain().is_none() {
+            for key in url_keys::keys(&url) {
+                self.add(key);
+                self.add(&percent_decode_str(key).decode_utf8_lossy());
+            }
+        }
+        Ok(url)
+    }
+
+    /// Adds a secret, its usual escapes, and the parts that a server may quote on their own.
+    pub fn add(&mut self, secret: &str) {
+        let in_json = escaped(secret);
+        // The default JSON encoders in Go and Python escape more than they have to.
+        let from_go = unicode_escaped(&in_json, |character| matches!(character, '&' | '<' | '>'));
+        let from_python = unicode_escaped(&in_json, |character| !character.is_ascii());
+        let mut forms = vec![
+            secret.to_owned(),
+            utf8_percent_encode(secret, RESERVED).to_string(),
+            in_json.replace('/', r"\/"),
+            // Tool results often hold JSON as text.
+            escaped(&in_json),
+            escaped(&from_go),
+            escaped(&from_python),
+            in_json,
+            from_go,
+            from_python,
+        ];
+
+        let url = Url::parse(secret).ok();
+        let parts = secret
+            .lines()
+            .chain(url.as_ref().and_then(Url::password))
+            .chain(secret.split("Bearer ").nth(1).and_then(|rest| rest.split('"').next()));
+        forms.extend(parts.filter(|part| part.len() >= limits::MASKED_MIN_BYTES).map(Into::into));
+
+        for form in forms {
+            if !form.is_empty() && self.0.iter().all(|known| known.expose_secret() != form) {
+                self.0.push(form.into());
+            }
+        }
+        self.0.sort_by_key(|form| std::cmp::Reverse(form.expose_secret().len()));
+    }
+
+    /// Overwrites each copy of a secret, unless it is so short that it could be ordinary text.
+    pub fn mask(&self, mut bytes: Bytes) -> Bytes {
+        for secret in self.0.iter().map(|secret| secret.expose_secret().as_bytes()) {
+            if secret.len() < limits::MASKED_MIN_BYTES || memmem::find(&bytes, secret).is_none() {
+                continue;
+            }
+
+            let mut masked = bytes.to_vec();
+            for at in memmem::find_iter(&bytes, secret) {
+                masked[at..at + secret.len()].fill(b'*');
+            }
+            bytes = masked.into();
+        }
+        bytes
+    }
+
+    /// Returns the length of the longest form, in bytes.
+    pub fn longest(&self) -> usize {
+        self.0.first().map_or(0, |form| form.expose_secret().len())
+    }
+
+    /// Removes even the short secrets from text for a log or an error message.
+    pub fn redact(&self, text: &str) -> String {
+        let secrets = self.0.iter().map(ExposeSecret::expose_secret);
+        secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
+    }
+}
+
+impl PartialEq for Secrets {
+    /// Compares two configurations on a reload. No caller's input is involved.
+    fn eq(&self, other: &Self) -> bool {
+        let expose = ExposeSecret::expose_secret;
+        self.0.iter().map(expose).eq(other.0.iter().map(expose))
+    }
+}
+
+/// Replaces the selected characters with JSON's `\uXXXX` escapes.
+fn unicode_escaped(text: &str, should_escape: impl Fn(char) -> bool) -> String {
+    let mut output = String::with_capacity(text.len());
+    for character in text.chars() {
+        if should_escape(character) {
+            for unit in character.encode_utf16(&mut [0; 2]) {
+                let _ = write!(output, "\\u{unit:04x}");
+            }
+        } else {
+            output.push(character);
+        }
+    }
+    output
+}
+
+/// Returns `text` as it appears inside a JSON string.
+fn escaped(text: &str) -> String {
+    let json = Value::from(text).to_string();
+    json[1..json.len() - 1].to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_masked_however_a_server_usually_quotes_it() {
+        for (secret, quoted) in [
+            ("user:grant:hunter2", "?token=user%3Agrant%3Ahunter2"),
+            ("a/long/hunter2", r"a\/long\/hunter2"),
+            (r#"a "long" hunter2"#, r#"a \\\"long\\\" hunter2"#),
+            ("-----BEGIN-----\nhunter2hunter2\n-----END-----", "line 2: hunter2hunter2"),
+            ("postgres://app:hunter2hunter2@db/app", "wrong password hunter2hunter2"),
+            (r#"{"Authorization":"Bearer hunter2hunter2"}"#, "bad token hunter2hunter2"),
+        ] {
+            let mut secrets = Secrets::default();
+            secrets.add(secret);
+
+            let masked = secrets.mask(quoted.into());
+            assert_eq!(memmem::find(&masked, b"hunter2"), None, "{quoted}");
+        }
+    }
+}

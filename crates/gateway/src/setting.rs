@@ -1,0 +1,53 @@
+//! A `url`, or a value in `args`, `env` or `headers`, which may refer to a secret.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// A literal, `{secret_env: VARIABLE}` or `{secret_file: PATH}`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "Value")]
+pub enum Setting {
+    /// A value that is not secret.
+    Plain(String),
+    /// One of the gateway's environment variables.
+    SecretEnv(String),
+    /// A file's contents, without surrounding whitespace.
+    SecretFile(PathBuf),
+}
+
+impl Setting {
+    /// Returns the value, unless it is secret.
+    pub fn as_plain(&self) -> Option<&str> {
+        match self {
+            Self::Plain(text) => Some(text),
+            Self::SecretEnv(_) | Self::SecretFile(_) => None,
+        }
+    }
+}
+
+impl TryFrom<Value> for Setting {
+    type Error = &'static str;
+
+    fn try_from(value: Value) -> Result<Self, Self::Error> {
+        let expected = "expected a string, {secret_env: VARIABLE} or {secret_file: PATH}";
+        match value {
+            Value::String(text) => Ok(Self::Plain(text)),
+            // YAML has already turned 1.10 into 1.1, and 0x10 into 16.
+            Value::Number(_) | Value::Bool(_) => {
+                Err("put this value in quotes, so that it is passed on exactly as written")
+            }
+            Value::Object(members) if members.len() == 1 => match members.into_iter().next() {
+                Some((key, Value::String(name))) if key == "secret_env" => {
+                    Ok(Self::SecretEnv(name))
+                }
+                Some((key, Value::String(path))) if key == "secret_file" => {
+                    Ok(Self::SecretFile(path.into()))
+                }
+                Some(_) | None => Err(expected),
+            },
+            Value::Object(_) | Value::Array(_) | Value::Null => Err(expected),
+        }
+    }
+}

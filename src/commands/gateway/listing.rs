@@ -1,0 +1,122 @@
+//! Lists an MCP server's tools, which may start a process or take a while.
+
+use std::time::Duration;
+
+use authrai_cli::{Exit, Failure, output};
+use authrai_gateway::{
+    config::Config,
+    mcp::{Offer, Pins},
+};
+use futures_util::future::LocalBoxFuture;
+use secrecy::SecretString;
+use serde_json::Value;
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    time::{Instant, interval_at},
+};
+
+use super::{
+    caveats::Caveats,
+    config_text::invalid,
+    draft::{Draft, read_if_present},
+    update::Update,
+};
+use crate::commands::run::node::StopSignals;
+
+/// How many servers to contact at once.
+pub const CONCURRENCY: usize = 4;
+const FIRST_PROGRESS: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Runs `work`, or drops it on a signal. A server has its own process group, so Ctrl-C alone would
+/// leave it running.
+pub async fn until_interrupted(
+    work: LocalBoxFuture<'_, Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let mut stop = StopSignals::catch()?;
+    let mut hangup = signal(SignalKind::hangup())
+        .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch SIGHUP: {error}")))?;
+
+    tokio::select! {
+        result = work => return result,
+        () = stop.next() => {}
+        _ = hangup.recv() => {}
+    }
+    Err(Failure::new(Exit::Interrupted, "interrupted. It is safe to run the command again"))
+}
+
+/// What a server offers now.
+pub struct Listing {
+    pub pins: Pins,
+    pub capabilities: Value,
+}
+
+impl Listing {
+    /// Contacts the upstream `name`, with the operator's own `token` if it has personal accounts.
+    /// Warns about rejected tools.
+    pub async fn fetch(
+        config: &Config,
+        name: &str,
+        token: Option<SecretString>,
+    ) -> Result<Self, Failure> {
+        let mut fetching = Box::pin(async move {
+            match token {
+                Some(token) => Box::pin(Offer::fetch_as(config, name, token)).await,
+                None => Box::pin(Offer::fetch(config, name)).await,
+            }
+        });
+
+        let is_command = config.upstreams[name].command.is_some();
+        let started = Instant::now();
+        let mut progress = interval_at(started + FIRST_PROGRESS, PROGRESS_INTERVAL);
+        let offer = loop {
+            tokio::select! {
+                offer = &mut fetching => break offer.map_err(invalid)?,
+                _ = progress.tick(), if is_command => output::note(&format!(
+                    "{name}: still starting after {} s. A first download can take a minute",
+                    started.elapsed().as_secs()
+                )),
+            }
+        };
+
+        let capabilities = offer.capabilities.clone();
+        let (pins, warnings) = Pins::propose(name, offer);
+        for warning in warnings {
+            output::note(&format!("warning: {name}: {warning}"));
+        }
+        Ok(Self { pins, capabilities })
+    }
+
+    /// Returns a new upstream's tools file. An existing one is updated as by `pin`.
+    pub fn into_tools_file(self, config: &Config, name: &str) -> Result<Draft, Failure> {
+        let path = config.tools_file(name);
+        let (existing, old) = read_pins(config, name)?;
+
+        let (text, pins) = match &existing {
+            Some(text) => {
+                let update = Update::new(name, &old, self.pins);
+                let is_current = update.is_empty() && old.definitions == update.pins.definitions;
+                let text = if is_current { text.clone() } else { update.pins.to_yaml() };
+                (text, update.pins)
+            }
+            None => (self.pins.to_yaml(), self.pins),
+        };
+
+        let caveats = Caveats { config, name };
+        caveats.of_tools(&old, &pins);
+        caveats.of_features(&self.capabilities, &pins);
+        Ok(Draft::new(path, existing, text))
+    }
+}
+
+/// Returns the text of an MCP server's tools file, if it has one, and its pins.
+pub fn read_pins(config: &Config, name: &str) -> Result<(Option<String>, Pins), Failure> {
+    let path = config.tools_file(name);
+    let text = read_if_present(&path)?;
+
+    let pins = match &text {
+        Some(text) => Pins::parse(text, &path).map_err(invalid)?,
+        None => Pins::default(),
+    };
+    Ok((text, pins))
+}

@@ -1,0 +1,125 @@
+//! What `add`, `import` and `run` tell the operator to do next.
+
+use std::{collections::BTreeMap, fmt::Write};
+
+use authrai_cli::{Failure, output::counted};
+use authrai_gateway::config::{Config, ProtocolName, is_loopback};
+use url::Url;
+
+use super::{
+    config_text::{apply_command, gateway_command},
+    resource::Upstream,
+};
+
+/// How many tools to name per scope.
+const TOOLS_SHOWN: usize = 5;
+
+/// Counts an upstream's tools, and lists them by scope.
+pub fn tools(config: &Config, name: &str) -> Result<String, Failure> {
+    let upstream = Upstream::read(config, name)?;
+    let mut groups = BTreeMap::<&str, Vec<&str>>::new();
+    for tool in &upstream.tools {
+        let group = if tool.settings.hidden { "(hidden)" } else { tool.settings.scope.as_str() };
+        groups.entry(group).or_default().push(&tool.name);
+    }
+
+    let noun = if is_http(config, name) { "operation" } else { "tool" };
+    let mut text = format!("{}.\n", counted(upstream.tools.len(), noun));
+    let width = groups.keys().map(|group| group.len()).max().unwrap_or_default();
+    for (group, tools) in groups {
+        let (shown, rest) = tools.split_at(tools.len().min(TOOLS_SHOWN));
+        let more =
+            if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
+        let _ = writeln!(text, "  {group:width$}  {}{more}", shown.join(", "));
+    }
+    Ok(text)
+}
+
+/// Asks for a review of an upstream's tools file.
+pub fn review(config: &Config, name: &str) -> Result<String, Failure> {
+    let file = config.tools_file(name).display().to_string();
+    let request = if !is_http(config, name) {
+        format!(
+            "These scopes follow the server's own read-only hints, so review them and the \
+             descriptions\nin {file}. To change a scope or hide a tool, edit it"
+        )
+    } else if Upstream::read(config, name)?.tools.is_empty() {
+        format!("List its operations in {file}")
+    } else {
+        format!("To change its operations, edit {file}")
+    };
+    Ok(format!("\n{request}, then run `{}`\nand send the gateway SIGHUP.\n", apply_command(config)))
+}
+
+pub fn start(config: &Config) -> String {
+    let run = gateway_command(config, "run");
+    format!("\nStart the gateway, or send a running one SIGHUP:\n\n  {run}\n\n")
+}
+
+/// Says how to point a host or a client at an upstream.
+pub fn connect(config: &Config, name: &str) -> String {
+    let url = config.resource_url(name);
+    if is_http(config, name) {
+        return format!(
+            "Then use this base URL in any client, with an AuthRAI token for it as the API \
+             key:\n\n  {url}\n"
+        );
+    }
+
+    format!(
+        "Then add {url} to an MCP host:\n\n  \
+         claude mcp add --transport http {name} {url} && claude mcp login {name}\n  \
+         codex mcp add {name} --url {url}\n  \
+         gemini mcp add --scope user --transport http {name} {url}\n  \
+         {{\"mcpServers\": {{\"{name}\": {{\"url\": \"{url}\"}}}}}}\n"
+    )
+}
+
+/// Says what people still need before they can connect to these upstreams.
+pub fn people<'a>(config: &Config, names: impl IntoIterator<Item = &'a str>) -> String {
+    let mut names: Vec<_> = names.into_iter().collect();
+    names.retain(|name| !is_http(config, name) || config.upstreams[*name].accounts.is_some());
+
+    let mut text = String::new();
+    if !names.is_empty() && Url::parse(&config.authrai.issuer).is_ok_and(|url| is_loopback(&url)) {
+        text += "\nA host asks for your consent in the browser. With `authrai dev`, first open the \
+                 Sign in link\nthat it printed.\n";
+    }
+
+    names.retain(|name| config.upstreams[*name].allowed_people.is_none());
+    if !names.is_empty() {
+        let _ = writeln!(
+            text,
+            "\nOnly agents can get tokens so far. To let people connect their hosts, add\n\
+             `allowed_people: everyone` to {} in {}, and run `{}`.",
+            names.join(", "),
+            config.path.display(),
+            apply_command(config),
+        );
+    }
+    text
+}
+
+/// Says how to use a running gateway that serves these URLs, by upstream.
+pub fn running(config: &Config, urls: &BTreeMap<String, String>) -> String {
+    let next = match urls.iter().find(|(name, _)| !is_http(config, name)) {
+        Some((name, url)) => {
+            format!("add a URL to an MCP host:\n\n  claude mcp add --transport http {name} {url}")
+        }
+        None => {
+            "use a URL as a client's base URL, with an AuthRAI token as its API key.".to_owned()
+        }
+    };
+
+    let people = people(config, urls.keys().map(String::as_str));
+    let status = gateway_command(config, "status");
+    let pid = std::process::id();
+    format!(
+        "\nNext, {next}\n{people}\nTo check every upstream, run `{status}`. To reload its files, run \
+         `kill -HUP {pid}`.\n"
+    )
+}
+
+fn is_http(config: &Config, name: &str) -> bool {
+    config.upstreams[name].protocol == ProtocolName::Http
+}

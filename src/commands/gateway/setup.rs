@@ -1,0 +1,327 @@
+//! What `add` and `import` share: writing an upstream's files, and applying its resource.
+
+use std::path::Path;
+
+use authrai_cli::{
+    Exit, Failure, output,
+    remote::{
+        Access, Client, Request,
+        configuration::{Files, Plan, Source, findings},
+        items, text,
+    },
+};
+use authrai_gateway::{
+    config::{Config, ProtocolName, is_loopback},
+    http::Operations,
+    mcp::Pins,
+};
+use authrai_token::target;
+use clap::{ArgMatches, Args};
+use serde_json::{Value, json};
+use url::Url;
+
+use super::{
+    config_text::{self, ConfigFlag, apply_command, invalid},
+    draft::{self, Draft, Writes, read_if_present},
+    entry::Entry,
+    resource::{self, Upstream},
+};
+use crate::commands::run::dev;
+
+#[derive(Debug, Args)]
+pub struct SetupFlags {
+    /// Let members of this group connect; can be repeated [default: nobody can, except on `authrai dev`]
+    #[arg(long, value_name = "GROUP", conflicts_with = "allow_everyone")]
+    allow_group: Vec<String>,
+    /// Let every person in the organization connect
+    #[arg(long)]
+    allow_everyone: bool,
+    /// Where callers reach the gateway, for a new file [default: http://127.0.0.1:8090]
+    #[arg(long, value_name = "URL")]
+    public_url: Option<Url>,
+    #[command(flatten)]
+    file: ConfigFlag,
+}
+
+impl SetupFlags {
+    pub fn path(&self) -> &Path {
+        &self.file.config
+    }
+
+    pub fn allowed_people(&self) -> Option<Value> {
+        if self.allow_everyone {
+            return Some(json!("everyone"));
+        }
+        (!self.allow_group.is_empty()).then(|| json!({"groups": self.allow_group}))
+    }
+}
+
+/// A gateway's file and its cluster. The file is reread for each step, since it may be edited while
+/// a server starts or the operator signs in.
+pub struct Setup<'a> {
+    pub client: Client,
+    flags: &'a SetupFlags,
+    session: Value,
+    /// The text to start from if there is no file.
+    blank: String,
+}
+
+impl<'a> Setup<'a> {
+    pub async fn connect(flags: &'a SetupFlags, matches: &ArgMatches) -> Result<Self, Failure> {
+        let access = Access::of(matches, false)?;
+        let client = Client::new(matches, false)?;
+        let session = client.send(&Request::get("/v1/session")).await?;
+
+        let blank =
+            config_text::new_file(flags.path(), flags.public_url.as_ref(), &access, &session);
+        Ok(Self { client, flags, session, blank })
+    }
+
+    /// Returns the configuration as it is now.
+    pub fn config(&self) -> Result<Config, Failure> {
+        self.parse(&self.read()?.new)
+    }
+
+    /// Returns the configuration as it would be with `entry`.
+    pub fn preview(&self, entry: &Entry) -> Result<Config, Failure> {
+        self.parse(&self.with_entry(entry)?.new)
+    }
+
+    /// Checks that the key could register `entry`, before a slow or interactive step.
+    pub async fn rehearse(&self, entry: &Entry) -> Result<(), Failure> {
+        let name = &entry.name;
+        let file = self.with_entry(entry)?;
+        let config = self.parse(&file.new)?;
+        let no_tools = match config.upstreams[name].protocol {
+            ProtocolName::Mcp => Pins::default().to_yaml(),
+            ProtocolName::Http => Operations::example(name),
+        };
+
+        let files = resource::files(&config, name, &file.new, &no_tools)?;
+        self.plan_creation(&config, name, &files).await.map(drop)
+    }
+
+    /// Writes a new upstream's files, and creates its resource. A failure also undoes `writes`.
+    pub async fn register(
+        &self,
+        mut entry: Entry,
+        tools: Draft,
+        mut writes: Writes,
+    ) -> Result<Config, Failure> {
+        let folder = output::folder_of(self.flags.path());
+        writes.create_folder(folder)?;
+        let _lock = draft::lock(folder).await;
+
+        let config = self.preview(&entry)?;
+        let source = Source::new(tools.path.clone(), tools.new.clone());
+        let default_scope = Upstream::new(&config, &entry.name, source)?.proposed_default_scope();
+        let is_trial = self.flags.allowed_people().is_none() && self.is_trial(&config, &entry.name);
+        let people = if is_trial { Some(json!("everyone")) } else { self.flags.allowed_people() };
+        entry.set("allowed_people", people);
+        entry.set("default_scope", default_scope);
+
+        let file = self.with_entry(&entry)?;
+        let config = self.parse(&file.new)?;
+        let files = resource::files(&config, &entry.name, &file.new, &tools.new)?;
+        let plan = self.plan_creation(&config, &entry.name, &files).await?;
+
+        writes.write(tools)?;
+        writes.write(file)?;
+        self.apply(&config, &plan, &files, writes).await?;
+        if is_trial {
+            output::note(&format!(
+                "note: on `authrai dev`, {} gets `allowed_people: everyone`. Review that before production",
+                entry.name
+            ));
+        }
+        Ok(config)
+    }
+
+    /// Returns whether someone is trying an MCP server with `authrai dev`, all on this machine.
+    fn is_trial(&self, config: &Config, name: &str) -> bool {
+        let is_local = [&config.authrai.issuer, &config.public_url]
+            .into_iter()
+            .all(|url| Url::parse(url).is_ok_and(|url| is_loopback(&url)));
+
+        is_local
+            && self.session["organization_name"] == dev::ORGANIZATION
+            && config.upstreams[name].protocol == ProtocolName::Mcp
+    }
+
+    /// Opens an existing upstream to the people in the flags.
+    pub async fn admit_people(&self, config: &Config, name: &str) -> Result<Config, Failure> {
+        let tools = Source::read(config.tools_file(name))?;
+        let unchanged = Draft::new(tools.path, Some(tools.text.clone()), tools.text);
+        self.extend(name, unchanged).await
+    }
+
+    /// Applies an existing upstream with these `tools`. If it admits nobody, it gets the people in
+    /// the flags.
+    pub async fn extend(&self, name: &str, tools: Draft) -> Result<Config, Failure> {
+        let _lock = draft::lock(output::folder_of(self.flags.path())).await;
+        let mut file = self.read()?;
+        let before = self.parse(&file.new)?;
+        let by_hand = format!("Edit it there, and run `{}`", apply_command(&before));
+        let Some(upstream) = before.upstreams.get(name) else {
+            return Err(self.unsuitable(&format!("no longer has {name}. Run the command again")));
+        };
+
+        let mut expected = vec!["tools", "scopes"];
+        if let Some(people) = self.flags.allowed_people()
+            && upstream.allowed_people.as_ref() != Some(&people)
+        {
+            let edited = config_text::with_key(&file.new, name, "allowed_people", &people);
+            file.new = edited.filter(|_| upstream.allowed_people.is_none()).ok_or_else(|| {
+                self.unsuitable(&format!("has other allowed_people for {name}. {by_hand}"))
+            })?;
+            expected.push("allowed_people");
+        }
+
+        let config = self.parse(&file.new)?;
+        let files = resource::files(&config, name, &file.new, &tools.new)?;
+        let plan = Plan::fetch(&self.client, &files, false, Vec::new()).await?;
+        if !changes_only(&plan, &expected) {
+            let apply = apply_command(&config);
+            return Err(
+                self.unsuitable(&format!("has unapplied changes to {name}. Run `{apply}` first"))
+            );
+        }
+        plan.check_permissions()?;
+
+        let mut writes = Writes::default();
+        writes.write(tools)?;
+        writes.write(file)?;
+        self.apply(&config, &plan, &files, writes).await?;
+        Ok(config)
+    }
+
+    /// Returns the resource that has the upstream's name or URL.
+    pub async fn find_resource(
+        &self,
+        config: &Config,
+        name: &str,
+    ) -> Result<Option<Value>, Failure> {
+        let url = config.resource_url(name);
+        let resources = self.client.all(Request::get("/v1/resources")).await?;
+
+        let found = items(&resources["data"]).iter().find(|resource| {
+            resource["name"].as_str().is_some_and(|own| own.to_lowercase() == name)
+                || resource["identifier"].as_str().is_some_and(|own| target::is_same(own, &url))
+        });
+        Ok(found.cloned())
+    }
+
+    async fn plan_creation(
+        &self,
+        config: &Config,
+        name: &str,
+        files: &Files,
+    ) -> Result<Plan, Failure> {
+        // Adopting a resource would move or overwrite it.
+        if let Some(taken) = self.find_resource(config, name).await? {
+            let message = format!(
+                "the resource {} already exists, at {}, and `gateway add` never takes one over. \
+                 Choose another name for the upstream, or first run `authrai resource delete {}`. \
+                 Nothing was changed",
+                text(&taken["name"]),
+                text(&taken["identifier"]),
+                text(&taken["id"]),
+            );
+            return Err(Failure::new(Exit::Config, message));
+        }
+
+        let mut plan = Plan::fetch(&self.client, files, false, Vec::new()).await?;
+        if !items(&plan.response["conflicts"]).is_empty() {
+            // A resource with this name was deleted, and the command asks for it again.
+            plan = Plan::fetch(&self.client, files, false, vec![name.to_owned()]).await?;
+        }
+
+        if !matches!(plan.changes(), [only] if only["action"] == "create") {
+            let message = "someone else has just registered this resource. Nothing was changed";
+            return Err(Failure::new(Exit::TryAgain, message));
+        }
+        plan.check_permissions()?;
+        Ok(plan)
+    }
+
+    async fn apply(
+        &self,
+        config: &Config,
+        plan: &Plan,
+        files: &Files,
+        mut writes: Writes,
+    ) -> Result<(), Failure> {
+        // From here on, the resource may exist, and would have no definition without the files.
+        writes.keep();
+        if plan.changes().is_empty() {
+            return Ok(());
+        }
+
+        match plan.apply(&self.client, files).await {
+            Ok(_) => findings::show(files, plan.warnings()),
+            Err(failure) if failure.exit == Exit::Unavailable => {
+                let message = format!(
+                    "{}\nThe files are complete, but the resource may not be registered. To \
+                     finish, run `{}`",
+                    failure.message,
+                    apply_command(config)
+                );
+                Err(Failure::new(failure.exit, message))
+            }
+            Err(failure) => {
+                writes.undo();
+                Err(failure)
+            }
+        }
+    }
+
+    fn read(&self) -> Result<Draft, Failure> {
+        let old = read_if_present(self.flags.path())?;
+        let new = old.clone().unwrap_or_else(|| self.blank.clone());
+        Ok(Draft::new(self.flags.path().to_owned(), old, new))
+    }
+
+    fn with_entry(&self, entry: &Entry) -> Result<Draft, Failure> {
+        let name = &entry.name;
+        let mut file = self.read()?;
+        let config = self.parse(&file.new)?;
+        if config.upstreams.contains_key(name) {
+            let apply = apply_command(&config);
+            let why = format!("already has the upstream {name}. Edit it there, and run `{apply}`");
+            return Err(self.unsuitable(&why));
+        }
+
+        file.new = config_text::with_upstream(&file.new, name, &entry.keys).ok_or_else(|| {
+            self.unsuitable("needs a line with only `upstreams:`, followed by indented entries")
+        })?;
+        Ok(file)
+    }
+
+    /// Parses the file's text, and checks it against the key and the flags.
+    fn parse(&self, text: &str) -> Result<Config, Failure> {
+        let config = Config::parse(text, self.flags.path()).map_err(invalid)?;
+        resource::check_tenant(&config, &self.session)?;
+
+        let origin = self.flags.public_url.as_ref().map(|url| url.origin().ascii_serialization());
+        if origin.is_some_and(|origin| origin != config.public_url) {
+            let why =
+                format!("already has the public URL {}. Omit --public-url", config.public_url);
+            return Err(self.unsuitable(&why));
+        }
+        Ok(config)
+    }
+
+    fn unsuitable(&self, why: &str) -> Failure {
+        Failure::new(Exit::Usage, format!("{} {why}", self.flags.path().display()))
+    }
+}
+
+/// Returns whether a plan only updates the `expected` fields. Anything else needs `apply`'s review.
+fn changes_only(plan: &Plan, expected: &[&str]) -> bool {
+    let fields = plan.changes().iter().flat_map(|change| items(&change["fields"]));
+    let mut names = fields.map(|field| field["field"].as_str().unwrap_or_default());
+
+    items(&plan.response["conflicts"]).is_empty()
+        && plan.changes().iter().all(|change| change["action"] == "update")
+        && names.all(|name| expected.iter().any(|start| name.starts_with(start)))
+}
