@@ -51,13 +51,14 @@ install_python_packages() {
 
 # Unpacks servers that the tests run, without installing them: their Debian packages would start services.
 unpack_servers() {
-  if [[ -x "$servers/usr/bin/promtool" && -x "$servers/usr/sbin/nginx" && -x "$servers/usr/bin/caddy" && -x "$servers/usr/bin/tinyproxy" ]]; then
+  if [[ -x "$servers/usr/bin/promtool" && -x "$servers/usr/sbin/nginx" && -x "$servers/usr/bin/caddy" &&
+    -x "$servers/usr/bin/tinyproxy" && -x "$servers/usr/bin/bwrap" ]]; then
     return
   fi
-  echo "Unpacking Prometheus, nginx, Caddy and Tinyproxy into $servers"
+  echo "Unpacking Prometheus, nginx, Caddy, Tinyproxy and bubblewrap into $servers"
   mkdir -p "$servers"
   apt-cache show caddy >/dev/null 2>&1 || apt-get update -qq
-  (cd "$servers" && apt-get download -qq prometheus nginx caddy tinyproxy-bin && for package in *.deb; do dpkg -x "$package" .; done && rm ./*.deb)
+  (cd "$servers" && apt-get download -qq prometheus nginx caddy tinyproxy-bin bubblewrap && for package in *.deb; do dpkg -x "$package" .; done && rm ./*.deb)
 }
 
 # Builds tests/interop/verifiers/main.go with Debian's Go and its golang.org/x/mod, which are only unpacked for that.

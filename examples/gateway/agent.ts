@@ -1,4 +1,4 @@
-/** An agent that keeps notes with an ordinary MCP client. It has an AuthRAI token, but not the server's key. */
+/** An agent that keeps notes with an ordinary MCP client and an AuthRAI token. */
 
 import type { Agent } from "@authrai/sdk";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";

@@ -1,10 +1,10 @@
-/** Starts the server and the gateway, registers an agent and a policy, and lets the agent work. */
+/** Starts the gateway, registers an agent and a policy, and lets the agent work. */
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Agent, AuthRAI } from "@authrai/sdk";
 import { takeNotes } from "./agent.ts";
-import { startFilesystem, startGateway } from "./servers.ts";
+import { startGateway } from "./servers.ts";
 
 const folder = mkdtempSync(`${tmpdir()}/authrai-gateway-`);
 process.on("exit", () => rmSync(folder, { recursive: true })).on("SIGINT", () => process.exit(130));
@@ -14,9 +14,8 @@ writeFileSync("files/todo.txt", "Buy milk");
 
 // Resource names are unique, and an interrupted run leaves its resource behind.
 const name = `notes-${crypto.randomUUID().slice(0, 8)}`;
-const upstream = await startFilesystem();
-const url = await startGateway(name, upstream);
-console.log(`A request that bypasses the gateway gets ${(await fetch(upstream, { method: "POST" })).status}.`);
+const url = await startGateway(name);
+console.log(`A request without a token gets ${(await fetch(url, { method: "POST" })).status}.`);
 
 const admin = AuthRAI.fromEnv();
 const scribe = await admin.agents.create({ name, owner: "notes", allowed_scope: [`${name}.*`] });

@@ -70,7 +70,7 @@ def test_each_write_to_the_filesystem_server_needs_its_own_approval(authrai: Dev
         finally:
             example.kill()
     assert story == [
-        "A request that bypasses the gateway gets 401.",
+        "A request without a token gets 401.",
         "Sign in at",
         "read_text_file todo.txt: Buy milk",
         "write_file done.txt is waiting for your approval at",

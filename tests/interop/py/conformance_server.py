@@ -166,4 +166,7 @@ class Events(EventStore):
         return stream_id
 
 
-mcp.run("streamable-http", port=int(sys.argv[1]), event_store=Events(), retry_interval=100)
+if sys.argv[1] == "stdio":
+    mcp.run("stdio")
+else:
+    mcp.run("streamable-http", port=int(sys.argv[1]), event_store=Events(), retry_interval=100)

@@ -58,6 +58,11 @@ class Gateway:
         self.command("add", name, url, "--public-url", self.url, *flags)
         return f"{self.url}/{name}" + ("" if "--http" in flags else "/mcp")
 
+    def add_command(self, name, command, *flags):
+        """Adds a stdio server, and returns the resource's URL."""
+        self.command("add", name, "--public-url", self.url, *flags, "--", *command)
+        return f"{self.url}/{name}/mcp"
+
     @contextlib.contextmanager
     def editing(self, file="gateway.yaml"):
         """Yields a file's content, and writes it back."""

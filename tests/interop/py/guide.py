@@ -22,7 +22,9 @@ class Guide(contextlib.ExitStack):
         self.node, self.folder, self.port = node, folder, port or free_port()
         addresses = addresses | {"127.0.0.1:8090": f"127.0.0.1:{self.port}", "http://127.0.0.1:8080": node.url}
         text = (DOCS / name).read_text()
-        text = re.sub(r"^authrai gateway add ", r"\g<0>--public-url http://127.0.0.1:8090 ", text, flags=re.MULTILINE)
+        text = re.sub(
+            r"^authrai gateway (add|import) ", r"\g<0>--public-url http://127.0.0.1:8090 ", text, flags=re.MULTILINE
+        )
         for documented, free in addresses.items():
             text = text.replace(documented, free)
         self.steps = re.findall(STEP, text, re.MULTILINE | re.DOTALL)

@@ -14,6 +14,12 @@ from proxies import SERVERS, running
 
 NODE_BIN = Path(os.environ["NODE_PACKAGES"]) / "node_modules/.bin"
 NIGHTLY_MODULES = Path(os.environ["NODE_PACKAGES"]).with_name("js-nightly") / "node_modules"
+#: The commands of stdio servers. Only `python` speaks 2026-07-28.
+STDIO = {
+    "files": [NODE_BIN / "mcp-server-filesystem"],
+    "everything": [NODE_BIN / "mcp-server-everything"],
+    "python": [sys.executable, HELPERS / "conformance_server.py", "stdio"],
+}
 
 
 @contextlib.contextmanager
@@ -35,12 +41,6 @@ def grafana(folder, url):
 def everything(folder):
     """The reference server, on version 1 of the TypeScript SDK. It has sessions, and does not speak 2026-07-28."""
     return serving(folder, "PORT={port}", NODE_BIN / "mcp-server-everything", "streamableHttp")
-
-
-def filesystem(folder):
-    """The reference stdio server for the files in `folder`, behind mcp-proxy. It requires SECRET in `X-API-Key`."""
-    bridge = [NODE_BIN / "mcp-proxy", "--host", "127.0.0.1", "--port", "{port}", "--apiKey", SECRET]
-    return serving(folder, *bridge, "--", NODE_BIN / "mcp-server-filesystem", folder)
 
 
 def python_sdk(folder):
@@ -87,9 +87,9 @@ def vault(folder):
         yield url
 
 
-def add_filesystem(gateway, url, *flags):
-    """Adds `filesystem` as `files`, and returns the resource's URL."""
-    return gateway.add("files", url, "--secret-env", "UPSTREAM_SECRET", "--secret-header", "X-API-Key", *flags)
+def add_filesystem(gateway, folder, *flags):
+    """Adds the reference stdio server for `folder` as `files`, and returns the resource's URL."""
+    return gateway.add_command("files", [*STDIO["files"], folder], *flags)
 
 
 def open_resources_and_prompts(gateway, name):

@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 RESULT = "report.txt is deleted"
 OUTCOME = rf"{RESULT}|wrote to \S+\.txt|Paid \d+ cents|daily-refunds has \d+ left|http://[\w.:]+/approvals/\w+"
+OUTCOME += r"|notes of (ada|bob)"
 
 
 def call_for(prompt):
@@ -17,6 +18,8 @@ def call_for(prompt):
         return "write_file", {"path": write[2], "content": write[1]}
     if resume := re.search(r"Resume (apr_\w+)", prompt):
         return "authrai_resume", {"approval_id": resume[1]}
+    if "Read my notes" in prompt:
+        return "read_notes", {}
     return "delete_file", {"name": "report.txt"}
 
 

@@ -18,7 +18,7 @@ from thief import TRICKS, by_secret, caller, enabled, issued, new_key, new_perso
 from webhook_receiver import serving
 
 NOTHING = dict.fromkeys(("tokens", "agents", "api_keys", "identities", "trusted_issuers", "identity_providers"), 0)
-NOTHING |= dict.fromkeys(("webhooks", "people", "roles", "approvals"), 0)
+NOTHING |= dict.fromkeys(("webhooks", "resources", "people", "roles", "approvals"), 0)
 
 
 @pytest.fixture

@@ -288,7 +288,7 @@ def test_a_webhook_keeps_its_url_unless_the_variable_has_another(repo):
     with repo.unchanged():
         assert "No changes" not in repo.apply()
     assert "SLACK_URL" in repo.plan("--strict", code=65)
-    assert "1 URL could not be compared" in repo.with_key(READ).plan("--strict")
+    assert "1 secret could not be compared" in repo.with_key(READ).plan("--strict")
     repo.env["SLACK_URL"] = SLACK_URL + "-2"
     with repo.recording() as events:
         shown = repo.apply()

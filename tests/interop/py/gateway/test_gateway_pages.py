@@ -1,30 +1,31 @@
-"""Follows the gateway's two guides as a reader would, and compares its reference pages with the binary."""
+"""Follows the gateway's guides as a reader would, and compares its reference pages with the binary."""
 
 import json
 import re
+import shutil
+from pathlib import Path
 
 import pytest
-import requests
+import yaml
 
-from conftest import ROOT, TIMEOUT_S, assert_shows, free_port
-from gateways import SECRET, Gateway, approval_id
+from conftest import ROOT, assert_shows, free_port
+from gateways import SECRET, Client, Gateway, approval_id, tool_text
 from guide import Guide, with_state
 from person import CONSENT_URL, consent, open_link, press
 from programs import DOCS, blocks
+from proxies import SERVERS
+from real_upstreams import NODE_BIN
 from recording_upstream import RecordingUpstream
 
 REFERENCE_PAGES = ["gateway.md", "gateway-tools.md", "gateway-operations.md"]
-#: How many blocks at the end of the HTTP guide are about Stripe.
-STRIPE_STEPS = 3
+#: How many blocks at the end of the HTTP guide start at its Stripe section. test_openapi_import.py runs the last.
+STRIPE_STEPS = 4
 
 
 def test_the_mcp_guide_leads_to_a_protected_call_and_an_approval(node, page, tmp_path):
-    bridge, callback = free_port(), f"http://127.0.0.1:{free_port()}/oauth/callback"
-    with Guide("gateway-mcp.md", node, tmp_path, {"8000": str(bridge)}) as guide:
+    callback = f"http://127.0.0.1:{free_port()}/oauth/callback"
+    with Guide("gateway-mcp.md", node, tmp_path, {}) as guide:
         open_link(page, node.sign_in_url)
-        guide.run()
-        guide.serve(bridge)
-        assert requests.post(f"http://127.0.0.1:{bridge}/mcp", timeout=TIMEOUT_S).status_code == 401
         guide.run()
         guide.serve(guide.port)
 
@@ -46,6 +47,44 @@ def test_the_mcp_guide_leads_to_a_protected_call_and_an_approval(node, page, tmp
         assert not guide.steps
         tools = {it["name"]: it for it in json.loads(guide.shell("authrai resource get files -o json").stdout)["tools"]}
     assert tools["move_file"]["hidden"] and tools["write_file"]["audit_arguments"] == ["path"]
+
+
+def call(gateway, name, tool, **arguments):
+    url = f"{gateway.url}/{name}/mcp"
+    client = Client(url, gateway.token(url))
+    client.initialize()
+    return tool_text(client.call(tool, arguments))
+
+
+def test_the_servers_guide_imports_a_hosts_file_and_masks_its_key(node, tmp_path):
+    with Guide("gateway-servers.md", node, tmp_path, {}) as guide:
+        gateway = Gateway(node, tmp_path, f"http://127.0.0.1:{guide.port}")
+        guide.run()
+        written = yaml.safe_load((tmp_path / "gateway.yaml").read_text())["upstreams"]["demo"]
+        assert yaml.safe_load(guide.take("yaml")[0])["demo"].items() <= written.items()
+
+        guide.serve(guide.port)
+        guide.run()
+        assert str(tmp_path / "notes") in call(gateway, "notes", "list_allowed_directories")
+        assert set(json.loads(call(gateway, "demo", "get-env"))["API_KEY"]) == {"*"}
+        assert len(guide.steps) == 1
+
+
+def test_the_servers_guide_confines_a_server(node, tmp_path):
+    installed = ["/usr", NODE_BIN.parent, Path(shutil.which("node")).parents[1]]
+    binds = " ".join(f"--ro-bind {folder} {folder}" for folder in installed)
+    with Guide("gateway-servers.md", node, tmp_path, {"--ro-bind /usr /usr": binds}) as guide:
+        guide.env["PATH"] += f":{SERVERS}/usr/bin"
+        probe = guide.shell("bwrap --unshare-all --ro-bind / / --proc /proc true")
+        if probe.returncode == 1:
+            pytest.skip(f"this machine does not allow namespaces: {probe.stderr}")
+
+        del guide.steps[:-1]
+        guide.run()
+        gateway = Gateway(node, tmp_path, f"http://127.0.0.1:{guide.port}", **guide.env)
+        with gateway.running():
+            call(gateway, "drafts", "write_file", path="/drafts/a.txt", content="confined")
+    assert (tmp_path / "drafts/a.txt").read_text() == "confined"
 
 
 def complete(request):

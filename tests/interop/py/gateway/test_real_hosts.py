@@ -5,7 +5,7 @@ import pytest
 from gateways import Gateway, approval_id
 from mcp_hosts import APPROVAL_LINK, OUTCOME, claude_code, codex, gemini_cli, pin_hosts
 from person import press, sign_in
-from real_upstreams import add_filesystem, filesystem
+from real_upstreams import add_filesystem
 
 
 @pytest.fixture(scope="module")
@@ -14,11 +14,10 @@ def files(node, tmp_path_factory):
     gateway, folder = Gateway(node, tmp_path_factory.mktemp("gateway")), tmp_path_factory.mktemp("files")
     pin_hosts(node, gateway.folder)
     rule = {"effect": "require_approval", "tools": ["write_file"], "approvers": {"subject": True}}
-    with filesystem(folder) as direct:
-        url = add_filesystem(gateway, direct, "--allow-everyone")
-        node.post("/v1/policies", {"name": "Writes", "rules": [rule]}, 201)
-        with gateway.running():
-            yield url, folder
+    url = add_filesystem(gateway, folder, "--allow-everyone")
+    node.post("/v1/policies", {"name": "Writes", "rules": [rule]}, 201)
+    with gateway.running():
+        yield url, folder
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,14 @@
 """MCP servers that others wrote, unmodified, behind the gateway."""
 
 import contextlib
+import json
+import subprocess
 from types import SimpleNamespace
 
 import pytest
 
 import real_upstreams
+from conftest import TIMEOUT_S
 from gateways import LEGACY, MODERN, SECRET, Client, Gateway, approval_id, events, message, review, tool_text
 from recording_upstream import RecordingUpstream
 
@@ -33,13 +36,12 @@ def world(node, tmp_path_factory):
         direct = {
             "grafana": stack.enter_context(real_upstreams.grafana(folders["grafana"], grafana.url)),
             "everything": stack.enter_context(real_upstreams.everything(folders["everything"])),
-            "files": stack.enter_context(real_upstreams.filesystem(folders["files"])),
             "python": stack.enter_context(real_upstreams.python_sdk(folders["python"])),
         }
         gateway.add("grafana", direct["grafana"], "--secret-env", "UPSTREAM_SECRET")
         gateway.add("everything", direct["everything"])
         gateway.add("python", direct["python"])
-        real_upstreams.add_filesystem(gateway, direct["files"])
+        real_upstreams.add_filesystem(gateway, folders["files"])
         real_upstreams.open_resources_and_prompts(gateway, "everything")
         node.post("/v1/policies", {"name": "Upstreams", "rules": RULES}, 201)
         stack.enter_context(gateway.running())
@@ -60,21 +62,27 @@ def through(world, name, version=LEGACY, scope=None, **params):
 
 
 def directly(world, name, version=LEGACY):
-    client = Client(world.direct[name], SECRET, version)
-    send = client.send
-    client.send = lambda headers, **options: send(headers=headers | {"X-API-Key": SECRET}, **options)
-    return connected(client)
+    return connected(Client(world.direct[name], SECRET, version))
 
 
 def tools(client):
     return {tool["name"]: tool for tool in message(client.request("tools/list"))["result"]["tools"]}
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", ["grafana", "everything", "python"])
 def test_every_tool_is_listed_as_its_server_defines_it(world, name):
     listed = tools(through(world, name))
     assert listed.pop("authrai_resume") and len(listed) > 10
     assert listed == tools(directly(world, name))
+
+
+def test_every_tool_is_listed_as_its_stdio_server_defines_it(world):
+    request = b'{"jsonrpc": "2.0", "id": 1, "method": "tools/list"}\n'
+    output = subprocess.check_output([*real_upstreams.STDIO["files"], world.folder], input=request, timeout=TIMEOUT_S)
+
+    listed = tools(through(world, "files"))
+    assert listed.pop("authrai_resume")
+    assert list(listed.values()) == json.loads(output)["result"]["tools"]
 
 
 def test_the_pins_of_unchanged_servers_pass_the_check(world):
@@ -110,9 +118,9 @@ def test_a_reader_of_files_neither_sees_nor_calls_the_tools_that_write(world):
     assert (world.folder / "notes.txt").exists()
 
 
-@pytest.mark.parametrize("version", [LEGACY, MODERN])
-def test_a_file_is_written_only_after_approval_and_only_once(node, world, version):
-    client, file = through(world, "files", version), world.folder / f"{version}.txt"
+def test_a_file_is_written_only_after_approval_and_only_once(node, world):
+    client = through(world, "files")
+    file = world.folder / "approved.txt"
     content = "A long line, with ünïcode.\n" * 1000
     approval = approval_id(tool_text(client.call("write_file", {"path": str(file), "content": content}), is_error=True))
     review(node, approval)

@@ -4,6 +4,7 @@ A client prints `connected`, the protocol version and the tools. It then reads o
 prints each result, until an empty line.
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -16,7 +17,8 @@ from conftest import HELPERS, SCRIPTS
 from dialogue import talking_to
 from gateways import LEGACY, MODERN, Gateway, approval_id, review
 
-UPSTREAMS = {"everything": LEGACY, "python_sdk": MODERN}
+UPSTREAMS = {"everything": LEGACY, "python_sdk": MODERN, "stdio_everything": LEGACY, "stdio_python": MODERN}
+NIGHTLY_UPSTREAMS = [pytest.param(name, marks=pytest.mark.nightly) for name in ("everything", "stdio_python")]
 SCRIPT = "mcp-gateway-client.mjs"
 # Each client's command, and the newest protocol version that it speaks.
 CLIENTS = {
@@ -40,12 +42,17 @@ def protect(node, name):
     node.post("/v1/policies", {"name": name, "rules": rules}, 201)
 
 
-@pytest.fixture(scope="module", params=["python_sdk", pytest.param("everything", marks=pytest.mark.nightly)])
+@pytest.fixture(scope="module", params=["python_sdk", "stdio_everything", *NIGHTLY_UPSTREAMS])
 def upstream(request, node, tmp_path_factory):
     """Variables with the URL of this upstream behind a gateway and a token for it, and its newest version."""
     gateway = Gateway(node, tmp_path_factory.mktemp("gateway"))
-    with getattr(real_upstreams, request.param)(gateway.folder) as direct:
-        url = gateway.add(request.param, direct)
+    with contextlib.ExitStack() as stack:
+        if request.param.startswith("stdio_"):
+            url = gateway.add_command(request.param, real_upstreams.STDIO[request.param.removeprefix("stdio_")])
+        else:
+            direct = stack.enter_context(getattr(real_upstreams, request.param)(gateway.folder))
+            url = gateway.add(request.param, direct)
+
         protect(node, request.param)
         with gateway.running():
             yield {"MCP_URL": url, "TOKEN": gateway.token(url)}, UPSTREAMS[request.param]

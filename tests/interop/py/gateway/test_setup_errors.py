@@ -108,7 +108,7 @@ def test_add_recognizes_the_old_sse_transport(new, methods):
         request.hang()
 
     with RecordingUpstream(handler=serve_sse) as old:
-        assert_fails(new, ("add", "tools", old.url), "HTTP+SSE", "mcp-proxy")
+        assert_fails(new, ("add", "tools", old.url), "HTTP+SSE", "stdio command")
 
 
 def test_an_error_does_not_repeat_a_key_in_the_url(new):
