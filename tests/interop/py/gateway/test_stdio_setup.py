@@ -1,0 +1,103 @@
+"""What `add`, `pin` and `run` tell the operator of a stdio server, and what they reject."""
+
+import os
+import shlex
+
+import pytest
+
+from gateways import SECRET, Gateway
+from stdio_gateways import StdioGateway, server_command, wait_until_stopped
+
+
+@pytest.fixture(scope="module")
+def added(node, tmp_path_factory):
+    return StdioGateway(node, tmp_path_factory)
+
+
+@pytest.fixture
+def gateway(added):
+    added.reset()
+    return added
+
+
+@pytest.fixture
+def empty(node, tmp_path):
+    folder = tmp_path / "gateway"
+    folder.mkdir()
+    return Gateway(node, folder)
+
+
+def write_script(file, command):
+    file.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+    file.chmod(0o755)
+    return str(file)
+
+
+@pytest.mark.parametrize(("name", "package"), [("floating", "@acme/server"), ("exact", "@acme/server@1.2.3")])
+def test_add_says_that_there_is_no_sandbox_and_warns_about_an_unpinned_package(empty, tmp_path, name, package):
+    npx = write_script(tmp_path / "npx", server_command(tmp_path))
+    output = empty.command("add", name, "--", npx, "-y", package)
+    assert "sandbox" in output and "authrai gateway run" in output
+    assert ("warning" in output) == (name == "floating")
+
+
+@pytest.mark.parametrize("served", [".", "..", "../link", "--root=."])
+def test_add_rejects_serving_the_gateways_own_directory(empty, tmp_path, gateway, served):
+    (tmp_path / "link").symlink_to(empty.folder)
+    assert "own files" in empty.command("add", "files", "--", *server_command(gateway.records), served, status=78)
+    assert not gateway.started() and not (empty.folder / "gateway.yaml").exists()
+
+
+def test_add_names_a_missing_command_and_writes_nothing(empty):
+    output = empty.command("add", "missing", "--", "no-such-server", status=78)
+    assert "no-such-server" in output and "PATH" in output
+    assert not (empty.folder / "gateway.yaml").exists()
+
+
+def test_a_failed_start_quotes_the_last_lines_without_secrets(gateway):
+    gateway.configure(env={"TOKEN": {"secret_env": "UPSTREAM_SECRET"}})
+    gateway.on_startup(r"log('first line' + '\nnoise' * 500); sys.exit('invalid key ' + os.getenv('TOKEN'))")
+    output = gateway.command("pin", "local", status=78)
+    assert "invalid key" in output and SECRET not in output and "first line" not in output
+
+
+@pytest.mark.nightly
+def test_pin_explains_a_hang_and_stops_the_process(gateway):
+    gateway.configure(start_seconds=2)
+    gateway.on_startup("log('downloading'); hang()")
+    output = gateway.command("pin", "local", status=78)
+    assert "start_seconds" in output and "downloading" in output
+    wait_until_stopped(*gateway.started())
+
+
+def test_pin_finds_a_change_withholds_its_key_and_leaves_no_process(gateway):
+    gateway.on_startup(
+        "assert 'AUTHRAI_KEY' not in os.environ; TOOLS.pop(); open(f'{FOLDER}/{grandchild()}.input', 'w')"
+    )
+    assert "1 removed" in gateway.command("pin", "--check", "local", status=1)
+    wait_until_stopped(*gateway.started())
+
+
+def test_an_upstream_cannot_have_both_a_url_and_a_command(gateway):
+    gateway.configure(url="http://127.0.0.1:9/mcp")
+    output = gateway.command("pin", "local", status=78)
+    assert "url" in output and "command" in output
+
+
+def test_a_gateway_cannot_have_both_a_command_and_personal_accounts(gateway):
+    personal = {"url": "https://mcp.example/mcp", "accounts": {"type": "api_key"}, "gateway_secret_env": "SESSION_KEY"}
+    with gateway.editing() as config:
+        config["upstreams"]["personal"] = personal
+    assert "second gateway" in gateway.command("run", status=78)
+
+
+def test_a_process_cannot_read_the_gateways_environment(gateway, tmp_path, monkeypatch):
+    if os.getuid() == 0:
+        # With its capabilities, root can read any process.
+        command = ["setpriv", "--bounding-set=-all", "--inh-caps=-all", gateway.env["AUTHRAI_BIN"]]
+        monkeypatch.setitem(gateway.env, "AUTHRAI_BIN", write_script(tmp_path / "authrai", command))
+
+    with gateway.running() as process:
+        client = gateway.connect()
+        assert client.run("os.system(data)", data=f"grep -q PATH /proc/{client.pid()}/environ") == 0
+        assert client.run("os.system(data)", data=f"grep -q PATH /proc/{process.popen.pid}/environ") != 0
