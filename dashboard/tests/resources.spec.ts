@@ -107,3 +107,18 @@ test("an edit that takes a tool out of a rule says so", async ({ page, api: root
   await button(page, "Save").click();
   await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of the deny rule/s);
 });
+
+test("a resource shows its upstream, and an edit keeps it", async ({ page, api: root, visit }) => {
+  const { key, api } = await shop(root);
+  const upstream = { type: "api_key", url: "https://api.bank.example/v1" };
+  const bank = await api.post("/resources", { ...BANK, upstream });
+  await visit(`/resources/${bank.id}`, { key });
+  await expect(region(page, "Personal accounts")).toContainText(upstream.url);
+  await expect(region(page, "Personal accounts")).toContainText("create-gateway-secret");
+
+  await button(page, "Edit").click();
+  await field(page, "Name").fill("Savings");
+  await button(page, "Save").click();
+  await expect(page.getByRole("dialog")).toBeHidden();
+  expect(await api.get(`/resources/${bank.id}`)).toMatchObject({ name: "Savings", upstream });
+});

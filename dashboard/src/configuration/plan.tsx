@@ -142,7 +142,7 @@ type Props = { plan: Plan; locate: (path: string) => Place; reveal: Reveal; onOv
 
 export function PlanDetails({ plan, locate, reveal, onOverwrite }: Props) {
   const { changes, warnings, conflicts, unlisted, uncompared, missing_permissions } = plan;
-  const unchanged = uncompared ? `Up to date, but ${count(uncompared, "URL")} could not be compared` : "No changes";
+  const unchanged = uncompared ? `Up to date, but ${count(uncompared, "secret")} could not be compared` : "No changes";
   const lineOf = (path?: string | null) => path && <LineLink place={locate(path)} reveal={reveal} />;
   return (
     <Stack gap="sm">

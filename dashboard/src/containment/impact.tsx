@@ -45,6 +45,7 @@ const MEASURES: Record<keyof Counts, [verb: string, one: string, many?: string]>
   trusted_issuers: ["Disabled", "trusted issuer"],
   identity_providers: ["Disabled", "identity provider"],
   webhooks: ["Disabled", "webhook"],
+  resources: ["Disconnected", "upstream"],
   identities: ["Removed", "workload identity", "workload identities"],
   people: ["Signed out", "person", "people"],
   roles: ["Removed", "assigned role"],

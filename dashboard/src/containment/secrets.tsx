@@ -16,6 +16,7 @@ const KINDS = [
   ["trusted_issuers", "trusted issuer"],
   ["identity_providers", "identity provider"],
   ["webhooks", "webhook"],
+  ["resources", "resource"],
   ["sessions", "sign-in link"],
   ["people", "account"],
 ] as const;

@@ -4,6 +4,7 @@ import type { Schema } from "../api/client";
 import { useCan } from "../api/session";
 import { ActionMenu, confirm, Guarantee } from "../ui/actions";
 import { Untrusted } from "../ui/untrusted";
+import { UpstreamAccount } from "./account";
 
 export type Grant = Schema<"Grant">;
 
@@ -22,6 +23,12 @@ export const revokeGrant = (grant: Grant, path: "/v1/grants/{id}" | "/v1/me/gran
         </b>
         . Its tokens are revoked, along with any derived from them. {path === "/v1/grants/{id}" ? "The person" : "You"}{" "}
         can reconnect it.
+        {grant.upstream_account && (
+          <>
+            {" "}
+            This also disconnects the <UpstreamAccount account={grant.upstream_account} />, but revokes nothing there.
+          </>
+        )}
       </>
     ),
     label: "Revoke grant",

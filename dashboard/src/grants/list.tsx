@@ -7,6 +7,7 @@ import { Lead, List } from "../ui/list";
 import { Name } from "../ui/name";
 import { Scopes } from "../ui/status";
 import { Time } from "../ui/time";
+import { UpstreamAccount } from "./account";
 import { GrantMenu } from "./actions";
 
 type Props = { query: NonNullable<Params<"/v1/grants">["query"]>; empty: ReactNode; size?: number };
@@ -31,7 +32,19 @@ export function GrantList({ query, empty, size }: Props) {
         },
         !query.person_id && { title: "On behalf of", cell: (it) => <Name id={it.person_id} name={it.person_name} /> },
         !query.resource_id && { title: "Resource", cell: (it) => <Name id={it.resource_id} name={it.resource_name} /> },
-        { title: "Scopes", cell: (it) => <Scopes scopes={it.scope} most={3} /> },
+        {
+          title: "Scopes",
+          cell: (grant) => (
+            <>
+              <Scopes scopes={grant.scope} most={3} />
+              {grant.upstream_account && (
+                <div className="dimmed">
+                  Uses their <UpstreamAccount account={grant.upstream_account} /> until revoked
+                </div>
+              )}
+            </>
+          ),
+        },
         { title: "Last used", end: true, cell: (it) => <Time at={it.last_used_at} /> },
         { title: "", cell: (it) => <GrantMenu grant={it} inRow /> },
       ]}

@@ -86,6 +86,11 @@ export function GatewaySteps() {
             {audience ? "Enter the group" : "Choose who can connect"} to see the command.
           </Text>
         )}
+        <Text c="dimmed">
+          For a stdio server, leave out the server URL and API key, and end the command with{" "}
+          <Code>-- COMMAND ARGS</Code>. To add every server in a host's configuration, run{" "}
+          <Code>authrai gateway import FILE</Code>.
+        </Text>
         <Evidence query={resources} what="the resources">
           {() =>
             resource ? (

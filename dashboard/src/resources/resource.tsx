@@ -22,6 +22,7 @@ import { editResource, FORMATS, PERSON_CLAIMS, type Resource } from "./form";
 import { AllowedPeople } from "./people";
 import { variables, verifying } from "./snippets";
 import { CallRules, Tools } from "./tools";
+import { Upstream } from "./upstream";
 import { Users } from "./usage";
 import { Requests } from "../stats/chart";
 
@@ -130,6 +131,7 @@ function Overview({ resource }: { resource: Resource }) {
       }
     >
       <Requests filter={{ target_service: resource.identifier }} />
+      <Upstream resource={resource} />
       <Tools resource={resource} />
       <CallRules resource={resource} />
       <Panel title="Scopes">

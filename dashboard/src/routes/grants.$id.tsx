@@ -5,6 +5,7 @@ import { createFileRoute } from "@tanstack/react-router";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { History } from "../audit/events";
+import { UpstreamAccount } from "../grants/account";
 import { GrantMenu, revokeGrant, type Grant } from "../grants/actions";
 import { TokenList } from "../tokens/list";
 import { Nothing } from "../ui/empty";
@@ -81,6 +82,11 @@ function About({ grant }: { grant: Grant }) {
         facts={{
           Scopes: <Scopes scopes={grant.scope} />,
           "Requires approval": grant.on_approval.length > 0 && <Scopes scopes={grant.on_approval} />,
+          Uses: grant.upstream_account && (
+            <>
+              Their <UpstreamAccount account={grant.upstream_account} />. To disconnect it, revoke this grant.
+            </>
+          ),
           Agent: <Name id={grant.agent_id} />,
           "Identified by": isDocument && <Untrusted text={grant.client_id} />,
           "Host name": isRegistered && "Self-reported and unverified",

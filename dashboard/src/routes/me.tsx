@@ -5,6 +5,7 @@ import { IconBrowser, IconPlugConnected } from "@tabler/icons-react";
 import { createFileRoute } from "@tanstack/react-router";
 import type { Schema } from "../api/client";
 import { useIdentity } from "../api/session";
+import { UpstreamAccount } from "../grants/account";
 import { revokeGrant, type Grant } from "../grants/actions";
 import type { Person } from "../people/forms";
 import { ROLE_DESCRIPTIONS } from "../people/roles";
@@ -86,6 +87,11 @@ function GrantRow({ grant }: { grant: Grant }) {
         </>
       )}{" "}
       {grant.environment === "test" && <Status status="test" tone="waiting" />}
+      {grant.upstream_account && (
+        <Text mt={2}>
+          It uses your <UpstreamAccount account={grant.upstream_account} />. To disconnect it, revoke this grant.
+        </Text>
+      )}
       <Text c="dimmed" mt={2}>
         Connected <Time at={grant.created_at} />, last used <Time at={grant.last_used_at} />, expires{" "}
         <Time at={grant.expires_at} />
