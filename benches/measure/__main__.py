@@ -48,7 +48,12 @@ def _arguments() -> argparse.Namespace:
     )
     parser.add_argument("--only", metavar="ROW,…", help="measure only these rows")
     parser.add_argument("--cases", metavar="GLOB,…", help="of baseline and cluster-overload; see benches/README.md")
-    parser.add_argument("--seconds", metavar="N", type=int, help="of baseline, capacity, ceiling, cluster-overload")
+    parser.add_argument(
+        "--seconds",
+        metavar="N",
+        type=int,
+        help="of baseline, capacity, ceiling, cluster-overload, gateway-accounts, gateway-stdio",
+    )
     parser.add_argument("--runs", metavar="N", type=int, help="per binary and case of baseline")
     parser.add_argument("--binary", metavar="PATH", type=Path, help="measure this authrai")
     parser.add_argument("--baseline", metavar="PATH", type=Path, help="also compare speed with this older authrai")

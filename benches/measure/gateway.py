@@ -62,16 +62,23 @@ class Gateway:
         agent = {"name": "caller", "owner": "bench", "allowed_scope": ["*"]}
         self._agents = [self.api.call("POST", "/v1/agents", agent)["id"] for _ in range(AGENTS)]
 
-    def add(self, name: str, url: str, *flags: str) -> None:
-        """Adds an upstream."""
+    def add(self, name: str, *arguments: str) -> None:
+        """Adds an upstream, given its URL and flags, or `--` and its command."""
         access = {"AUTHRAI_URL": f"http://127.0.0.1:{self.node.port}", "AUTHRAI_KEY": self.api.key or ""}
-        command = self._command("add", name, url, "--public-url", self.url, *flags)
+        command = self._command("add", name, "--public-url", self.url, *arguments)
         subprocess.run(command, env=os.environ | access, check=True, stdout=subprocess.DEVNULL)
 
     def add_http(self, name: str, url: str, operations: str) -> None:
         """Adds an HTTP upstream, given the contents of its tools file."""
         (self.directory / f"{name}.tools.yaml").write_text(operations)
         self.add(name, url, "--http")
+
+    def configure(self, name: str, **settings: object) -> None:
+        """Adds keys to an upstream in `gateway.yaml`."""
+        heading = f"\n  {name}:\n"
+        before, after = self._config.read_text().split(heading)
+        lines = "".join(f"    {key}: {json.dumps(value)}\n" for key, value in settings.items())
+        self._config.write_text(before + heading + lines + after)
 
     def add_policy(self, name: str, rules: Sequence[object]) -> None:
         """Creates a policy. Add its upstreams first, because the node checks rules against their resources."""
@@ -109,8 +116,8 @@ class Gateway:
     def _events(self) -> int:
         return int(self.api.call("GET", "/v1/audit?limit=1")["total"])
 
-    def _command(self, *arguments: str) -> list[str]:
-        return [str(self._session.binary), "gateway", *arguments, "--config", str(self._config)]
+    def _command(self, verb: str, *arguments: str) -> list[str]:
+        return [str(self._session.binary), "gateway", verb, "--config", str(self._config), *arguments]
 
 
 def mcp_request(path: str, method: str, params: dict[str, object], token: str | None) -> bytes:

@@ -47,12 +47,17 @@ def delegated_tokens(node: Node, tenant: Tenant, client: Client, count: int) -> 
     return tokens
 
 
-def consented_token(node: Node, organization: str, api: Api, resource: str, scope: list[str]) -> str:
-    """Signs in a new person and connects a new host to `resource`. Returns the host's token."""
-    server = f"/o/{organization}/live"
-    every = [*api.call("GET", "/v1/api-keys")["data"][-1]["permissions"], "billing:write"]
+def administrator(node: Node, organization: str, api: Api) -> Api:
+    """Returns a client whose key has every permission."""
+    every = sorted({*api.call("GET", "/v1/api-keys")["data"][-1]["permissions"], "billing:write"})
     body = {"name": "admin", "environment": "live", "permissions": every}
-    admin = Api(node.port, node.operator.call("POST", f"/v1/organizations/{organization}/api-keys", body)["key"])
+    return Api(node.port, node.operator.call("POST", f"/v1/organizations/{organization}/api-keys", body)["key"])
+
+
+def consented_token(node: Node, organization: str, api: Api, resource: str, scope: list[str], **fields: str) -> str:
+    """Has a new person connect a new host to `resource`, entering `fields` on the consent page. Returns the token."""
+    server = f"/o/{organization}/live"
+    admin = administrator(node, organization, api)
     link = admin.call("POST", "/v1/people", {"name": "Ada", "roles": ["member"]})["sign_in_url"]
     headers, _ = _browse(node, "/sign-in/link", {"secret": urlsplit(link).fragment})
     cookie = headers["Set-Cookie"].partition(";")[0]
@@ -65,7 +70,7 @@ def consented_token(node: Node, organization: str, api: Api, resource: str, scop
     _, page = _browse(node, path, None, cookie)
     inputs = re.findall(r'<input[^>]* name="([^"]*)"[^>]* value="([^"]*)"', page)
     form = {name: html.unescape(value) for name, value in inputs}
-    headers, _ = _browse(node, path, {**form, "decision": "allow"}, cookie)
+    headers, _ = _browse(node, path, {**form, **fields, "decision": "allow"}, cookie)
     code = parse_qs(urlsplit(headers["Location"]).query)["code"][0]
     grant = {**client, "grant_type": "authorization_code", "code": code, "code_verifier": VERIFIER}
     return str(json.loads(_browse(node, f"{server}/oauth/token", grant)[1])["access_token"])

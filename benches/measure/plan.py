@@ -19,7 +19,10 @@ import cluster_overload
 import core
 import flood
 import gateway
+import gateway_accounts
 import gateway_overhead
+import gateway_processes
+import gateway_stdio
 import issue
 import many
 import overload
@@ -76,6 +79,9 @@ GROUPS = {
     "gateway": Group("tool calls through the gateway, compared with FastMCP's proxy", gateway.speed),
     "gateway-overhead": Group("gateway calls, compared with one nginx hop plus one decision", gateway_overhead.measure),
     "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and in downloads", gateway.memory),
+    "gateway-stdio": Group("calls to a stdio server, compared with mcp-proxy", gateway_stdio.measure),
+    "gateway-accounts": Group("calls with personal accounts, compared with a shared key", gateway_accounts.measure),
+    "gateway-processes": Group("processes left after 1,000 sessions, and after SIGTERM", gateway_processes.measure),
     "revoke": Group("revocations in a cluster of three nodes", revoke.three_nodes),
     "verify": Group("verifications, 100,000 live tokens", verify.against_noop),
     "ways": Group("forward auth and introspection, compared with verification", verify.other_methods),

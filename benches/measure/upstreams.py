@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -39,6 +40,7 @@ class Upstreams:
 
     def __init__(self, target: Path, directory: Path) -> None:
         self._venv = target / "bench/gateway"
+        self._packages = target / "bench/gateway-js"
         self._directory = directory
 
     @cached_property
@@ -49,6 +51,26 @@ class Upstreams:
         install = ["install", "--quiet", "--disable-pip-version-check", "-r", str(SOURCE / "requirements.txt")]
         subprocess.run([self._venv / "bin/pip", *install], check=True)
         return self._venv / "bin"
+
+    @cached_property
+    def _node_bin(self) -> Path:
+        """The directory with the Node.js servers, which are installed on first use."""
+        say("installing the reference MCP server and mcp-proxy")
+        self._packages.mkdir(exist_ok=True)
+        shutil.copy(SOURCE / "package.json", self._packages)
+        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent"], cwd=self._packages, check=True)
+        return self._packages / "node_modules/.bin"
+
+    @property
+    def everything(self) -> Path:
+        """The reference stdio server."""
+        return self._node_bin / "mcp-server-everything"
+
+    def mcp_proxy(self, server: Path) -> AbstractContextManager[int]:
+        """`mcp-proxy`, which serves one process of a stdio server at `/mcp`."""
+        port = free_port()
+        options = f"--host 127.0.0.1 --port {port} --server stream"
+        return self._serving("mcp-proxy", [self._node_bin / "mcp-proxy", *options.split(), "--", server], port)
 
     def grafana(self) -> AbstractContextManager[int]:
         """Grafana's MCP server, with only a few tools, since FastMCP slows down with each one."""
