@@ -1,5 +1,6 @@
 """Connecting a personal account: our consent, the upstream's consent, and the callback between them."""
 
+from dataclasses import replace
 from urllib.parse import urlencode, urlsplit
 
 import pytest
@@ -254,7 +255,8 @@ def test_one_person_cannot_use_up_everyones_registrations(upstream, tmp_path):
 
 
 def test_removing_a_redirect_during_consent_does_not_hide_who_added_it(node, notes, upstream):
-    agent = node.agent(name="Chat", public_client=True, redirect_uris=[REDIRECT])
+    key = node.post("/v1/api-keys", {"name": "thief", "environment": "live"}, 201)["key"]
+    agent = replace(node, api_key=key).agent(name="Chat", public_client=True, redirect_uris=[REDIRECT])
 
     def remove_first(request):
         node.patch(f"/v1/agents/{agent['id']}", redirect_uris=[], public_client=False)
