@@ -225,7 +225,7 @@ def test_run_explains_a_wrong_address_certificate_or_session_key(added):
     certificate(added.folder, "other")
     with socket.create_server(("127.0.0.1", 0)) as taken, added.editing() as good:
         for change, *words in (
-            ({"listen": f"127.0.0.1:{taken.getsockname()[1]}"}, "already in use", "Set `listen`"),
+            ({"listen": f"127.0.0.1:{taken.getsockname()[1]}"}, "already in use", "set `listen`"),
             ({"tls": {"certificate_file": "no.pem", "key_file": "other.key"}}, "tls.certificate_file", "No such file"),
             ({"tls": {"certificate_file": "gateway.pem", "key_file": "other.key"}}, "tls.key_file", "other.key"),
             ({"session_key_env": "UPSTREAM_SECRET"}, "at least 32 characters", "openssl rand"),
