@@ -55,6 +55,8 @@ for (const days of [-3, 3]) {
     await visit(`/agents/${agent.id}`);
     await expect(page.locator("main time").first()).toHaveText(/just now|(s|min) ago/);
     await page.getByRole("button", { name: "Revoke…" }).click();
+    // The button moves when the counts arrive.
+    await expect(page.getByRole("dialog")).toContainText(/0 active tokens.*0 grants/);
     await page.getByRole("button", { name: "Revoke agent" }).click();
     const shown = await page.getByRole("dialog").getByRole("status").locator("time").getAttribute("datetime");
     expect(Math.abs(Date.parse(`${shown}`) - Date.parse(agent.created_at))).toBeLessThan(DAY_MS);
