@@ -148,12 +148,17 @@ impl<'a> Importer<'a> {
             return Ok(());
         }
 
+        if let Some(entry) = self.listed.iter().find(|entry| entry.is_shadowed_by(&route)) {
+            return Err(format!(
+                "it would take requests from the entry {}, and escape its settings and rules. \
+                 Narrow that entry, or write the operation by hand",
+                entry.name
+            ));
+        }
+
         let request = Request::new(self.document, definition, &self.headers)?;
-        let warnings: Vec<_> =
-            self.listed.iter().filter_map(|entry| entry.shadow_warning(name, &route)).collect();
         self.append(name, definition, route, request.keys)?;
 
-        self.notes.extend(warnings);
         for variable in request.multi_segment {
             self.notes.push(slash_note(definition, variable, all));
         }
@@ -287,18 +292,11 @@ impl Listed {
         )
     }
 
-    /// Returns a warning if the operation `name` takes requests from this entry's `{*name}`.
-    fn shadow_warning(&self, name: &str, route: &Route) -> Option<String> {
-        let is_shadowed = self.is_catch_all
+    /// Returns whether `route` takes requests from this entry's `{*name}`.
+    fn is_shadowed_by(&self, route: &Route) -> bool {
+        self.is_catch_all
             && self.route.overlaps_start_of(route)
-            && self.route.specificity() < route.specificity();
-        is_shadowed.then(|| {
-            format!(
-                "warning: {name} takes requests from the entry {}, whose settings and rules no \
-                 longer apply to them",
-                self.name
-            )
-        })
+            && self.route.specificity() < route.specificity()
     }
 }
 

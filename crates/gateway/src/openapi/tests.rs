@@ -194,13 +194,14 @@ fn a_renamed_entry_that_accepts_slashes_is_not_imported_again() {
 }
 
 #[test]
-fn taking_requests_from_a_catch_all_entry_causes_a_warning() {
+fn an_import_takes_no_requests_from_a_catch_all_entry() {
     let file = "operations:\n  rest: {route: 'GET /a/{*rest}', scope: x, hidden: true}\n";
     for (path, expected) in [("/a/b", true), ("/a/{b}/c", true), ("/a", false), ("/{a}/b", false)] {
         let root = json!({"paths": {path: {"get": {"tags": ["chosen"]}}}});
 
-        let notes = run(root, URL, Some(file)).unwrap().notes.concat();
-        assert_eq!(notes.contains("takes requests from the entry rest"), expected, "{path}");
+        let imported = run(root, URL, Some(file)).unwrap();
+        assert_eq!(imported.text == file, expected, "{path}");
+        assert_eq!(imported.notes.concat().contains("from the entry rest"), expected, "{path}");
     }
 }
 
