@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import pytest
+import requests
 import yaml
 
 from conftest import TIMEOUT_S
@@ -226,6 +227,7 @@ def test_a_rotated_key_is_never_silently_ignored(gateway, records):
     assert "secrets/notes/KEY" in gateway.command(*rotated, "--yes", status=1)
 
     with gateway.running() as process:
+        eventually(lambda: requests.get(f"{gateway.url}/readyz", timeout=TIMEOUT_S).ok, process.log)
         gateway.command("status")
         (gateway.folder / "secrets/notes/KEY").write_text("the-rotated-key")
         assert "secrets/notes/KEY changed" in gateway.command("status", status=1)
