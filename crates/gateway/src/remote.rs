@@ -194,17 +194,23 @@ pub fn http_client(url: &Url, ca_file: Option<&Path>) -> Result<Client, ConfigEr
         .retry(reqwest::retry::never())
         .connect_timeout(limits::CONNECT_TIMEOUT)
         .pool_idle_timeout(limits::POOL_IDLE_TIMEOUT);
-    match is_loopback(url) {
-        true => builder = builder.no_proxy(),
+
+    if is_loopback(url) {
+        builder = builder.no_proxy();
+    } else {
         // reqwest ignores an invalid proxy and would connect directly.
-        false => variables::check(variables::PROXIES).map_err(|it| ConfigError(it.to_string()))?,
+        variables::check(variables::PROXIES).map_err(|error| ConfigError(error.to_string()))?;
     }
+
     if let Some(path) = ca_file {
         let pem = read(path, "Check ca_file")?;
-        let found = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|it| !it.is_empty());
-        let none = || ConfigError(format!("ca_file: {} has no PEM certificate", path.display()));
-        builder = builder.tls_certs_merge(found.ok_or_else(none)?);
+        let certificates = Certificate::from_pem_bundle(pem.as_bytes()).unwrap_or_default();
+        if certificates.is_empty() {
+            return Err(ConfigError(format!("ca_file: {} has no PEM certificate", path.display())));
+        }
+        builder = builder.tls_certs_merge(certificates);
     }
+
     builder.build().map_err(|error| {
         let cause = fault::chain(&error).last().map(ToString::to_string).unwrap_or_default();
         ConfigError(format!("cannot set up TLS: {cause}. Check ca_file and the system's CAs"))

@@ -131,17 +131,17 @@ impl Router {
     /// The gateway is ready if a node is. A broken upstream must not take the others out of a load
     /// balancer.
     fn readiness(&self) -> Result<Response, Rejection> {
-        let detail = match self.has_node.load(Ordering::Relaxed) {
-            _ if self.shared.stopping.is_cancelled() => "The gateway is shutting down.",
-            true => {
-                let mut response = json_response(StatusCode::OK, r#"{"status":"ready"}"#.into());
-                let loaded_at_ms = self.loaded_at_ms.load(Ordering::Relaxed);
-                response.headers_mut().insert(LOADED_AT, loaded_at_ms.into());
-                return Ok(response);
-            }
-            false => "No AuthRAI node is ready. Check authrai.urls, and the nodes.",
-        };
-        Err(Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", detail))
+        if self.shared.stopping.is_cancelled() {
+            return Err(not_ready("The gateway is shutting down."));
+        }
+        if !self.has_node.load(Ordering::Relaxed) {
+            return Err(not_ready("No AuthRAI node is ready. Check authrai.urls, and the nodes."));
+        }
+
+        let mut response = json_response(StatusCode::OK, r#"{"status":"ready"}"#.into());
+        let loaded_at_ms = self.loaded_at_ms.load(Ordering::Relaxed);
+        response.headers_mut().insert(LOADED_AT, loaded_at_ms.into());
+        Ok(response)
     }
 
     /// Runs forever, forgetting what idle callers have left behind.
@@ -167,6 +167,10 @@ impl Router {
             tokio::time::sleep(limits::RECHECK_INTERVAL).await;
         }
     }
+}
+
+fn not_ready(detail: &'static str) -> Rejection {
+    Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", detail)
 }
 
 fn not_found() -> Rejection {

@@ -30,7 +30,7 @@ pub fn transport(config: &Config) -> Result<Transport, ConfigError> {
     let options = Options {
         timeout: Some(limits::NODE_TIMEOUT),
         allow_http: config.allow_http,
-        ca_file: config.authrai.ca_file.as_ref().map(|it| config.resolve(it)),
+        ca_file: config.authrai.ca_file.as_ref().map(|file| config.resolve(file)),
         ..Options::default()
     };
     let transport = Transport::new(&config.authrai.urls.join(","), options);

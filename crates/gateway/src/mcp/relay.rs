@@ -213,7 +213,8 @@ impl Relay {
         }
         self.reply.drain().await;
         let why = "did not respond as an MCP server. Check its url";
-        let response = self.scanner.response().and_then(|it| self.reply.endpoint.mask_json(&it));
+        let response =
+            self.scanner.response().and_then(|json| self.reply.endpoint.mask_json(&json));
         response.ok_or_else(|| self.reply.endpoint.bad_gateway(UPSTREAM_INVALID, why))
     }
 }

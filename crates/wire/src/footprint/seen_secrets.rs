@@ -115,7 +115,7 @@ impl<'a> Footprint<'a> {
             people,
         ] = self.exposures().map(|mut all| {
             // An object can have several such identities, sessions or roles.
-            all.dedup_by_key(|it| (it.object.ulid(), it.remedy));
+            all.dedup_by_key(|exposure| (exposure.object.ulid(), exposure.remedy));
             let described = all.into_iter().map(|it| SeenSecret {
                 object: AffectedObject::new(it.object, it.environment),
                 remedy: it.remedy,
