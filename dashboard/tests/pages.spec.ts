@@ -6,8 +6,6 @@ import type { Locator, Page } from "@playwright/test";
 import { seedWithName } from "./long-names";
 import { type Caller, expect, region, test, top } from "./node";
 
-/** The `free` plan's limit in requests per second. */
-const FREE_PLAN_RATE = 20;
 /** Size budget for the first page, compressed. */
 const FIRST_PAGE_MAX_BYTES = 300_000;
 
@@ -73,12 +71,10 @@ const FAILING = `{
 const loadedBy = (page: Page): Promise<PerformanceResourceTiming[]> =>
   page.evaluate("performance.getEntriesByType('resource').map((it) => it.toJSON())");
 
-/** Asserts that API requests stayed under the rate limit in every second, and returns their URLs. */
-async function expectWithinRate(page: Page) {
-  const requests = (await loadedBy(page)).filter(({ name }) => /\/v1\/|\/readyz/.test(name));
-  const inSecond = (from: number) => requests.filter(({ startTime }) => startTime >= from && startTime < from + 1_000);
-  expect.soft(Math.max(...requests.map(({ startTime }) => inSecond(startTime).length))).toBeLessThan(FREE_PLAN_RATE);
-  return requests.map(({ name }) => name);
+/** Returns the URLs of the page's API requests. */
+async function requestsOf(page: Page) {
+  const urls = (await loadedBy(page)).map(({ name }) => name);
+  return urls.filter((url) => /\/v1\/|\/readyz/.test(url));
 }
 
 /** Name lookups depend on the order of other responses, so a reload may not make them. */
@@ -109,7 +105,7 @@ for (const [caller, colorScheme, tag] of [
     const failed = new Set<string>();
     await everyPage(page, async () => {
       await expectAccessibleAndFitting(page);
-      for (const kind of (await expectWithinRate(page)).map(kindOf)) {
+      for (const kind of (await requestsOf(page)).map(kindOf)) {
         const key = SHELL_REQUESTS.test(kind) ? kind : `${new URL(page.url()).pathname} ${kind}`;
         if (failed.has(key) || NAME_LOOKUP.test(kind)) continue;
         failed.add(key);
@@ -194,11 +190,7 @@ test("the first page is small and loads only from the node", async ({ page, node
   expect(files.reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0)).toBeLessThan(FIRST_PAGE_MAX_BYTES);
 });
 
-test("the overview finds the one expiring key among 1,000 without exceeding the rate limit", async ({
-  page,
-  api,
-  visit,
-}) => {
+test("the overview finds the one expiring key among 1,000", async ({ page, api, visit }) => {
   const [key] = (await api.get("/api-keys")).data;
   const expiring = { ...key, name: "Oldest", enabled: true, expires_at: new Date(Date.now() + 86_400_000) };
   await page.route("**/v1/api-keys?*", (route) => {
@@ -210,7 +202,6 @@ test("the overview finds the one expiring key among 1,000 without exceeding the 
   });
   await visit();
   await expect(region(page, "Needs attention")).toContainText("The API key Oldest expires");
-  await expectWithinRate(page);
 });
 
 test("on a phone, an object's facts come before its history", async ({ page, api, visit }) => {
@@ -228,4 +219,12 @@ test("a wrong key is rejected with a reason, and the right one opens the request
   await field.fill(node.key);
   await button.click();
   await expect(page.getByRole("heading", { name: "Policies", level: 1 })).toBeVisible();
+});
+
+test("a rate-limited page retries its requests instead of showing an error", async ({ page, visit }) => {
+  const problem = { status: 429, code: "rate_limited", detail: "Too many requests." };
+  await page.route("**/v1/policies?*", (route) => route.fulfill({ status: 429, json: problem }), { times: 1 });
+  await visit("/policies");
+  await expect(page.getByRole("main").locator('a[href*="/policies/pol_"]').first()).toBeVisible({ timeout: 10_000 });
+  await expect(page.getByText(problem.detail)).toHaveCount(0);
 });

@@ -1,6 +1,6 @@
 // Sends one request per object, a few at a time. The API has no bulk endpoints.
 
-import { type Action, hasStatus, send, urgentApi } from "./client";
+import { type Action, hasStatus, send } from "./client";
 
 /** Leaves two of a browser's six connections for the page. */
 const CONCURRENCY = 4;
@@ -19,20 +19,18 @@ function wait(seconds: number, signal: AbortSignal) {
 
 type Options<Item> = {
   request: (item: Item) => Action<unknown>;
-  /** Whether the requests count against the urgent rate limit instead of the plan's. */
-  isUrgent: boolean;
   /** Stops sending. Requests that were already sent still report their outcome. */
   signal: AbortSignal;
   onOutcome: (item: Item, error?: Error) => void;
 };
 
 /** Sends an item's request, and retries it while it is rate-limited. Reports nothing if stopped between retries. */
-async function sendOne<Item>(item: Item, { request, isUrgent, signal, onOutcome }: Options<Item>) {
+async function sendOne<Item>(item: Item, { request, signal, onOutcome }: Options<Item>) {
   for (let retries = 0; ; retries++) {
     let seconds = 1;
     try {
       await send(async (api) => {
-        const result = await request(item)(isUrgent ? urgentApi : api);
+        const result = await request(item)(api);
         seconds = Number(result.response.headers.get("Retry-After")) || 1;
         return result;
       });

@@ -7,7 +7,6 @@ import createClient, { type Client, type Middleware } from "openapi-fetch";
 import type { components, paths } from "../schema";
 import { word } from "../ui/format";
 import { fetchAndSync } from "./clock";
-import { paced } from "./pacer";
 import { keepArguments, stringify } from "./verbatim";
 
 export type Schema<Name extends keyof components["schemas"]> = components["schemas"][Name];
@@ -57,10 +56,7 @@ function deadlineOf({ method, url }: Request): AbortSignal | undefined {
 }
 
 const options = { baseUrl: location.origin, headers, bodySerializer: (body: unknown) => stringify(body) };
-const fetchNow = (request: Request) => fetchAndSync(request, deadlineOf(request));
-const api = createClient<paths>({ ...options, fetch: (request) => paced(() => fetchNow(request)) });
-/** Skips the pacer. Only for urgent requests, such as revocations, which have their own, higher rate limit. */
-export const urgentApi = createClient<paths>({ ...options, fetch: fetchNow });
+const api = createClient<paths>({ ...options, fetch: (request) => fetchAndSync(request, deadlineOf(request)) });
 
 let pinned: Schema<"Identity"> | undefined;
 
@@ -94,7 +90,6 @@ const exactArguments: Middleware = {
   },
 };
 api.use(session, exactArguments);
-urgentApi.use(session, exactArguments);
 
 /** Sends a request, and returns the body of a successful response. */
 export async function send<Result>(action: Action<Result>): Promise<Result> {

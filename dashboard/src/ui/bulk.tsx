@@ -158,7 +158,7 @@ function useRun<Item extends Named>({ action, onDone }: Bulk<Item>) {
     stopper.current = new AbortController();
     errors.clear();
     setRunning(true);
-    const options = { request: action.request, isUrgent: action.isDestructive ?? false, onOutcome };
+    const options = { request: action.request, onOutcome };
     await sendEach(
       items.filter((it) => !succeeded.has(it)),
       { ...options, signal: stopper.current.signal },
