@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { EXAMPLE, hosts, python, typescript } from "../src/mcp/snippets";
-import { type Api, expect, find, region, signIn, test } from "./node";
+import { type Api, expect, find, openTab, region, signIn, test } from "./node";
 import { connect, tokenOf } from "./oauth";
 
 async function newResource(api: Api, name: string): Promise<string> {
@@ -134,9 +134,9 @@ test("a member lands on their grants and revokes one", async ({ page, api, node 
 test("How do I protect my MCP server and connect Claude to it?", async ({ page, api, visit, clicks }) => {
   const key = await api.newOrganization("Builders");
   await visit("/", { key });
-  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Connect MCP" }).click();
+  await openTab(page, "Resources", "Connect MCP");
   await expect(region(page, /Connect Claude/)).toBeVisible();
-  expect(clicks()).toBe(1);
+  expect(clicks()).toBe(2);
   await page.getByRole("button", { name: "Register a server" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Team notes");

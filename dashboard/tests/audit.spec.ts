@@ -22,7 +22,7 @@ test("two clicks show why a request was denied, with the rule as it was at the t
   await expect(api.post("/tokens", { agent_id: agent.id, scope: ["nest.leave"] })).rejects.toThrow("policy_denied");
   await api.send("PATCH", `/policies/${policy.id}`, { rules: rules.slice(0, 1) });
   await visit("/", { key });
-  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Audit log" }).click();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Activity" }).click();
   await page.getByRole("button", { name: "Pause updates" }).press("Enter");
   const denial = page.getByRole("listitem").filter({ hasText: "night-owl was denied" });
   await denial.getByRole("link", { name: "Details" }).click();

@@ -1,7 +1,7 @@
 // Many agents: searching, sorting, paging, bulk actions, and telling namesakes apart.
 
 import type { Page } from "@playwright/test";
-import { type Api, expect, region, test } from "./node";
+import { type Api, expect, openTab, region, test } from "./node";
 
 /** More than one request can list. */
 const WORKERS = 110;
@@ -151,7 +151,7 @@ test("the queue pages and filters, and namesakes differ in cards, pickers, searc
   await expect(cards).toHaveCount(1);
   await expect(cards).toContainText(support);
 
-  await page.getByRole("link", { name: "Audit log" }).click();
+  await openTab(page, "Activity", "Audit log");
   for (const name of [sales, support]) await expect(page.getByRole("main")).toContainText(name);
   await page.getByRole("link", { name: "Policies" }).click();
   await page.getByLabel("Search policies").fill("PERSON ask");

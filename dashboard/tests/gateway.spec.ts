@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { resolve } from "node:path";
 import { json } from "node:stream/consumers";
-import { BINARY, expect, region, test } from "./node";
+import { BINARY, expect, openTab, region, test } from "./node";
 
 const SECRET = "the-key-of-the-upstream";
 const RESULTS: Record<string, object> = {
@@ -48,12 +48,12 @@ test("How do I protect an MCP server that someone else wrote?", async ({ page, a
   const narrow = { name: "Gateway", environment: "live", permissions };
   const AUTHRAI_KEY = (await api.as(key).post("/api-keys", narrow)).key;
   await visit("/", { key });
-  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Connect MCP" }).click();
+  await openTab(page, "Resources", "Connect MCP");
   await page.getByRole("tab", { name: "Third-party server" }).click();
   const step = region(page, /Add the server/);
   const snippet = (name: string) => page.getByRole("figure", { name }).innerText();
   await expect(step).toContainText(/to do.*Choose who can connect to see the command/s);
-  expect(clicks()).toBe(2);
+  expect(clicks()).toBe(3);
   await step.getByRole("radio", { name: "Everyone in the organization" }).check();
   await expect(step).toContainText("--allow-everyone");
   await step.getByRole("radio", { name: "Members of a group" }).check();

@@ -1,7 +1,7 @@
 // No one loses a secret or their edits by accident.
 
 import type { Page } from "@playwright/test";
-import { expect, test } from "./node";
+import { expect, openTab, test } from "./node";
 
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
 const prompt = (page: Page) => page.getByRole("dialog", { name: "Leave without saving?" });
@@ -54,7 +54,7 @@ test("a dialog asks before it drops edits, and only then", async ({ page, visit 
   const dialog = page.getByRole("dialog", { name: "Add a domain" });
   const field = dialog.getByRole("textbox", { name: "Domain" });
   await visit("/grants");
-  await page.getByRole("link", { name: "Domains" }).click();
+  await openTab(page, "Settings", "Domains");
   const open = button(page, "Add a domain").first();
   await open.click();
   await expect(field).toBeFocused();

@@ -100,6 +100,12 @@ export const top = async (element: Locator) => (await element.boundingBox())?.y 
 
 export const region = (page: Page, name: string | RegExp) => page.getByRole("region", { name });
 
+/** Opens a page that is a tab of a sidebar section, in two clicks. */
+export async function openTab(page: Page, section: string, tab: string) {
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: section }).click();
+  await page.getByRole("navigation", { name: section }).getByRole("link", { name: tab }).click();
+}
+
 /** Opens search with the keyboard, types `text` and follows the first result. */
 export async function find(page: Page, text: string, expected: string | RegExp) {
   await page.keyboard.press("ControlOrMeta+k");

@@ -10,6 +10,7 @@ import { type Caller, expect, region, test, top } from "./node";
 const FIRST_PAGE_MAX_BYTES = 300_000;
 
 const sidebar = (page: Page) => page.getByRole("navigation", { name: "Pages" });
+const sectionTabs = (page: Page) => page.locator(".section-tabs").getByRole("link");
 
 async function untilLoaded(page: Page) {
   await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
@@ -18,7 +19,7 @@ async function untilLoaded(page: Page) {
 
 const hrefs = (links: Locator) => links.evaluateAll((all: HTMLAnchorElement[]) => all.map(({ href }) => href));
 
-/** Calls `check` on every sidebar page, the detail page of its first row, and all their tabs. */
+/** Calls `check` on every page of every section, the detail page of its first row, and all their tabs. */
 async function everyPage(page: Page, check: () => Promise<void>) {
   const main = page.getByRole("main");
   const checkTabs = async () => {
@@ -29,11 +30,13 @@ async function everyPage(page: Page, check: () => Promise<void>) {
       await test.step(page.url(), check);
     }
   };
-  const targets = await hrefs(sidebar(page).getByRole("link"));
-  expect(targets.length).toBeGreaterThan(1);
+  const targets = new Set(await hrefs(sidebar(page).getByRole("link")));
+  expect(targets.size).toBeGreaterThan(1);
   for (const target of targets) {
     await page.goto(target);
     await untilLoaded(page);
+    for (const sibling of await hrefs(sectionTabs(page))) targets.add(sibling);
+
     const [object] = await hrefs(main.locator(`a[href^="${new URL(target).pathname}/"]:is([href*="_"], .quiet)`));
     await checkTabs();
     if (!object) continue;
@@ -120,7 +123,7 @@ for (const [caller, colorScheme, tag] of [
 }
 
 for (const [caller, landing] of [
-  ["member", "Your account"],
+  ["member", "Approvals"],
   ["approver", "Approvals"],
   ["auditor", "Overview"],
 ] satisfies [Caller, string][]) {
@@ -133,10 +136,24 @@ for (const [caller, landing] of [
       await link.click();
       await expect(link).toHaveAttribute("aria-current", "page");
       await untilLoaded(page);
+
+      for (const tab of await sectionTabs(page).all()) {
+        await tab.click();
+        await expect(tab).toHaveAttribute("aria-current", "page");
+        await expect(link).toHaveAttribute("aria-current", "page");
+        await untilLoaded(page);
+      }
     }
     expect(rejected).toEqual([]);
   });
 }
+
+test("an admin's sidebar has eight entries", async ({ page, visit }) => {
+  await visit();
+  const titles = ["Overview", "Approvals", "Activity", "Agents", "Resources", "Policies", "People", "Settings"];
+  await expect(sidebar(page).getByRole("link")).toContainText(titles);
+  await expect(sidebar(page).getByRole("link")).toHaveCount(titles.length);
+});
 
 /** Leaves room for a full page of events. Cards on a phone may take three times as much. */
 const HEIGHT_MAX = 3_600;

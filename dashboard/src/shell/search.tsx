@@ -14,7 +14,7 @@ import { matches } from "../ui/matching";
 import { Untrusted } from "../ui/untrusted";
 import { pageOf, Qualifier } from "../ui/name";
 import { Status } from "../ui/status";
-import { useSections } from "./navigation";
+import { usePages } from "./pages";
 
 const KINDS: Record<Schema<"SearchResult">["kind"], string> = {
   agent: "Agent",
@@ -39,9 +39,7 @@ export default function Search({ onClose }: { onClose: () => void }) {
   const [q] = useDebouncedValue(typed.trim(), 150);
   const found = useSecretSearch(q);
   const response = q === typed.trim() ? found : undefined;
-  const pages = useSections()
-    .flatMap(([, entries]) => entries)
-    .filter(({ title }) => matches(title, typed));
+  const pages = usePages().filter(({ section, title }) => matches(`${section} ${title}`, typed));
   const results = response?.data?.data ?? [];
   const remark = response?.error
     ? `Search failed. ${response.error.message}`

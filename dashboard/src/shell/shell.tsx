@@ -12,7 +12,8 @@ import { Untrusted } from "../ui/untrusted";
 import { Page } from "../ui/page";
 import { Account } from "./account";
 import { Logo } from "./logo";
-import { entryOf, Navigation } from "./navigation";
+import { Navigation, SectionTabs } from "./navigation";
+import { type PageEntry, pageAt, useCanOpen } from "./pages";
 import { BackgroundErrors } from "./background-errors";
 import { EnvironmentMenu, Health, TestBanner } from "./state";
 
@@ -67,6 +68,7 @@ export function Shell() {
         <AppShell.Main>
           <div id="main" className="content" tabIndex={-1}>
             <BackgroundErrors />
+            <SectionTabs />
             <PermittedPage />
           </div>
         </AppShell.Main>
@@ -79,17 +81,25 @@ export function Shell() {
 
 function PermittedPage() {
   const path = useLocation({ select: ({ pathname }) => pathname });
-  const entry = entryOf(path);
-  const can = useCan();
-  if (!entry || entry.to === "/" || can(entry.need)) return <Outlet />;
-  // Every person can see the approvals that name them.
-  if (entry.to === "/approvals" && can("person")) return <Outlet />;
-  const needed = { operator_key: "an operator key", person: "signing in as a person" }[entry.need as string];
+  const canOpen = useCanOpen();
+  const page = pageAt(path);
+  // The first page redirects a caller who cannot open it.
+  if (!page || page.to === "/" || canOpen(page)) return <Outlet />;
+
   return (
-    <Page title={entry.title}>
+    <Page title={page.title}>
       <Empty icon={IconLock} title="You do not have access to this page">
-        It requires {needed ?? `the ${entry.need} permission, which an admin can give you`}.
+        <Requirement page={page} />
       </Empty>
     </Page>
   );
+}
+
+function Requirement({ page }: { page: PageEntry }) {
+  const can = useCan();
+  const [need] = page.needs;
+  if (need === "operator_key") return "It requires an operator key.";
+  if (can("operator_key")) return "It belongs to an organization. Sign in as one of its people, or with its API key.";
+  if (need === "person") return "It requires signing in as a person.";
+  return `It requires the ${need} permission, which an admin can give you.`;
 }
