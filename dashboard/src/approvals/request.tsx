@@ -12,6 +12,7 @@ import { Name, qualifierOf, Target } from "../ui/name";
 import { Facts } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
 import { Untrusted } from "../ui/untrusted";
+import "./approvals.css";
 
 export type Approval = Schema<"Approval">;
 type Part = Schema<"SummaryPart">;
@@ -65,6 +66,21 @@ export const Headline = ({ parts }: { parts: Part[] }) => (
     ))}
   </span>
 );
+
+/** Describes a request in one line that contains no links. */
+export function Synopsis({ of: { summary, request } }: { of: Approval }) {
+  const resource = useName(request.target_service, false);
+  if (summary) return <Headline parts={summary.filter(({ kind }) => kind !== "omitted")} />;
+
+  const isRegistered = resource !== undefined && request.target_service.includes(":");
+  const target = request.target_service === "any" ? "any resource" : escapeTarget(request.target_service);
+  return (
+    <span className="headline">
+      A token with <Scopes scopes={request.scope} most={3} /> at{" "}
+      <Untrusted text={isRegistered ? resource : target} most={80} />
+    </span>
+  );
+}
 
 function Call({ detail: { type: _, ...members } }: { detail: Arguments }) {
   const all = (members.arguments ?? members) as Arguments;
