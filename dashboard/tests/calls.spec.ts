@@ -285,26 +285,33 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
   ]);
 });
 
-test("the resource form edits tools, and shows an error at the tool that has it", async ({
-  page,
-  api: root,
-  visit,
-}) => {
+test("a tool is added and edited on its own, and has a page whatever its name", async ({ page, api: root, visit }) => {
   const { key, api, resource } = await shop(root);
   await visit(`/resources/${resource.id}`, { key });
-  await page.getByRole("button", { name: "Edit", exact: true }).click();
-  await page.getByRole("button", { name: "Add to Tools" }).click();
-  const tool = page.getByRole("group", { name: "Tool 3" });
-  await tool.getByLabel("Tool name").fill("void order");
-  await tool.getByLabel("Headline for reviewers").fill("Void {order}");
-  await tool.getByLabel("Arguments to record").fill("order");
-  await page.getByRole("button", { name: "Tools: remove 2" }).click();
-  await page.getByRole("button", { name: "Save" }).click();
-  const name = page.getByRole("group", { name: "Tool 2" }).getByLabel("Tool name");
+  await page.getByRole("button", { name: "Add a tool" }).click();
+  const dialog = page.getByRole("dialog");
+  const name = dialog.getByLabel("Tool name");
+  await name.fill("void order");
+  await dialog.getByLabel("Headline for reviewers").fill("Void {order}");
+  await dialog.getByRole("button", { name: "Add tool" }).click();
   await expect(name).toHaveAttribute("aria-invalid", "true");
-  await name.fill("void_order");
-  await page.getByRole("button", { name: "Save" }).click();
-  await expect(region(page, "Tools")).toContainText("void_order");
-  const added = { name: "void_order", scope: SCOPE, summary: "Void {order}", audit_arguments: ["order"] };
-  expect((await api.get(`/resources/${resource.id}`)).tools).toEqual([TOOLS[0], added]);
+  await name.fill("orders/void.v2");
+  await dialog.getByRole("button", { name: "Add tool" }).click();
+
+  await region(page, "Tools").getByRole("link", { name: "orders/void.v2" }).click();
+  await expect(region(page, "About this tool")).toContainText("Void {order}");
+  await page.reload();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("orders/void.v2");
+
+  await page.getByRole("button", { name: "Edit", exact: true }).click();
+  await name.fill("..");
+  await dialog.getByLabel("Arguments to record").first().fill("order");
+  await name.click();
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("..");
+  await page.reload();
+  await expect(region(page, "Arguments").getByRole("row", { name: "order" })).toContainText("recorded");
+
+  const added = { name: "..", scope: SCOPE, summary: "Void {order}", audit_arguments: ["order"] };
+  expect((await api.get(`/resources/${resource.id}`)).tools).toEqual([...TOOLS, added]);
 });

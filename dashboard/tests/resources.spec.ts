@@ -75,12 +75,14 @@ test("without policies:write, a resource's tools can be hidden but not redefined
   await page.getByRole("menuitem", { name: "Edit…" }).click();
   await expect(field(page, "Name")).not.toBeEditable();
   await expect(field(page, "URL")).not.toBeEditable();
-  await page.getByLabel("Hide tools").first().click();
-  await expect(page.getByRole("option")).toHaveText(["balance", "transfer"]);
-  await page.getByRole("option", { name: "transfer" }).click();
-  await field(page, "URL").click();
-  await button(page, "Save").click();
-  await expect(page.getByRole("dialog")).toBeHidden();
+
+  await visit(`/resources/${bank.id}/tools/transfer`, { key });
+  await button(page, "Actions for transfer").click();
+  await expect(page.getByRole("menuitem")).toHaveText(["Show JSON", "Hide…"]);
+  await expect(button(page, "Edit")).toBeHidden();
+  await page.getByRole("menuitem", { name: "Hide…" }).click();
+  await button(page, "Hide tool").click();
+  await expect(page.getByRole("dialog")).toContainText("The tool is hidden.");
 
   const [closeAccount, balance, transfer] = bank.tools;
   expect((await api.get(`/resources/${bank.id}`)).tools).toEqual([
@@ -95,14 +97,10 @@ test("an edit that takes a tool out of a rule says so", async ({ page, api: root
   const bank = await api.post("/resources", BANK);
   const rule = { effect: "deny", resources: [BANK.name], tools: ["*"], except_scopes: ["bank.read"] };
   await api.post("/policies", { name: "Read only", rules: [rule] });
-  await visit(`/resources/${bank.id}`, { key });
+  await visit(`/resources/${bank.id}/tools/transfer`, { key });
   await button(page, "Edit").click();
 
-  await page
-    .getByRole("dialog")
-    .getByRole("button", { name: /^transfer/ })
-    .click();
-  await page.getByRole("group", { name: "Tool 3" }).getByLabel("Required scope").first().click();
+  await page.getByRole("dialog").getByLabel("Required scope").first().click();
   await page.getByRole("option", { name: "bank.read" }).click();
   await button(page, "Save").click();
   await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of the deny rule/s);

@@ -9,9 +9,7 @@ import { fixed, More, type Pairs, PairsField } from "../ui/fields";
 import { ApiForm, changed, closeDialog, openDialog, orNull, notify } from "../ui/form";
 import { Picker } from "../ui/picker";
 import { Untrusted } from "../ui/untrusted";
-import { HideToolsField } from "./hide-tools";
 import { AllowedPeopleField } from "./people";
-import { ToolListField } from "./tool-list";
 
 export type Resource = Schema<"Resource">;
 
@@ -41,8 +39,6 @@ const valuesOf = (resource?: Resource) => ({
   token_ttl: resource?.token_ttl ?? 900,
   token_format: resource?.token_format ?? "jwt",
   person_claims: resource?.person_claims ?? [],
-  /** `null` allows every tool; an empty list allows none. */
-  tools: resource?.tools ?? null,
   documentation: resource?.documentation ?? "",
 });
 
@@ -97,9 +93,7 @@ function ResourceForm({ resource, onDone }: { resource?: Resource; onDone: (reso
         onDone(result);
       }}
     >
-      {!canDefine && (
-        <Text c="dimmed">Changing its name, URL or tools also requires the policies:write permission.</Text>
-      )}
+      {!canDefine && <Text c="dimmed">Changing its name or URL also requires the policies:write permission.</Text>}
       <TextInput
         label="Name"
         required
@@ -131,11 +125,6 @@ function ResourceForm({ resource, onDone }: { resource?: Resource; onDone: (reso
         data={[...new Set([...names, ...form.values.default_scope])]}
         {...form.getInputProps("default_scope")}
       />
-      {canDefine ? (
-        <ToolListField scopes={[...names]} errors={form.errors} {...form.getInputProps("tools")} />
-      ) : (
-        resource?.tools && <HideToolsField saved={resource.tools} {...form.getInputProps("tools")} />
-      )}
       <AllowedPeopleField {...form.getInputProps("allowed_people")} />
       <More form={form} fields={["agent_id", "token_ttl", "token_format", "person_claims", "documentation"]}>
         <AdvancedFields form={form} />

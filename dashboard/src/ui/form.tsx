@@ -57,6 +57,8 @@ type Props<Values, Result> = {
   onDone: (result: Result) => void;
   /** Set if the form saves nothing, so leaving it needs no confirmation. */
   isQuery?: boolean;
+  /** The path of the form's fields in the request, such as `tools[2].`, if they are not at its top level. */
+  fieldPrefix?: string;
   children: ReactNode;
 };
 
@@ -66,6 +68,7 @@ export function ApiForm<Values extends object, Result>({
   submit,
   onDone,
   isQuery = false,
+  fieldPrefix = "",
   children,
 }: Props<Values, Result>) {
   const change = useChange<Result>();
@@ -75,7 +78,8 @@ export function ApiForm<Values extends object, Result>({
   const saved = useRef(snapshot());
   useUnsaved(() => !isQuery && snapshot() !== saved.current);
   useKeepOpen(change.isPending);
-  const fieldOf = (path: string) => path.split(/[.[]/)[0] ?? "";
+  const fieldOf = (path: string) =>
+    path.slice(path.startsWith(fieldPrefix) ? fieldPrefix.length : 0).split(/[.[]/)[0] ?? "";
   // An error in a list is filed under the list's field, and also under its own path, such as `tools[0].name`.
   const entriesOf = ({ field, message }: Schema<"FieldError">) => [fieldOf(field), field].map((key) => [key, message]);
 

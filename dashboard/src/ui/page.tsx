@@ -12,7 +12,7 @@ import { type Search, useParam } from "./params";
 type PageProps = {
   title: string;
   /** The list page that a detail page belongs to. */
-  parent?: { title: string; to: LinkProps["to"]; search?: Search };
+  parent?: { title: string; to: LinkProps["to"]; params?: { id: string }; search?: Search };
   id?: string;
   badges?: ReactNode;
   description?: ReactNode;
@@ -28,8 +28,8 @@ export function Page({ title, parent, id, badges, description, actions, children
         <div>
           {parent && (
             <nav aria-label="Breadcrumb" className="breadcrumb">
-              <Link to={parent.to} search={parent.search as LinkProps["search"]}>
-                {parent.title}
+              <Link to={parent.to} params={parent.params} search={parent.search as LinkProps["search"]}>
+                <Untrusted text={parent.title} />
               </Link>{" "}
               /
             </nav>
