@@ -61,7 +61,7 @@ export function SectionTabs() {
   return (
     <nav ref={strip} aria-label={section.title} className="section-tabs">
       {section.pages.map(({ title, to }) => (
-        <Link key={to} to={to} activeOptions={{ includeSearch: false }}>
+        <Link key={to} to={to} className="section-tab" activeOptions={{ includeSearch: false }}>
           {title}
         </Link>
       ))}
