@@ -22,7 +22,7 @@ const FILE: &str = "identity";
 /// The format version of a whole data directory, and of a backup. It is the identity's version
 /// byte, which startup reads first. Bump it with every change that would cause older data to be
 /// misread.
-pub(crate) const FORMAT: u8 = 17;
+pub(crate) const FORMAT: u8 = 18;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
@@ -166,7 +166,7 @@ mod tests {
     fn identity_format_is_stable() {
         let identity = Identity { cluster: [9; 16], node: 3, directory: 8, joined: true };
         let bytes = encode(&identity).expect("encodes");
-        assert_eq!(bytes[4..], [17, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
+        assert_eq!(bytes[4..], [18, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
         assert_eq!(bytes[..4], crc32fast::hash(&bytes[4..]).to_le_bytes());
         assert_eq!(decode("here", &bytes), Ok(identity));
     }

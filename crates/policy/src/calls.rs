@@ -30,7 +30,7 @@ pub fn restrict<'a>(
             (Effect::Throttle(_), Ok(cost))
                 if throttles.len() < limits::THROTTLES_PER_EVALUATION_MAX =>
             {
-                throttles.push(Charge { rule: rule.at, agent, cost });
+                throttles.push(Charge::new(rule.at, agent, cost));
             }
             // Validation rejects `allow`.
             (Effect::Deny(()) | Effect::Throttle(_) | Effect::Allow(_), _) => {

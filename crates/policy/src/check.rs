@@ -3,14 +3,20 @@
 //!
 //! Valid rules are guaranteed to compile and to evaluate at a bounded cost.
 
+mod schedule;
+
 use authrai_core::{
     id::ResourceId,
     limits,
-    policy::{Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Rule, Throttle},
+    policy::{
+        Allow, Approvers, CheckedRules, Effect, Per, Period, RequireApproval, Rule, Throttle,
+    },
 };
 use authrai_token::{call::is_tool_char, scope};
 
-use super::{Condition, Stage, condition, selector_cost::selector_steps};
+use super::{
+    Condition, Stage, calendar::is_unknown_zone, condition, selector_cost::selector_steps,
+};
 
 /// A rule before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,6 +63,10 @@ pub struct RuleDraft {
     pub limit: Option<u64>,
     /// For `throttle`. Seconds.
     pub window_seconds: Option<u64>,
+    /// For `throttle`, instead of `window_seconds`.
+    pub period: Option<Period>,
+    /// For `throttle` with `period`: an IANA name.
+    pub time_zone: Option<String>,
     /// For `throttle`: `agent`, `person`, `owner` or `organization`.
     pub per: Option<String>,
     /// For `require_approval`: the approval's TTL, in seconds.
@@ -82,6 +92,8 @@ pub struct ValidationCost {
     /// The number of conditions and costs.
     pub conditions: usize,
     patterns: usize,
+    /// Suggesting a time zone compares the name with every known one.
+    has_unknown_time_zone: bool,
 }
 
 impl ValidationCost {
@@ -90,6 +102,7 @@ impl ValidationCost {
         let mut effort = Self::default();
         for draft in drafts {
             effort.conditions += expressions(draft).count();
+            effort.has_unknown_time_zone |= draft.time_zone.as_deref().is_some_and(is_unknown_zone);
             effort.patterns +=
                 lists(draft).iter().filter_map(|(_, list)| list.map(Vec::len)).sum::<usize>();
         }
@@ -98,7 +111,7 @@ impl ValidationCost {
 
     /// Returns whether [`check`] takes only microseconds.
     pub fn is_small(self) -> bool {
-        self.conditions == 0 && self.patterns <= limits::PATTERNS_MAX
+        self.conditions == 0 && self.patterns <= limits::PATTERNS_MAX && !self.has_unknown_time_zone
     }
 }
 
@@ -385,6 +398,8 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         ("max_ttl", draft.max_ttl.is_some(), "allow"),
         ("limit", draft.limit.is_some(), "throttle"),
         ("window_seconds", draft.window_seconds.is_some(), "throttle"),
+        ("period", draft.period.is_some(), "throttle"),
+        ("time_zone", draft.time_zone.is_some(), "throttle"),
         ("per", draft.per.is_some(), "throttle"),
         ("name", draft.name.is_some(), "throttle"),
         ("cost", draft.cost.is_some(), "throttle"),
@@ -400,19 +415,26 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
 }
 
 fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
-    for (field, value) in [("limit", draft.limit), ("window_seconds", draft.window_seconds)] {
-        if value.is_none() {
-            errors
-                .add(field, "is missing; a throttle allows `limit` requests per `window_seconds`");
-        }
+    if draft.limit.is_none() {
+        errors.add("limit", "is missing; a budget allows `limit` per `period` or `window_seconds`");
     }
     within(errors, "limit", draft.limit, limits::THROTTLE_LIMIT_MAX);
-    within(errors, "window_seconds", draft.window_seconds, limits::THROTTLE_WINDOW_MAX_S);
+
+    let schedule = schedule::check(draft.window_seconds, draft.period, draft.time_zone.as_deref());
+    if let Err((field, message)) = &schedule {
+        errors.add(field, message);
+    }
+
     let per = match draft.per.as_deref() {
         None | Some("agent") => Per::Agent,
         Some("person") => Per::Person,
         Some("owner") => Per::Owner,
         Some("organization") => Per::Organization,
+        Some(other @ ("day" | "week" | "month")) => {
+            errors
+                .add("per", format!("says who shares the limit; write `period: {other}` instead"));
+            return None;
+        }
         Some(other) => {
             errors.add(
                 "per",
@@ -425,7 +447,7 @@ fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
         name: draft.name.clone(),
         cost: draft.cost.clone(),
         limit: draft.limit?,
-        window_s: draft.window_seconds?,
+        schedule: schedule.ok()?,
         per,
     })
 }

@@ -199,7 +199,7 @@ impl PolicySet {
                     let decision = PolicyDecision::Deny(Some(rule.at));
                     return PolicyResult::new(throttles, decision);
                 }
-                Effect::Throttle(_) => throttles.push(Charge { rule: rule.at, agent, cost: 1 }),
+                Effect::Throttle(_) => throttles.push(Charge::new(rule.at, agent, 1)),
                 Effect::RequireApproval(terms) => {
                     let candidates = approval.get_or_insert_with(|| Candidates::new(input));
                     candidates.add(rule, terms, failure.is_some());

@@ -5,6 +5,7 @@
 
 mod agents;
 mod approval;
+pub mod calendar;
 mod calls;
 mod check;
 mod checker;

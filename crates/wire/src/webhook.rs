@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use authrai_core::{
-    Permission, Permissions, State, event_names, limits, origin_only,
-    webhook::{self, WebhookFormat},
+    Permission, Permissions, State, event_names,
+    id::ResourceId,
+    limits, origin_only,
+    webhook::{self, Selector, WebhookFormat},
 };
 use authrai_http::{
     extract::{Checked, request_body, rules},
@@ -20,7 +22,11 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{description, name, schema, time};
+use super::{
+    description, name,
+    policy::references::{ResourceNames, reference},
+    schema, time,
+};
 
 request_body! {
     /// Parameters for creating a webhook.
@@ -31,6 +37,14 @@ request_body! {
         /// Required, except for Slack and Teams: there it defaults to `approval.requested`, which
         /// includes each approval's outcome.
         optional events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// Sends only the events about these resources, given by name or ID, and those that are about
+        /// no particular resource. The filter follows a resource that is renamed or moved.
+        optional resources: Vec<String> as schema::WebhookResources = resources,
+        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        optional approver_groups: BTreeSet<String> as schema::WebhookGroups = approver_groups,
+        /// Whether to send the events of approvals that only the person the agent acts for must
+        /// confirm. Defaults to false.
+        optional include_self_confirmations: bool,
         /// The webhook's name. Lists show its URL's host if it has none.
         optional name: String as schema::Name = name,
         /// `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted
@@ -45,19 +59,26 @@ request_body! {
 }
 
 impl CreateWebhook {
-    /// Fills in the defaults.
+    /// Fills in the defaults, and resolves the resources in `names`.
     ///
     /// # Errors
     ///
-    /// If a standard webhook has no `events`.
-    pub fn into_new(self) -> ApiResult<NewWebhook> {
+    /// If a standard webhook has no `events`, or a resource is unknown.
+    pub fn into_new(self, names: &ResourceNames) -> ApiResult<NewWebhook> {
         let format = self.format.unwrap_or_else(|| format_of(&self.url));
+        let selector = Selector {
+            resources: resolve_resources(self.resources.as_deref(), names)?,
+            approver_groups: self.approver_groups,
+            include_self_confirmations: self.include_self_confirmations.unwrap_or(false),
+        };
+
         Ok(NewWebhook {
             name: self.name,
             url: self.url,
             format,
             include_arguments: self.include_arguments.unwrap_or(false),
             events: events_or_default(self.events, format)?,
+            selector,
             description: self.description,
         })
     }
@@ -74,6 +95,42 @@ pub fn events_or_default(
 ) -> ApiResult<BTreeSet<String>> {
     let default = || format.is_chat().then(|| [webhook::APPROVAL_REQUESTED.to_owned()].into());
     events.or_else(default).ok_or_else(|| Problem::invalid_field("events", "is required"))
+}
+
+/// Resolves the resources of a filter, if there is one.
+///
+/// # Errors
+///
+/// The first unknown name.
+pub fn resolve_resources(
+    references: Option<&[String]>,
+    names: &ResourceNames,
+) -> ApiResult<Option<BTreeSet<ResourceId>>> {
+    let Some(references) = references else { return Ok(None) };
+
+    let mut ids = BTreeSet::new();
+    for (index, reference) in references.iter().enumerate() {
+        let field = format!("resources[{index}]");
+        ids.insert(names.resolve(reference).map_err(|why| Problem::invalid_field(&field, why))?);
+    }
+    Ok(Some(ids))
+}
+
+/// Returns the current names of the resources in a webhook's filter, sorted.
+pub fn resource_names(state: &State, webhook: &webhook::Webhook) -> Option<Vec<String>> {
+    let ids = webhook.selector.resources.as_ref()?;
+    let mut names: Vec<_> = ids.iter().map(|id| reference(state, webhook.tenant, *id)).collect();
+    names.sort();
+    Some(names)
+}
+
+pub(super) fn resources(value: Value) -> Checked<Vec<String>> {
+    rules::set(1..=limits::WEBHOOK_RESOURCES_MAX, name)(value)
+}
+
+pub(super) fn approver_groups(value: Value) -> Checked<BTreeSet<String>> {
+    let group = rules::text(1..=limits::GROUP_MAX_CHARS);
+    Ok(rules::set(1..=limits::WEBHOOK_GROUPS_MAX, group)(value)?.into_iter().collect())
 }
 
 pub(super) fn format(value: Value) -> Checked<WebhookFormat> {
@@ -103,12 +160,20 @@ fn event_name(value: Value) -> Checked<String> {
 
 request_body! {
     /// Changes to a webhook, as a JSON merge patch (RFC 7396): omitted fields keep their values,
-    /// and null removes the description.
+    /// and null removes the name, the description or a filter.
     pub struct PatchWebhook {
         /// The public HTTPS URL that receives the events.
         changeable url: String as schema::WebhookUrl = rules::string,
         /// The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
         changeable events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// Sends only the events about these resources, given by name or ID, and those that are about
+        /// no particular resource. The filter follows a resource that is renamed or moved.
+        clearable resources: Vec<String> as schema::WebhookResources = resources,
+        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        clearable approver_groups: BTreeSet<String> as schema::WebhookGroups = approver_groups,
+        /// Whether to send the events of approvals that only the person the agent acts for must
+        /// confirm.
+        changeable include_self_confirmations: bool,
         /// The webhook's name.
         clearable name: String as schema::Name = name,
         /// Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
@@ -149,6 +214,15 @@ pub struct Webhook {
     pub include_arguments: bool,
     /// The names of the events to send, or `*` for all, and `audit.checkpoint` for checkpoints.
     pub events: schema::WebhookEvents,
+    /// The names of the only resources whose events are sent, or null for all. Events that are about
+    /// no particular resource are sent either way.
+    #[schema(required)]
+    pub resources: Option<Vec<String>>,
+    /// An approval's events are sent only if it needs a reviewer in one of these groups. Null for all.
+    #[schema(required)]
+    pub approver_groups: Option<Vec<String>>,
+    /// Whether the events of approvals that only the person the agent acts for must confirm are sent.
+    pub include_self_confirmations: bool,
     /// What the webhook is for.
     #[schema(required)]
     pub description: Option<String>,
@@ -206,6 +280,8 @@ impl Webhook {
         let enabled = webhook.disabled.is_none();
         let outbox = state.webhooks.outbox(&webhook.id);
         let failing_since = outbox.and_then(|outbox| outbox.progress.failing_since);
+        let groups = webhook.selector.approver_groups.as_ref();
+
         Self {
             id: schema::WebhookId(webhook.id.to_string()),
             url: schema::WebhookUrl(webhook.url.clone()),
@@ -213,6 +289,9 @@ impl Webhook {
             format: schema::WebhookFormat(webhook.format.as_str()),
             include_arguments: webhook.include_arguments,
             events: schema::WebhookEvents(webhook.events.iter().cloned().collect()),
+            resources: resource_names(state, webhook),
+            approver_groups: groups.map(|groups| groups.iter().cloned().collect()),
+            include_self_confirmations: webhook.selector.include_self_confirmations,
             description: webhook.description.clone(),
             enabled,
             status: schema::WebhookStatus(schema::webhook_status(enabled)),

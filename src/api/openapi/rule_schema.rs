@@ -17,7 +17,7 @@ const SCHEMAS: [&str; Effect::NAMES.len()] =
 const RESTRICTING: &[&str] = &["deny", "throttle", "require_approval"];
 
 /// Fields that only some effects allow, and whether each is required.
-const OWN_FIELDS: [(&str, &[&str], bool); 12] = [
+const OWN_FIELDS: [(&str, &[&str], bool); 14] = [
     ("tools", RESTRICTING, false),
     ("except_tools", RESTRICTING, false),
     ("except_scopes", RESTRICTING, false),
@@ -25,7 +25,9 @@ const OWN_FIELDS: [(&str, &[&str], bool); 12] = [
     ("name", &["throttle"], false),
     ("cost", &["throttle"], false),
     ("limit", &["throttle"], true),
-    ("window_seconds", &["throttle"], true),
+    ("period", &["throttle"], false),
+    ("time_zone", &["throttle"], false),
+    ("window_seconds", &["throttle"], false),
     ("per", &["throttle"], false),
     ("approval_ttl", &["require_approval"], false),
     ("single_use", &["require_approval"], false),
@@ -39,8 +41,9 @@ const REQUESTS: &str =
 const CALLS: &str = "\
     Calls to [{tools:is *}any tool|{tools:patterns}][ other than {except_tools:patterns}]\
     [ outside {except_scopes:patterns}][ at {resources:either}]";
-const WINDOW: &str =
-    "[ in {window_seconds:seconds}][{per:is organization} in total| per {per:words}| per agent]";
+const WINDOW: &str = "\
+    [ in {window_seconds:seconds}][ each calendar {period:words}][ ({time_zone:name})]\
+    [{per:is organization} in total| per {per:words}| per agent]";
 const SELECTORS: &str = "\
     [ for {agents:either}|{owners:if} for agents|{model_names:if} for agents|\
     {model_providers:if} for agents|{frameworks:if} for agents]\
@@ -134,6 +137,13 @@ fn of_effect(whole: &Value, effect: &str, sentence: Value) -> Value {
     }
     rule["properties"]["effect"] = json!({"type": "string", "enum": [effect]});
     rule["required"] = json!(required);
+    if effect == "throttle" {
+        // Code generators would turn a `oneOf` into two types.
+        rule["if"] = json!({"required": ["window_seconds"]});
+        rule["then"] =
+            json!({"not": {"anyOf": [{"required": ["period"]}, {"required": ["time_zone"]}]}});
+        rule["else"] = json!({"required": ["period"]});
+    }
     rule["x-sentence"] = sentence;
     rule
 }

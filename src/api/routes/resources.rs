@@ -10,7 +10,10 @@ use authrai_http::{
     app::App,
     auth::{Anyone, Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
-    freshness::{catch_up::find, last_known::Stale},
+    freshness::{
+        catch_up::{catch_up, find},
+        last_known::Stale,
+    },
     problem::{ApiResult, Problem, error::not_found},
     schema,
 };
@@ -162,7 +165,7 @@ async fn update(
 /// Delete a resource
 ///
 /// Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
-/// `validation_failed` if an active rule names it.
+/// `validation_failed` if an active rule or a webhook's filter names it.
 #[utoipa::path(
     delete, path = "/v1/resources/{id}", tag = "Resources", operation_id = "deleteResource",
     params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
@@ -173,9 +176,22 @@ async fn delete(
     caller: Caller<(perm::ResourcesWrite, perm::PoliciesWrite)>,
     Id(id): Id<ResourceId>,
 ) -> WriteResult<Deleted> {
+    if blocks_deletion(&caller, id).is_some() {
+        // This node may not have seen the change that frees the resource.
+        catch_up(&caller.app, caller.client()).await?;
+        if let Some(message) = blocks_deletion(&caller, id) {
+            return Err(Problem::invalid_field("id", message));
+        }
+    }
+
     let delete = protected_resource::DeleteResource(id);
     let completed = CheckedWrite::new(&caller).propose(delete).await?;
     Ok(Deleted::reply(completed, id))
+}
+
+fn blocks_deletion<P>(caller: &Caller<P>, id: ResourceId) -> Option<String> {
+    let state = &caller.view().state;
+    super::webhooks::blocks_deletion(state, state.resources.find(caller.tenant(), id)?)
 }
 
 /// Get a resource's public metadata

@@ -7,6 +7,7 @@ use authrai_core::{
     collections::Span,
     id::{DeliveryId, WebhookId},
     limits,
+    protected_resource::ProtectedResource,
     webhook::{DeleteWebhook, RetryDelivery, UpdateWebhook},
 };
 use authrai_http::{
@@ -19,9 +20,13 @@ use authrai_http::{
     schema,
 };
 use authrai_node::delivery::fault;
+use authrai_sys::untrusted::quoted;
 use authrai_wire::{
     Deleted,
-    webhook::{CreateWebhook, Delivery, PatchWebhook, RotateSecret, TestResult, Webhook},
+    policy::references::ResourceNames,
+    webhook::{
+        CreateWebhook, Delivery, PatchWebhook, RotateSecret, TestResult, Webhook, resolve_resources,
+    },
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -39,6 +44,29 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Checks that `url` is allowed as a webhook destination.
 pub(super) fn check_url(app: &App, url: &str) -> ApiResult<()> {
     app.requests.check_webhook_url(url).map_err(|fault| Problem::invalid_field("url", fault))
+}
+
+/// Returns the resources that a filter can name. If the request has one, they include those that
+/// another node has just registered.
+async fn resource_names<P>(caller: &Caller<P>, has_filter: bool) -> ApiResult<ResourceNames> {
+    if !has_filter {
+        return Ok(ResourceNames::configured(std::iter::empty()));
+    }
+
+    catch_up(&caller.app, caller.client()).await?;
+    Ok(ResourceNames::registered(&caller.view().state, caller.tenant()))
+}
+
+/// Explains why `resource` cannot be deleted, if a webhook in `state` filters by it. The filter would
+/// then match nothing, not even a new resource with the same name.
+pub(super) fn blocks_deletion(state: &State, resource: &ProtectedResource) -> Option<String> {
+    let webhook = state.webhooks.selecting(resource.tenant, resource.id).next()?;
+    Some(format!(
+        "cannot delete {} while the webhook {} filters by it; change that webhook's resources, or \
+         delete the webhook",
+        quoted(&resource.name),
+        webhook.name.as_deref().map_or_else(|| webhook.id.to_string(), quoted),
+    ))
 }
 
 /// Create a webhook
@@ -61,8 +89,11 @@ async fn create(
     Json(body): Json<CreateWebhook>,
 ) -> WriteResult<Webhook> {
     check_url(&caller.app, &body.url)?;
-    let (context, tenant) = (caller.idempotent_context(), caller.tenant());
-    let created = caller.app.requests.create_webhook(context, tenant, body.into_new()?);
+    let names = resource_names(&caller, body.resources.is_some()).await?;
+    let new = body.into_new(&names)?;
+
+    let created =
+        caller.app.requests.create_webhook(caller.idempotent_context(), caller.tenant(), new);
     let (created, view) = (created.await?, caller.view());
     Ok(Reply::created(created.map(|made| Webhook::with_secret(&view.state, &made))))
 }
@@ -130,8 +161,11 @@ async fn update(
     Id(id): Id<WebhookId>,
     Json(body): Json<PatchWebhook>,
 ) -> WriteResult<Webhook> {
-    let PatchWebhook { url, events, name, include_arguments, description, enabled } = body;
-    let moved = match url {
+    let names = resource_names(&caller, matches!(body.resources, Some(Some(_)))).await?;
+    let resources =
+        body.resources.map(|list| resolve_resources(list.as_deref(), &names)).transpose()?;
+
+    let moved = match body.url {
         Some(url) => {
             check_url(&caller.app, &url)?;
             // A chat's URL is compared with the current one, and sealed for its next version.
@@ -140,8 +174,19 @@ async fn update(
         }
         None => UpdateWebhook::default(),
     };
-    let update =
-        UpdateWebhook { id, name, include_arguments, events, description, enabled, ..moved };
+
+    let update = UpdateWebhook {
+        id,
+        name: body.name,
+        include_arguments: body.include_arguments,
+        events: body.events,
+        resources,
+        approver_groups: body.approver_groups,
+        include_self_confirmations: body.include_self_confirmations,
+        description: body.description,
+        enabled: body.enabled,
+        ..moved
+    };
     let completed = caller.propose(update).await?;
     let state = &caller.view().state;
     Ok(Reply::ok(completed.map(|webhook| Webhook::new(state, &webhook))))

@@ -124,7 +124,7 @@ impl Node {
                 Effect::Throttle(throttle) => {
                     let cost = if throttle.cost.is_some() { cents } else { 1 };
                     let agents = [&parties.agent].into_iter().chain(&parties.delegators);
-                    throttles.extend(agents.map(|it| Charge { rule, agent: it.id, cost }));
+                    throttles.extend(agents.map(|agent| Charge::new(rule, agent.id, cost)));
                 }
                 Effect::RequireApproval(_) => match decision {
                     PolicyDecision::RequireApproval(rules) => rules.insert(rule),
@@ -237,7 +237,7 @@ impl Node {
     /// Returns each open window of policy 1: its rule, whom it counts and what they spent.
     fn usage(&self) -> Vec<(u16, Counted, u64)> {
         let state = &self.world.state;
-        let usage = state.throttle_usage(&state.policies[&pol(1)], state.clock);
+        let usage = state.throttle_usage(&state.policies[&pol(1)], state.clock, |_, _| None);
         usage.map(|it| (it.rule, it.counted.clone(), it.window.count)).collect()
     }
 

@@ -230,7 +230,7 @@ shapes! {
     /// A webhook. Parts of the URL that may contain a secret are omitted.
     WebhookEndpoint {
         webhook_id: Text, name: TEXT_OR_NULL, url: Text, format: Text, events: TEXTS, include_arguments: Boolean,
-        description: TEXT_OR_NULL,
+        resources: TEXTS_OR_NULL, approver_groups: TEXTS_OR_NULL, include_self_confirmations: Boolean, description: TEXT_OR_NULL,
     }
     /// The webhook fields that changed.
     WebhookUpdated { webhook_id: Text, url: Text, changes: Changes(&WebhookEndpoint) }

@@ -122,7 +122,7 @@ pub use policies::{
     POLICY_CHANGES_MAX_BYTES, POLICY_MAX_BYTES, POLICY_STEPS_PER_TENANT_MAX, PRIORITY_DEFAULT,
     PRIORITY_MAX, REGEX_STEPS, RULE_MESSAGE_MAX_CHARS, RULE_STEPS, RULES_MAX, SCOPE_SEARCHES,
     SUSPENSIONS_MAX, THROTTLE_LIMIT_MAX, THROTTLE_WINDOW_MAX_S, THROTTLES_PER_EVALUATION_MAX,
-    WARNINGS_MAX,
+    TIME_ZONE_MAX_BYTES, WARNINGS_MAX,
 };
 pub use upstreams::{
     ACCOUNT_LINK_TTL_S, ACCOUNT_SEALED_MAX_BYTES, ACCOUNT_SWEEP_S, FORCED_REFRESH_INTERVAL_S,
@@ -484,6 +484,10 @@ pub const WEBHOOK_FAILING_MAX_S: u64 = 5 * 86_400;
 /// Maximum previous event filters kept per endpoint. Each is kept until the events it applies to
 /// have been sent.
 pub const WEBHOOK_PAST_FILTERS_MAX: usize = 16;
+/// Maximum resources in an endpoint's filter.
+pub const WEBHOOK_RESOURCES_MAX: usize = 64;
+/// Maximum approver groups in an endpoint's filter. Its previous filters must fit its record too.
+pub const WEBHOOK_GROUPS_MAX: usize = 10;
 /// Maximum completed events beyond an endpoint's position that its outbox remembers.
 pub const WEBHOOK_AHEAD_KEPT_MAX: usize = 256;
 /// Maximum delivery results per command.

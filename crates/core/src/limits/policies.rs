@@ -39,6 +39,8 @@ pub const THROTTLE_LIMIT_MAX: u64 = JSON_INTEGER_MAX;
 pub const RULE_MESSAGE_MAX_CHARS: usize = 250;
 /// Maximum throttle window: 31 days.
 pub const THROTTLE_WINDOW_MAX_S: u64 = 31 * 86_400;
+/// Maximum length of a time zone's name.
+pub const TIME_ZONE_MAX_BYTES: usize = 64;
 /// Default time an approval waits for a decision.
 pub const APPROVAL_TTL_DEFAULT_S: u64 = 3_600;
 /// Maximum time an approval can wait for a decision: 30 days.

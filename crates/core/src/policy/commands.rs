@@ -142,6 +142,9 @@ fn is_bounded(rule: &Rule) -> bool {
     let resources_fit = rule.resources.iter().all(|ids| ids.len() <= limits::PATTERNS_MAX);
     let (name, cost) = rule.throttle().map_or((&None, &None), |it| (&it.name, &it.cost));
     let mut texts = [&rule.condition, &rule.message, name, cost].into_iter().flatten();
+    let calendar = rule.throttle().and_then(|throttle| throttle.schedule.calendar());
+    let time_zone_fits =
+        calendar.is_none_or(|calendar| calendar.time_zone.len() <= limits::TIME_ZONE_MAX_BYTES);
     let approvers_fit = match &rule.effect {
         Effect::RequireApproval(RequireApproval {
             approvers: Approvers::Reviewers(it), ..
@@ -155,6 +158,7 @@ fn is_bounded(rule: &Rule) -> bool {
     };
     lists_fit
         && resources_fit
+        && time_zone_fits
         && approvers_fit
         && texts.all(|text| text.len() <= limits::CONDITION_MAX_BYTES)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ApprovalRules, EvaluationError, RuleRef};
+use super::{ApprovalRules, EvaluationError, Periods, RuleRef};
 use crate::{
     Hash, Millis,
     codec::stored_enum,
@@ -44,6 +44,15 @@ pub struct Charge {
     pub agent: AgentId,
     /// 1, unless the throttle has a `cost`.
     pub cost: u64,
+    /// For a calendar budget: its periods around [`Evaluation::at`].
+    pub periods: Option<Periods>,
+}
+
+impl Charge {
+    /// Returns a charge without periods, which a node adds once it knows the time.
+    pub const fn new(rule: RuleRef, agent: AgentId, cost: u64) -> Self {
+        Self { rule, agent, cost, periods: None }
+    }
 }
 
 /// A decision, and the throttles the request must pass first.

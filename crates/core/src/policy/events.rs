@@ -92,7 +92,9 @@ fn rule_data(rule: &Rule) -> Value {
             "name": throttle.name,
             "cost": throttle.cost,
             "limit": throttle.limit,
-            "window_seconds": throttle.window_s,
+            "window_seconds": throttle.schedule.window_s(),
+            "period": throttle.schedule.calendar().map(|calendar| calendar.period.as_str()),
+            "time_zone": throttle.schedule.calendar().map(|calendar| &calendar.time_zone),
             "per": throttle.per.as_str(),
         }),
         Effect::RequireApproval(approval) => json!({

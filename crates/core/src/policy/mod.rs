@@ -14,6 +14,7 @@ mod evaluation_error;
 mod events;
 mod records;
 mod rules;
+mod schedule;
 #[cfg(test)]
 mod tests;
 mod throttles;
@@ -30,6 +31,7 @@ pub use rules::{
     Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Reviewers, Rule, RuleRef, Rules,
     Throttle,
 };
+pub use schedule::{Calendar, Period, Periods, Schedule};
 pub use throttles::ThrottleUsage;
 pub(crate) use throttles::{ThrottleCheck, check as check_throttles};
 pub use windows::{Counted, ThrottleKey, Window};

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, ops::Deref, sync::Arc};
 use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::Schedule;
 use crate::{
     Hash, Seconds,
     codec::{self, stored_enum, stored_tags},
@@ -43,8 +44,8 @@ pub struct Throttle {
     pub cost: Option<String>,
     /// The number of tokens, or the total cost of calls, allowed per window.
     pub limit: u64,
-    /// The window length. A window starts at its first counted request.
-    pub window_s: Seconds,
+    /// When a window starts and ends.
+    pub schedule: Schedule,
     /// How requests are grouped.
     pub per: Per,
 }

@@ -1,11 +1,14 @@
 //! Throttles: rules that limit the number of tokens, or the total cost of calls.
 //!
-//! A fixed-length window opens at its first counted request, and only granted requests count.
+//! A window opens at its first counted request or follows the calendar. Only granted requests count.
 //! Granting and counting are atomic, so limits are exact under any concurrency.
 
 use std::collections::BTreeMap;
 
-use super::{Charge, Counted, Per, Policy, PolicyResult, RuleRef, Throttle, ThrottleKey, Window};
+use super::{
+    Calendar, Charge, Counted, Per, Periods, Policy, PolicyResult, RuleRef, Throttle, ThrottleKey,
+    Window, schedule::Bounds,
+};
 use crate::{
     Hash, Millis, Rejection, State,
     agent::Agent,
@@ -38,7 +41,8 @@ pub struct ThrottleUsage<'a> {
 ///
 /// # Errors
 ///
-/// [`Rejection::Stale`] if a referenced rule is no longer a throttle because the policies changed.
+/// [`Rejection::Stale`] if a referenced rule is no longer a throttle because the policies changed,
+/// or if `at` is outside a charge's periods.
 pub(crate) fn check(
     state: &State,
     at: Millis,
@@ -54,27 +58,30 @@ pub(crate) fn check(
     }
 
     let (mut counted, mut opened) = (BTreeMap::<ThrottleKey, Window>::new(), 0);
-    for &Charge { rule: place, agent, cost } in &result.throttles {
+    for &Charge { rule: place, agent, cost, periods } in &result.throttles {
         let stale = || Rejection::Stale(());
         let (rule, digest) = state.policies.rule(tenant, place).ok_or_else(stale)?;
         let throttle = rule.throttle().ok_or_else(stale)?;
         let agent = state.agents.get(&agent).filter(|it| it.tenant == tenant).ok_or_else(stale)?;
         let key = key(place, digest, throttle.per, agent, person);
-        let known = state.policies.windows.open.get(&key).filter(|window| at < window.ends_at);
-        let ends_at = at.saturating_add(throttle.window_s.saturating_mul(1000));
-        let window = known.copied().unwrap_or(Window { ends_at, count: 0 });
+
+        let bounds = throttle.schedule.at(at, periods)?;
+        let stored = state.policies.windows.open.get(&key);
+        let known = stored.and_then(|window| window.under(bounds, at));
+        let window = Window::for_charge(known, bounds, at);
         let count = window.count.saturating_add(cost);
         if count > throttle.limit {
+            let until = known.unwrap_or(window).ends_at;
             return Ok(ThrottleCheck::Exceeded(Throttled {
                 rule: place,
-                until: window.ends_at,
-                retry_after_s: (window.ends_at - at).div_ceil(1000).max(1),
+                until,
+                retry_after_s: (until - at).div_ceil(1000).max(1),
                 cost,
                 remaining: throttle.limit.saturating_sub(window.count),
             }));
         }
         // A counter that several rules or agents share is charged once, at the highest cost.
-        opened += u64::from(known.is_none() && !counted.contains_key(&key));
+        opened += u64::from(stored.is_none() && !counted.contains_key(&key));
         let charged = counted.entry(key).or_insert(window);
         charged.count = charged.count.max(count);
     }
@@ -116,24 +123,33 @@ fn key(
 
 impl State {
     /// Returns the windows of `policy`'s throttles that are open at `at`, in rule order.
+    /// `periods_at` looks up a calendar's periods, because the core has no time zone data.
     pub fn throttle_usage<'a>(
         &'a self,
         policy: &'a Policy,
         at: Millis,
+        periods_at: fn(&Calendar, Millis) -> Option<Periods>,
     ) -> impl Iterator<Item = ThrottleUsage<'a>> {
         let throttles = (0..=u16::MAX).zip(policy.rules.iter()).filter_map(|(index, rule)| {
             let place = RuleRef { policy: policy.id, rule: index };
             Some((index, rule.throttle()?, self.policies.rule(policy.tenant, place)?.1))
         });
         throttles.flat_map(move |(rule, throttle, digest)| {
+            let periods =
+                throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
+            // Without periods, show the windows as they were stored.
+            let bounds = throttle.schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX));
+
             let windows = self.policies.windows.between(policy.id, digest, digest);
-            windows.filter(move |(_, window)| at < window.ends_at).map(move |(key, window)| {
-                ThrottleUsage { rule, throttle, counted: &key.counted, window: *window }
+            windows.filter_map(move |(key, window)| {
+                let window = window.under(bounds, at)?;
+                Some(ThrottleUsage { rule, throttle, counted: &key.counted, window })
             })
         })
     }
 
-    /// Returns the throttle in `result` that is currently blocking `agent`, if any.
+    /// Returns the throttle in `result` that is currently blocking `agent`, if any. The charges
+    /// must have their periods.
     pub fn throttled(
         &self,
         at: Millis,

@@ -6,6 +6,7 @@
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
+use super::schedule::Bounds;
 use crate::{
     Hash, Millis,
     codec::stored_enum,
@@ -57,6 +58,33 @@ pub struct Window {
     pub ends_at: Millis,
     /// The number of tokens issued, or the total cost of the calls admitted, in the window.
     pub count: u64,
+    /// The time of the latest charge.
+    pub charged_at: Millis,
+}
+
+impl Window {
+    /// Returns the window if it still counts at `at`. If its budget was edited since the latest
+    /// charge, it ends with the old schedule or the new one, whichever comes first.
+    pub(super) fn under(self, bounds: Bounds, at: Millis) -> Option<Self> {
+        let latest_end = match bounds {
+            Bounds::Length(length) => self.charged_at.saturating_add(length),
+            Bounds::Period { starts_at, .. } if self.charged_at < starts_at => return None,
+            Bounds::Period { ends_at, .. } => ends_at,
+        };
+        let ends_at = self.ends_at.min(latest_end);
+        (at < ends_at).then_some(Self { ends_at, ..self })
+    }
+
+    /// Returns the window in which a charge at `at` is counted, given the `open` one. An edited
+    /// calendar takes over what was spent.
+    pub(super) fn for_charge(open: Option<Self>, bounds: Bounds, at: Millis) -> Self {
+        let ends_at = match (bounds, open) {
+            (Bounds::Period { ends_at, .. }, _)
+            | (Bounds::Length(_), Some(Self { ends_at, .. })) => ends_at,
+            (Bounds::Length(length), None) => at.saturating_add(length),
+        };
+        Self { ends_at, count: open.map_or(0, |open| open.count), charged_at: at }
+    }
 }
 
 impl Expires for Window {

@@ -91,14 +91,24 @@ impl ProtectedResourceEvent {
         }
     }
 
+    /// Returns the event's resource if it was at the normalized URL `key` before.
+    fn former_at(&self, key: &str) -> Option<ResourceId> {
+        match self {
+            Self::Updated(_, old, _) | Self::Deleted(old) => (*old.key == *key).then_some(old.id),
+            Self::Created(_) | Self::Forgotten(_) | Self::RevocationForgotten(..) => None,
+        }
+    }
+
     /// Makes pending evaluations and checks stale, and revokes what was decided for a URL that
     /// gained or lost its resource.
     fn invalidate_decisions(&self, state: &mut State, tenant: Tenant) {
         state.policies.advance_epoch(tenant);
 
-        let revocation =
-            TargetRevocation { policy_epoch: state.policies.epoch(tenant), at: state.clock };
+        let policy_epoch = state.policies.epoch(tenant);
         for key in self.revoked_targets() {
+            let earlier = state.revoked_targets.at(tenant, key);
+            let former = self.former_at(key).or_else(|| earlier?.former);
+            let revocation = TargetRevocation { policy_epoch, at: state.clock, former };
             state.revoked_targets.insert(tenant, Arc::clone(key), revocation);
         }
     }

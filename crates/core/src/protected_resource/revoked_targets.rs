@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis, Rejection,
     collections::{Counts, Expires, Expiring},
-    id::Tenant,
+    id::{ResourceId, Tenant},
     limits,
 };
 
@@ -23,6 +23,8 @@ pub struct TargetRevocation {
     /// The first policy epoch whose decisions hold.
     pub policy_epoch: u64,
     pub at: Millis,
+    /// The resource that was last at the target before `at`.
+    pub former: Option<ResourceId>,
 }
 
 impl Expires for TargetRevocation {
@@ -50,12 +52,16 @@ impl RevokedTargets {
 
     /// Whether something that `tenant` decided for `target` in `policy_epoch` is revoked.
     pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
+        self.at(tenant, target).is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
+    }
+
+    /// Returns the latest revocation at `target`.
+    pub fn at(&self, tenant: Tenant, target: &str) -> Option<&TargetRevocation> {
         if self.counts.get(&tenant) == 0 {
-            return false;
+            return None;
         }
 
-        let revocation = self.all.get(&(tenant, normalized(target).as_ref().into()));
-        revocation.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
+        self.all.get(&(tenant, normalized(target).as_ref().into()))
     }
 
     /// Returns the time of `tenant`'s latest revocation.

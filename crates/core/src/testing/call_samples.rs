@@ -33,7 +33,7 @@ pub fn call_rule(effect: Effect) -> Rule {
 /// Returns a daily budget of `limit` cents.
 pub fn budget(name: &str, limit: u64, per: Per) -> Rule {
     let (name, cost) = (Some(name.into()), Some("call.arguments.cents".into()));
-    let throttle = Throttle { name, cost, limit, window_s: 86_400, per };
+    let throttle = Throttle { name, cost, limit, schedule: Schedule::FromFirstCharge(86_400), per };
     Rule { resources: Some(vec![res(1)]), ..call_rule(Effect::Throttle(throttle)) }
 }
 

@@ -46,7 +46,13 @@ pub fn rule(effect: Effect) -> Rule {
 }
 
 pub fn throttle(limit: u64, per: Per) -> Rule {
-    rule(Effect::Throttle(Throttle { name: None, cost: None, limit, window_s: 60, per }))
+    rule(Effect::Throttle(Throttle {
+        name: None,
+        cost: None,
+        limit,
+        schedule: Schedule::FromFirstCharge(60),
+        per,
+    }))
 }
 
 pub fn approval_rule() -> Rule {
@@ -104,6 +110,7 @@ pub fn new_webhook(n: u8) -> CreateWebhook {
         format: Default::default(),
         include_arguments: false,
         events: BTreeSet::from(["*".into()]),
+        selector: Default::default(),
         description: None,
         sealed_secret: vec![n; 72],
     }

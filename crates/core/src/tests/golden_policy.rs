@@ -20,7 +20,7 @@ use crate::{
 
 fn a_throttle(per: Per) -> Effect {
     let (name, cost) = (Some("n".into()), Some("c".into()));
-    Effect::Throttle(Throttle { name, cost, limit: 1, window_s: 2, per })
+    Effect::Throttle(Throttle { name, cost, limit: 1, schedule: Schedule::FromFirstCharge(2), per })
 }
 
 pub(crate) fn a_rule() -> Rule {

@@ -11,6 +11,14 @@ use crate::{
     *,
 };
 
+fn a_selector() -> Selector {
+    Selector {
+        resources: Some([ResourceId::from_ulid(2)].into()),
+        approver_groups: Some(["g".into()].into()),
+        include_self_confirmations: true,
+    }
+}
+
 pub(crate) fn a_webhook() -> Webhook {
     Webhook {
         name: Some("n".into()),
@@ -20,7 +28,12 @@ pub(crate) fn a_webhook() -> Webhook {
         tenant: Tenant::live(org(1)),
         url: "u".into(),
         events: BTreeSet::from(["a".into(), "b".into()]).into(),
-        past: vec![PastFilter { events: BTreeSet::from(["c".into()]).into(), through: 9 }],
+        selector: a_selector().into(),
+        past: vec![PastFilter {
+            events: BTreeSet::from(["c".into()]).into(),
+            selector: Arc::default(),
+            through: 9,
+        }],
         description: Some("d".into()),
         secret: SealedSecret { version: 2, sealed: vec![3] },
         previous: Some(PreviousSigningSecret {
@@ -80,6 +93,7 @@ fn webhook_action_encodings_are_stable() {
         id: wh(1),
         url: "u".into(),
         events: BTreeSet::from(["*".into()]),
+        selector: a_selector(),
         description: None,
         sealed_secret: vec![2, 3],
     };
@@ -90,6 +104,9 @@ fn webhook_action_encodings_are_stable() {
         id: wh(1),
         url: Some("u".into()),
         events: Some(BTreeSet::from(["a".into()])),
+        resources: Some(None),
+        approver_groups: Some(a_selector().approver_groups),
+        include_self_confirmations: Some(false),
         description: Some(None),
         enabled: Some(true),
     };
@@ -114,11 +131,11 @@ fn webhook_action_encodings_are_stable() {
     check(&[
         (
             Action::CreateWebhook(create),
-            "01640000000000000000000000000000000101016e0175030101012a00020203",
+            "01640000000000000000000000000000000101016e0175030101012a010100000000000000000000000000000002010101670100020203",
         ),
         (
             Action::UpdateWebhook(update),
-            "01650000000000000000000000000000000101000101750001010101016101000101",
+            "01650000000000000000000000000000000101000101750001010101016101000101010167010001000101",
         ),
         (DeleteWebhook(wh(1)).into(), "016600000000000000000000000000000001"),
         (Action::RotateWebhookSecret(rotate), "01670000000000000000000000000000000102010304"),
@@ -138,7 +155,7 @@ fn webhook_outcome_and_rejection_encodings_are_stable() {
     check(&[
         (
             Outcome::Webhook(Arc::new(a_webhook())),
-            "011e00000000000000000000000000000001000000000000000000000000000000010101016e01750201020161016201010163090101640201030101010405010206070801090a010100000000000000000000000000000001010200000000000000000000000000000002030100000000000000000000000000000001040100000000000000000000000000000003040200000000000000000000000000000002040000000000",
+            "011e00000000000000000000000000000001000000000000000000000000000000010101016e017502010201610162010100000000000000000000000000000002010101670101010163000000090101640201030101010405010206070801090a010100000000000000000000000000000001010200000000000000000000000000000002030100000000000000000000000000000001040100000000000000000000000000000003040200000000000000000000000000000002040000000000",
         ),
         (
             Outcome::Delivery(Arc::new(a_delivery())),

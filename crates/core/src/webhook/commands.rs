@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CHECKPOINT_NAME, DisabledReason, Outbox, PreviousSigningSecret, SealedSecret, WebhookFormat,
-    events::digest, is_valid_filter,
+    CHECKPOINT_NAME, DisabledReason, Outbox, PreviousSigningSecret, SealedSecret, Selector,
+    WebhookFormat, events::digest, is_valid_filter,
 };
 use crate::{
     Decide, Decided, Decision, Fact, Millis, Permission, Rejection, ResourceKind, State,
@@ -16,7 +16,7 @@ use crate::{
     billing::{self, Quota},
     capacity::shares::{self, Bound},
     cluster::TrustAnchor,
-    id::{OrgId, WebhookId},
+    id::{OrgId, ResourceId, WebhookId},
     limits, origin_only,
     reply::Deleted,
     text::{self, invalid},
@@ -38,6 +38,7 @@ pub struct CreateWebhook {
     pub include_arguments: bool,
     /// An event filter accepted by [`is_valid_filter`].
     pub events: BTreeSet<String>,
+    pub selector: Selector,
     /// Up to 1,000 characters.
     pub description: Option<String>,
     /// The signing secret or the chat's URL, sealed for this tenant, this id and version 1.
@@ -59,6 +60,7 @@ impl Decide for CreateWebhook {
             format: self.format,
             include_arguments: self.include_arguments,
             events: Arc::new(self.events.clone()),
+            selector: Arc::new(self.selector.clone()),
             past: Vec::new(),
             description: self.description.clone(),
             secret: SealedSecret { version: 1, sealed: self.sealed_secret.clone() },
@@ -77,6 +79,7 @@ impl Decide for CreateWebhook {
             let is_same = known.tenant == tenant && (changed_since || **known == webhook);
             return Decision::repeated(known, is_same, KIND);
         }
+        self.selector.check(&state.resources, tenant)?;
         if state.retired_secrets.contains(&digest(&webhook.secret)) {
             return Err(Rejection::IdTaken(KIND));
         }
@@ -176,6 +179,10 @@ pub struct UpdateWebhook {
     pub include_arguments: Option<bool>,
     /// An event filter accepted by [`is_valid_filter`].
     pub events: Option<BTreeSet<String>>,
+    /// See [`Selector`] for this field and the next two.
+    pub resources: Option<Option<BTreeSet<ResourceId>>>,
+    pub approver_groups: Option<Option<BTreeSet<String>>>,
+    pub include_self_confirmations: Option<bool>,
     pub description: Option<Option<String>>,
     /// Whether the endpoint receives events.
     pub enabled: Option<bool>,
@@ -187,7 +194,22 @@ impl UpdateWebhook {
         *self == Self { id: self.id, enabled: Some(false), ..Self::default() }
     }
 
-    /// Updates every field except the status and returns the names of those that changed.
+    /// Returns the updated selector, and the names of its fields that changed.
+    fn change_selector(&self, old: &Selector) -> (Selector, Vec<&'static str>) {
+        let mut selector = old.clone();
+        let mut changed = Vec::new();
+        set(&mut selector.resources, &self.resources, "resources", &mut changed);
+        set(&mut selector.approver_groups, &self.approver_groups, "approver_groups", &mut changed);
+        set(
+            &mut selector.include_self_confirmations,
+            &self.include_self_confirmations,
+            "include_self_confirmations",
+            &mut changed,
+        );
+        (selector, changed)
+    }
+
+    /// Updates every field except the selector and the status, and returns the names of those that changed.
     fn change_fields(&self, webhook: &mut Webhook) -> Result<Vec<&'static str>, Rejection> {
         if self.sealed_url.is_some() != (webhook.format.is_chat() && self.url.is_some()) {
             return Err(invalid("url", "must be sealed if and only if it belongs to a chat"));
@@ -216,10 +238,18 @@ impl Decide for UpdateWebhook {
         let outbox = state.webhooks.outbox(&old.id).ok_or(Rejection::NotFound(KIND))?;
         let (end, position) = (state.chain_end(old.tenant), outbox.progress.position);
         let mut webhook = Webhook::clone(old);
-        if self.events.as_ref().is_some_and(|events| *events != *old.events) {
+
+        let (selector, mut changed) = self.change_selector(&old.selector);
+        if !changed.is_empty() || self.events.as_ref().is_some_and(|events| *events != *old.events)
+        {
             webhook.preserve_filter(end, position);
         }
-        let changed = self.change_fields(&mut webhook)?;
+        if !changed.is_empty() {
+            selector.check(&state.resources, old.tenant)?;
+            webhook.selector = Arc::new(selector);
+        }
+
+        changed.extend(self.change_fields(&mut webhook)?);
         check(&webhook)?;
         if changed.contains(&"url") || changed.contains(&"include_arguments") {
             check_can_read_arguments(caller, &webhook)?;

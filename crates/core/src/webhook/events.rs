@@ -41,6 +41,10 @@ events! {
 }
 
 fn data(webhook: &Webhook) -> Data {
+    let selector = &webhook.selector;
+    let resources: Option<Vec<String>> =
+        selector.resources.as_ref().map(|ids| ids.iter().map(ToString::to_string).collect());
+
     object(json!({
         "webhook_id": webhook.id.to_string(),
         "url": origin_only(&webhook.url),
@@ -48,6 +52,9 @@ fn data(webhook: &Webhook) -> Data {
         "format": webhook.format.as_str(),
         "include_arguments": webhook.include_arguments,
         "events": webhook.events,
+        "resources": resources,
+        "approver_groups": selector.approver_groups,
+        "include_self_confirmations": selector.include_self_confirmations,
         "description": webhook.description,
     }))
 }

@@ -11,6 +11,7 @@ mod events;
 mod filter;
 mod outbox;
 mod records;
+mod selector;
 #[cfg(test)]
 mod tests;
 
@@ -27,3 +28,4 @@ pub use records::{
     APPROVAL_REQUESTED, APPROVAL_REVIEWED, DisabledReason, EVERY_EVENT, PastFilter,
     PreviousSigningSecret, SealedSecret, Webhook, WebhookFormat, Webhooks,
 };
+pub use selector::{Deciders, Selector, Topic};

@@ -5,12 +5,12 @@ use std::{collections::BTreeSet, sync::Arc};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-use super::Outbox;
+use super::{Outbox, Selector};
 use crate::{
     Millis, SecretHolders,
     codec::{self, stored_tags},
     collections::{Record, Table, deref_to_table},
-    id::{OrgId, Tenant, WebhookId},
+    id::{OrgId, ResourceId, Tenant, WebhookId},
     limits,
 };
 
@@ -80,6 +80,7 @@ pub struct PreviousSigningSecret {
 pub struct PastFilter {
     /// Event names, or [`EVERY_EVENT`].
     pub events: Arc<BTreeSet<String>>,
+    pub selector: Arc<Selector>,
     /// The sequence number of the last event this filter applies to. Its range starts where the
     /// previous filter's ends.
     pub through: u64,
@@ -101,6 +102,8 @@ pub struct Webhook {
     pub include_arguments: bool,
     /// An event filter accepted by [`super::is_valid_filter`].
     pub events: Arc<BTreeSet<String>>,
+    /// Narrows `events`.
+    pub selector: Arc<Selector>,
     /// Previous filters that still apply to unsent events, oldest first.
     pub past: Vec<PastFilter>,
     /// A description of the endpoint's purpose.
@@ -127,12 +130,20 @@ pub struct Webhook {
 impl Webhook {
     /// Whether the endpoint was subscribed to this event when it happened.
     pub fn chose(&self, seq: u64, event: &str) -> bool {
-        let past = self.past.iter().find(|past| seq <= past.through);
-        let events = past.map_or(&self.events, |past| &past.events);
+        let events = self.past_filter(seq).map_or(&self.events, |past| &past.events);
         let is_outcome = self.format.is_chat() && APPROVAL_OUTCOMES.contains(&event);
         events.contains(EVERY_EVENT)
             || events.contains(event)
             || is_outcome && events.contains(APPROVAL_REQUESTED)
+    }
+
+    /// Returns the selector that the endpoint had when event `seq` happened.
+    pub fn selector_at(&self, seq: u64) -> &Selector {
+        self.past_filter(seq).map_or(&self.selector, |past| &past.selector)
+    }
+
+    fn past_filter(&self, seq: u64) -> Option<&PastFilter> {
+        self.past.iter().find(|past| seq <= past.through)
     }
 
     /// Preserves the current filter for events up to `through` before it changes. `position` is the
@@ -142,10 +153,12 @@ impl Webhook {
         self.past.retain(|past| past.through > position);
         let enabled = self.disabled.is_none();
         let events = if enabled { Arc::clone(&self.events) } else { Arc::default() };
-        self.past.push(PastFilter { events, through });
+        self.past.push(PastFilter { events, selector: Arc::clone(&self.selector), through });
         if self.past.len() > limits::WEBHOOK_PAST_FILTERS_MAX {
             let oldest = self.past.remove(0);
-            Arc::make_mut(&mut self.past[0].events).extend(oldest.events.iter().cloned());
+            let merged = &mut self.past[0];
+            Arc::make_mut(&mut merged.events).extend(oldest.events.iter().cloned());
+            merged.selector = Arc::new(merged.selector.union(&oldest.selector));
         }
     }
 
@@ -229,6 +242,17 @@ impl Webhooks {
     /// Returns an endpoint's outbox.
     pub fn outbox(&self, id: &WebhookId) -> Option<&Arc<Outbox>> {
         self.outboxes.get(id)
+    }
+
+    /// Returns `tenant`'s endpoints whose selector names `resource`.
+    pub fn selecting(
+        &self,
+        tenant: Tenant,
+        resource: ResourceId,
+    ) -> impl Iterator<Item = &Arc<Webhook>> {
+        self.list(&tenant).filter(move |webhook| {
+            webhook.selector.resources.as_ref().is_some_and(|ids| ids.contains(&resource))
+        })
     }
 
     pub(crate) fn insert(&mut self, webhook: Arc<Webhook>) {

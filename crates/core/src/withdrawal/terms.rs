@@ -16,7 +16,7 @@ use crate::{
     policy::{Effect, Policy, Rule},
     protected_resource::{AllowedPeople, ProtectedResource, Tool, folded_name},
     trust::{Identity, TrustedIssuer},
-    webhook::{DisabledReason, Webhook},
+    webhook::{DisabledReason, Selector, Webhook},
 };
 
 /// The field of the permit that every object has.
@@ -369,6 +369,7 @@ pub(super) fn webhook(webhook: &Webhook, other: Option<&Webhook>) -> Terms {
         format,
         include_arguments,
         ref events,
+        ref selector,
         ref secret,
         disabled,
         tenant: _,
@@ -389,8 +390,17 @@ pub(super) fn webhook(webhook: &Webhook, other: Option<&Webhook>) -> Terms {
     terms.permit_if_on("enabled", !is_turned_off);
     terms.permit_if("include_arguments", include_arguments);
 
+    let Selector { resources, approver_groups, include_self_confirmations } = selector.as_ref();
+    terms.permit_if("include_self_confirmations", *include_self_confirmations);
+
     if let Some(other) = other {
         terms.permit_if_changed("events", events, &other.events);
+        terms.permit_if_changed("resources", resources, &other.selector.resources);
+        terms.permit_if_changed(
+            "approver_groups",
+            approver_groups,
+            &other.selector.approver_groups,
+        );
     }
 
     if !format.is_chat() {

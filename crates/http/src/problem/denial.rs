@@ -5,12 +5,13 @@ use authrai_core::{
     State,
     id::{AgentId, Tenant},
     limits,
-    policy::{Effect, EvaluationError, Rule, RuleRef},
+    policy::{Effect, EvaluationError, Rule, RuleRef, Throttle},
     protected_resource::{Exclusion, Unit},
     reply::Throttled,
     token::{Parties, Rejected, RequestRef, TokenRequest},
 };
-use authrai_policy::Baseline;
+use authrai_policy::{Baseline, calendar::local_time};
+use authrai_sys::units::relative;
 
 use super::{
     Code, Extension, Problem,
@@ -155,10 +156,19 @@ pub fn throttle_message(state: &State, by: &Throttled) -> String {
             amount(throttle.limit, unit)
         ),
         None => format!(
-            "This call costs {cost}, but the {budget} has {} left. It resets in {} seconds.",
+            "This call costs {cost}, but the {budget} has {} left. It resets {}.",
             amount(by.remaining, unit),
-            by.retry_after_s
+            reset_time(throttle, by)
         ),
+    }
+}
+
+/// Says when a budget resets. A model knows neither the time nor the zone, so it gets both forms.
+fn reset_time(throttle: Option<&Throttle>, by: &Throttled) -> String {
+    let calendar = throttle.and_then(|throttle| throttle.schedule.calendar());
+    match calendar.and_then(|calendar| local_time(calendar, by.until)) {
+        Some(time) => format!("{}, at {time}", relative(by.retry_after_s.saturating_mul(1000), 0)),
+        None => format!("in {} seconds", by.retry_after_s),
     }
 }
 

@@ -245,6 +245,10 @@ schemas! {
     ThrottleLimit = integer(1, limits::THROTTLE_LIMIT_MAX);
     /// The length of a window, in seconds.
     WindowSeconds = integer(1, limits::THROTTLE_WINDOW_MAX_S);
+    /// A unit of the calendar. A week starts on Monday.
+    Period(Word) = words(authrai_core::policy::Period::ALL.map(authrai_core::policy::Period::as_str));
+    /// The IANA name of a time zone.
+    TimeZone = limited(limits::TIME_ZONE_MAX_BYTES, "Europe/Berlin");
     /// How long until an approval expires, in seconds.
     ApprovalTtlSeconds = integer(1, limits::APPROVAL_TTL_MAX_S);
     /// The number of reviewers that a rule requires.
@@ -358,6 +362,10 @@ schemas! {
     /// What a webhook receives: signed JSON (`standard`), or messages for a Slack or Microsoft Teams
     /// channel.
     WebhookFormat(Word) = words(authrai_core::webhook::WebhookFormat::ALL.map(authrai_core::webhook::WebhookFormat::as_str));
+    /// Resources, by name or ID.
+    WebhookResources = set(not_blank(limits::NAME_MAX_CHARS, "Payments"), limits::WEBHOOK_RESOURCES_MAX);
+    /// Groups, as approval rules name them.
+    WebhookGroups = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::WEBHOOK_GROUPS_MAX);
     /// The status of a webhook endpoint.
     WebhookStatus(Word) = words([true, false].map(webhook_status));
     /// Why an endpoint is disabled.

@@ -35,7 +35,7 @@ use authrai_core::{
 };
 use authrai_policy::{
     Baseline, CallInput, CompiledPolicy, Explanation, PolicyInput, PolicySet, RequestOrigin,
-    RuleError,
+    RuleError, calendar,
 };
 use authrai_sys::{
     clock,
@@ -133,9 +133,12 @@ impl ResolvedRequest {
         explanation
     }
 
-    /// Adds the digests by which the core recognizes a stale `result`.
-    fn evaluation(&self, result: PolicyResult, at: Millis) -> Evaluation {
+    /// Adds the periods of calendar budgets, and the digests by which the core recognizes a stale
+    /// `result`.
+    fn evaluation(&self, mut result: PolicyResult, at: Millis) -> Evaluation {
         let state = &self.view.state;
+        calendar::add_periods(state, &mut result, at);
+
         let call = self.request.to_ref().call();
         Evaluation {
             result,

@@ -6,6 +6,7 @@
 
 pub mod chat;
 pub mod fault;
+pub mod topic;
 
 use std::{
     collections::HashMap,

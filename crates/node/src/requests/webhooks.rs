@@ -6,7 +6,9 @@ use authrai_core::{
     Action, Decide,
     id::{EventId, Tenant, WebhookId},
     origin_only, rfc3339,
-    webhook::{CreateWebhook, RotateWebhookSecret, UpdateWebhook, Webhook, WebhookFormat},
+    webhook::{
+        CreateWebhook, RotateWebhookSecret, Selector, UpdateWebhook, Webhook, WebhookFormat,
+    },
 };
 use authrai_net::outbound;
 use authrai_protocol::webhook::{Message, SigningSecret, TEST_NAME, open_url, seal_url};
@@ -30,6 +32,7 @@ pub struct NewWebhook {
     pub include_arguments: bool,
     /// An event filter.
     pub events: BTreeSet<String>,
+    pub selector: Selector,
     pub description: Option<String>,
 }
 
@@ -54,7 +57,8 @@ impl Requests {
         tenant: Tenant,
         new: NewWebhook,
     ) -> Result<(CreateWebhook, Option<SigningSecret>), CommandError> {
-        let NewWebhook { name, url, format, include_arguments, events, description } = new;
+        let NewWebhook { name, url, format, include_arguments, events, selector, description } =
+            new;
         let (id, key) = (WebhookId::from_ulid(mint::ulid()), self.actors.node.key_file.active()?);
         let secret = (!format.is_chat()).then(SigningSecret::mint);
         let (sealed, url) = match &secret {
@@ -70,6 +74,7 @@ impl Requests {
                 format,
                 include_arguments,
                 events,
+                selector,
                 description,
                 sealed_secret,
             },

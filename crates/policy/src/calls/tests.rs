@@ -116,7 +116,7 @@ fn held_by_all(places: impl IntoIterator<Item = u16>) -> PolicyDecision {
 }
 
 fn charge(place: u16, cost: u64) -> Charge {
-    Charge { rule: at(place), agent: agent().id, cost }
+    Charge::new(at(place), agent().id, cost)
 }
 
 fn cents(value: impl Into<Value>) -> Arc<Visible> {

@@ -5,7 +5,9 @@ use authrai_core::{
     agent::Agent,
     id::{AgentId, PersonId, PolicyId},
     person::PersonFacts,
-    policy::{Allow, ApprovalRules, Approvers, Per, RequireApproval, Reviewers, Throttle},
+    policy::{
+        Allow, ApprovalRules, Approvers, Per, RequireApproval, Reviewers, Schedule, Throttle,
+    },
     testing::samples::rule,
 };
 
@@ -33,8 +35,13 @@ fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
 
 const ALLOW: Effect = Effect::Allow(Allow { max_ttl_s: None });
 const DENY: Effect = Effect::Deny(());
-const THROTTLE: Effect =
-    Effect::Throttle(Throttle { name: None, cost: None, limit: 1, window_s: 1, per: Per::Agent });
+const THROTTLE: Effect = Effect::Throttle(Throttle {
+    name: None,
+    cost: None,
+    limit: 1,
+    schedule: Schedule::FromFirstCharge(1),
+    per: Per::Agent,
+});
 const APPROVAL: Effect = Effect::RequireApproval(RequireApproval {
     approval_ttl_s: 60,
     single_use: false,
@@ -44,7 +51,7 @@ const EFFECTS: [Effect; 4] = [ALLOW, DENY, THROTTLE, APPROVAL];
 
 /// Returns what a token request is charged in the throttle at `rule`.
 fn charge(rule: RuleRef) -> Charge {
-    Charge { rule, agent: agent().id, cost: 1 }
+    Charge::new(rule, agent().id, 1)
 }
 
 /// The reference implementation, following the API docs: among the highest-priority matching rules,

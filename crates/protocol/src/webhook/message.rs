@@ -92,20 +92,6 @@ impl Message {
         body["data"] = data.into();
         Self { event, name, body: body.to_string().into_bytes() }
     }
-
-    /// Extracts just the event name from an event's JSON.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the input is not a valid event.
-    pub fn name_of(event: &str) -> Result<String, NotAnEvent> {
-        #[derive(Deserialize)]
-        struct Named {
-            event: String,
-        }
-        let named: Named = serde_json::from_str(event).map_err(not_an_event)?;
-        Ok(named.event)
-    }
 }
 
 #[cfg(test)]
@@ -126,7 +112,6 @@ mod tests {
         .to_string();
         let message = Message::of(tenant, &event).expect("an event");
         assert_eq!((message.event, message.name.as_str()), (EventId::from_ulid(9), "token.denied"));
-        assert_eq!(Message::name_of(&event).as_deref(), Ok("token.denied"));
         let body: Value = serde_json::from_slice(&message.body).expect("JSON");
         assert_eq!(
             body,

@@ -115,6 +115,14 @@ request_body! {
         optional format: WebhookFormat as schema::WebhookFormat = format,
         /// The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`.
         optional events: BTreeSet<String> as schema::WebhookEvents = events,
+        /// Sends only the events about these resources, given by name or ID, and those that are about
+        /// no particular resource. The filter follows a resource that is renamed or moved.
+        optional resources: Vec<String> as schema::WebhookResources = crate::webhook::resources,
+        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        optional approver_groups: BTreeSet<String> as schema::WebhookGroups = crate::webhook::approver_groups,
+        /// Whether to send the events of approvals that only the person the agent acts for must
+        /// confirm. Defaults to false.
+        optional include_self_confirmations: bool,
         /// Whether Slack and Teams messages show the arguments of calls. Defaults to false.
         optional include_arguments: bool,
         /// What the webhook is for.

@@ -1,5 +1,6 @@
 //! Reads rules and policies, and adds the fix to the errors that newcomers often cause.
 
+use authrai_core::policy::Period;
 use authrai_http::extract::{Checked, FromFields, fields};
 use serde_json::Value;
 
@@ -21,9 +22,16 @@ pub(crate) fn policy<T: FromFields>(value: Value) -> Checked<T> {
 
 fn in_rule(field: &str, value: &Value) -> Option<&'static str> {
     Some(match (field, value) {
+        ("window_seconds", Value::String(word))
+            if Period::ALL.iter().any(|period| period.as_str() == word) =>
+        {
+            "To follow the calendar, use period"
+        }
         ("window_seconds" | "approval_ttl" | "max_ttl", Value::String(_)) => {
             "Write seconds without a unit, such as 3600 for an hour"
         }
+        ("period", Value::Number(_)) => "For a number of seconds, use window_seconds",
+        ("tz" | "zone", _) => "Use time_zone",
         ("limit", Value::String(_)) => "Write a bare number in the unit of the cost, such as cents",
         ("cost", Value::Number(_)) => "It is an expression, so put it in quotes",
         ("approvers", Value::Null) => "If groups or count follow, indent them below approvers",

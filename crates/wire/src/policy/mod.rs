@@ -15,11 +15,11 @@ use authrai_core::{
     State,
     id::{PolicyId, ResourceId, Tenant},
     limits,
-    policy::{self, Effect},
+    policy::{self, Effect, Period},
 };
 use authrai_http::extract::{Checked, FromQuery, Parameters, request_body, rules};
 use authrai_policy::{Checker, RuleDraft, RuleError, ValidationCost};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
@@ -109,8 +109,15 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable limit: u64 as schema::ThrottleLimit =
             rules::integer(1..=limits::THROTTLE_LIMIT_MAX, ""),
-        /// Only for `throttle`: the window length, in seconds. A window starts with its first
-        /// token.
+        /// Only for `throttle`: resets the budget at the start of each day, week (on Monday) or month.
+        /// A budget needs either this or `window_seconds`.
+        #[serde(skip_serializing_if = "Option::is_none", serialize_with = "period_name")]
+        omittable period: Period as schema::Period = rules::one_of(Period::ALL, Period::as_str),
+        /// Only with `period`: the time zone whose midnight starts a period. Defaults to `UTC`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        omittable time_zone: String as schema::TimeZone = rules::string,
+        /// Only for `throttle`, instead of `period`: the length of a window that starts with its
+        /// first request, in seconds.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable window_seconds: u64 as schema::WindowSeconds =
             seconds(limits::THROTTLE_WINDOW_MAX_S),
@@ -132,6 +139,10 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable approvers: Approvers as Approvers = approvers,
     }
+}
+
+fn period_name<S: Serializer>(period: &Option<Period>, serializer: S) -> Result<S::Ok, S::Error> {
+    period.map(Period::as_str).serialize(serializer)
 }
 
 fn patterns(value: Value) -> Checked<Vec<String>> {
@@ -201,6 +212,8 @@ impl Rule {
             condition: rule.condition,
             limit: rule.limit,
             window_seconds: rule.window_seconds,
+            period: rule.period,
+            time_zone: rule.time_zone,
             per: rule.per,
             approval_ttl: rule.approval_ttl,
             single_use: rule.single_use,
@@ -220,6 +233,8 @@ impl Rule {
             Effect::Throttle(throttle) => (None, Some(throttle), None),
             Effect::RequireApproval(approval) => (None, None, Some(approval)),
         };
+        let calendar = throttle.and_then(|throttle| throttle.schedule.calendar());
+
         Self {
             effect: rule.effect.as_str().to_owned(),
             tools: rule.tools.clone(),
@@ -241,7 +256,9 @@ impl Rule {
             signed: rule.signed,
             condition: rule.condition.clone(),
             limit: throttle.map(|throttle| throttle.limit),
-            window_seconds: throttle.map(|throttle| throttle.window_s),
+            window_seconds: throttle.and_then(|throttle| throttle.schedule.window_s()),
+            period: calendar.map(|calendar| calendar.period),
+            time_zone: calendar.map(|calendar| calendar.time_zone.clone()),
             per: throttle.map(|throttle| throttle.per.as_str().to_owned()),
             approval_ttl: approval.map(|approval| approval.approval_ttl_s),
             single_use: approval.and_then(|approval| approval.single_use.then_some(true)),
@@ -436,62 +453,4 @@ impl FromQuery for PolicyFilter {
 }
 
 #[cfg(test)]
-mod tests {
-    use authrai_http::extract::fields;
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn an_invalid_field_of_a_policy_is_named() {
-        for (body, expected) in [
-            (json!({"rules": [{"effect": "deny"}]}), "name is required"),
-            (json!({"name": "p"}), "rules is required"),
-            (json!({"name": "p", "rules": []}), "rules must have between 1 and 100 items; got 0"),
-            (
-                json!({"name": "p", "rules": [{"effect": "deny"}, {}]}),
-                "rules[1].effect is required",
-            ),
-            (
-                json!({"name": "p", "rules": [{"effect": "deny", "scope": ["a"]}]}),
-                "rules[0].scope is not a field of this request; did you mean scopes?",
-            ),
-            (
-                json!({"name": "p", "rules": [{"effect": "deny", "scopes": [1]}]}),
-                "rules[0].scopes[0] must be a string; got a number",
-            ),
-            (
-                json!({"name": "p", "rules": [{"effect": "allow", "max_ttl": 0}]}),
-                "rules[0].max_ttl must be between 1 and 86400 seconds; got 0",
-            ),
-            (
-                json!({"name": "p", "rules": [{"effect": "deny"}], "priority": 10_001}),
-                "priority must be between 0 and 10000; got 10001",
-            ),
-        ] {
-            let errors = fields::read::<CreatePolicy>(body).unwrap_err();
-            let errors: Vec<_> =
-                errors.iter().map(|error| format!("{} {}", error.field, error.message)).collect();
-            assert_eq!(errors, [expected]);
-        }
-    }
-
-    #[test]
-    fn a_rule_survives_conversion() {
-        for rule in [
-            json!({"effect": "allow", "scopes": ["db.*"], "max_ttl": 60}),
-            json!({"effect": "deny", "owners": ["sales"], "condition": "request.ttl > 60"}),
-            json!({"effect": "throttle", "limit": 5, "window_seconds": 60, "per": "owner"}),
-            json!({"effect": "require_approval", "signed": false, "approval_ttl": 60}),
-            json!({"effect": "require_approval", "groups": ["eu-*"], "approval_ttl": 60, "single_use": true,
-                "approvers": {"groups": ["finance"], "count": 2, "allow_local": false}}),
-        ] {
-            let body = json!({"name": "p", "rules": [rule]});
-            let new: CreatePolicy = fields::read(body).expect("well-formed");
-            let state = State::default();
-            let checked = check_rules(&state, Tenant::SYSTEM, &new.rules).expect("sound");
-            let written = Rule::new(&checked.rules[0], &state, Tenant::SYSTEM);
-            assert_eq!(serde_json::to_value(written).expect("writes"), rule);
-        }
-    }
-}
+mod tests;

@@ -376,7 +376,10 @@ fn outcome(
     if let Some(name) = request.unlisted_name(state, explained.agent.tenant) {
         return (deny, None, Some(name.to_string()));
     }
-    if let Some(by) = state.throttled(at, &explained.agent, person, result) {
+
+    let mut dated = result.clone();
+    authrai_policy::calendar::add_periods(state, &mut dated, at);
+    if let Some(by) = state.throttled(at, &explained.agent, person, &dated) {
         let error = result.denial_error(DenialReason::Throttled(by)).map(AsRef::as_ref);
         let message = match error {
             _ if !has_token => denial::by_throttle(state, &by, error).detail.into(),

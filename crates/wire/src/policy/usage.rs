@@ -53,7 +53,8 @@ pub struct PolicyUsage {
 impl PolicyUsage {
     /// Returns the counters of `policy` at `at`.
     pub fn new(state: &State, reader: &Reader, policy: &Policy, at: Millis) -> Self {
-        let mut all: Vec<_> = state.throttle_usage(policy, at).collect();
+        let mut all: Vec<_> =
+            state.throttle_usage(policy, at, authrai_policy::calendar::periods_at).collect();
         let per_million = |it: &ThrottleUsage<'_>| {
             u128::from(it.window.count) * 1_000_000 / u128::from(it.throttle.limit.max(1))
         };

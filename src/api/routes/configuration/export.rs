@@ -96,16 +96,18 @@ pub(super) fn policy(state: &State, it: &Policy) -> Entry {
 }
 
 /// Shows only the URL's origin, because its path may be secret in any format.
-pub(super) fn webhook(it: &Webhook) -> Entry {
+pub(super) fn webhook(state: &State, it: &Webhook) -> Entry {
     let url = if has_secret_url(it) { origin_only(&it.url) + "/…" } else { it.url.clone() };
     let fields = json!({
         "name": it.name, "url": url, "format": it.format.as_str(), "events": it.events,
+        "resources": authrai_wire::webhook::resource_names(state, it), "approver_groups": it.selector.approver_groups,
+        "include_self_confirmations": it.selector.include_self_confirmations,
         "include_arguments": it.include_arguments, "description": it.description, "enabled": it.disabled.is_none(),
     });
     Entry::new(
         fields,
         &[],
-        json!({"format": "standard", "include_arguments": false, "enabled": true}),
+        json!({"format": "standard", "include_arguments": false, "include_self_confirmations": false, "enabled": true}),
     )
 }
 
@@ -234,7 +236,7 @@ fn exported_webhook(state: &State, it: &Webhook) -> Entry {
         state.webhooks.list(&it.tenant).filter(|other| other.id != it.id).flat_map(|it| &it.name)
     };
     let name = it.name.as_ref().filter(|name| others().all(|other| other != *name));
-    let entry = webhook(it).with("id", name.is_none().then(|| it.id.to_string()));
+    let entry = webhook(state, it).with("id", name.is_none().then(|| it.id.to_string()));
     if !has_secret_url(it) {
         return entry;
     }

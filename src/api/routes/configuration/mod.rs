@@ -168,7 +168,7 @@ async fn prepare(
         };
         let policies = policies::check(&mut configuration, &names)?;
 
-        sections::plan(&mut planner, configuration, resources, policies);
+        sections::plan(&mut planner, configuration, resources, policies, &names);
         findings::check(&mut planner);
         planner.finish()
     };

@@ -77,7 +77,7 @@ pub fn apply(sandbox: &mut Sandbox, mut configuration: Configuration) -> ApiResu
     for (path, message) in remarks {
         planner.warn(path, message);
     }
-    sections::plan(&mut planner, configuration, resources, policies);
+    sections::plan(&mut planner, configuration, resources, policies, &names);
     findings::check_offline(&mut planner, known);
     let warnings = planner.conclude()?;
 
@@ -191,10 +191,12 @@ fn unchecked_rules(configuration: &Configuration) -> Vec<(String, String)> {
     warnings
 }
 
-/// Lets every name in a rule resolve, except for those that no resource can have.
+/// Lets every name in a rule or a webhook resolve, except for those that no resource can have.
 fn assumed_resources(sandbox: &mut Sandbox, configuration: &Configuration) -> ResourceNames {
     let rules = configuration.policies.iter().flatten().flat_map(|(policy, _)| &policy.rules);
-    let names = rules.flat_map(|rule| rule.resources.iter().flatten());
+    let of_rules = rules.flat_map(|rule| rule.resources.iter().flatten());
+    let webhooks = configuration.webhooks.iter().flatten();
+    let names = of_rules.chain(webhooks.flat_map(|webhook| webhook.resources.iter().flatten()));
     let possible = names.filter(|name| folded_name(name) != "any" && !name.contains("://"));
 
     ResourceNames::configured(possible.map(|name| NamedResource {

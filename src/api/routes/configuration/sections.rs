@@ -1,6 +1,6 @@
 //! Plans all sections of a configuration.
 
-use authrai_wire::configuration::Configuration;
+use authrai_wire::{configuration::Configuration, policy::references::ResourceNames};
 
 use super::{
     agents, issuers,
@@ -17,6 +17,7 @@ pub(super) fn plan(
     configuration: Configuration,
     resources: Option<Matched>,
     policies: Option<Vec<Entry>>,
+    names: &ResourceNames,
 ) {
     if let Some(settings) = configuration.settings {
         planner.settings(settings.into());
@@ -31,9 +32,10 @@ pub(super) fn plan(
         issuers::plan(planner, entries);
     }
     if let Some(entries) = configuration.webhooks {
-        webhooks::plan(planner, entries);
+        webhooks::plan(planner, entries, names);
     }
     if let Some(entries) = policies {
         policies::plan(planner, entries);
     }
+    webhooks::check_deleted_resources(planner);
 }

@@ -9,13 +9,14 @@ use authrai_core::{
 use authrai_http::{
     app::App,
     objects::Object,
-    problem::{ApiResult, Problem},
+    problem::{ApiResult, FieldError, Problem},
 };
 use authrai_net::outbound::{self, PrivateHosts};
 use authrai_protocol::webhook::format_of;
 use authrai_wire::{
     configuration::{ConfiguredWebhook, plan::ConfiguredKind},
-    webhook::{CreateWebhook, events_or_default},
+    policy::references::ResourceNames,
+    webhook::{CreateWebhook, events_or_default, resolve_resources},
 };
 
 use super::{
@@ -24,9 +25,9 @@ use super::{
     matching::Index,
     planner::{Planner, Subject, check_unchanged, invalid},
 };
-use crate::api::routes::webhooks::check_url;
+use crate::api::routes::webhooks::{blocks_deletion, check_url};
 
-pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
+pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>, names: &ResourceNames) {
     let before = planner.before.clone();
     let existing = before.webhooks.list(&planner.tenant).map(|it| (it.id, it.name.as_deref()));
     let keys: Vec<_> = entries.iter().map(|it| (it.id, it.name.as_deref())).collect();
@@ -41,16 +42,37 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>) {
     planner.each("webhooks", entries.into_iter().zip(matches), |planner, path, (entry, found)| {
         let old = found.map_err(invalid)?.and_then(|id| before.webhooks.get(&id));
         match (planner.app.clone(), old) {
-            (Some(app), Some(old)) => update(planner, &app, path, old, entry),
-            (Some(app), None) => create(planner, &app, path, entry),
-            (None, _) => check_offline(entry),
+            (Some(app), Some(old)) => update(planner, &app, path, old, entry, names),
+            (Some(app), None) => create(planner, &app, path, entry, names),
+            (None, _) => check_offline(entry, names),
         }
     });
 }
 
+/// Rejects a plan that deletes a resource by which a webhook still filters. Call this after planning
+/// every section.
+pub(super) fn check_deleted_resources(planner: &mut Planner) {
+    // A webhook whose entry failed still has its old filter.
+    if planner.has_errors() {
+        return;
+    }
+
+    let before = planner.before.clone();
+    let after = planner.state().clone();
+    for resource in before.resources.list(&planner.tenant) {
+        if !after.resources.contains(&resource.id)
+            && let Some(message) = blocks_deletion(&after, resource)
+        {
+            planner.reject(FieldError { field: "configuration.resources".to_owned(), message });
+        }
+    }
+}
+
 /// Checks what does not depend on the node or on the existing webhook, which may supply the URL and
 /// the format. Webhooks affect no decision, so none is created.
-fn check_offline(entry: ConfiguredWebhook) -> ApiResult<()> {
+fn check_offline(entry: ConfiguredWebhook, names: &ResourceNames) -> ApiResult<()> {
+    resolve_resources(entry.resources.as_deref(), names)?;
+
     if let Some(url) = &entry.url {
         outbound::check_url(url, &PrivateHosts::All)
             .map_err(|why| Problem::invalid_field("url", why))?;
@@ -62,13 +84,22 @@ fn check_offline(entry: ConfiguredWebhook) -> ApiResult<()> {
     Ok(())
 }
 
-fn create(planner: &mut Planner, app: &App, path: &str, entry: ConfiguredWebhook) -> ApiResult<()> {
+fn create(
+    planner: &mut Planner,
+    app: &App,
+    path: &str,
+    entry: ConfiguredWebhook,
+    names: &ResourceNames,
+) -> ApiResult<()> {
     let ConfiguredWebhook {
         name,
         url,
         url_env,
         format,
         events,
+        resources,
+        approver_groups,
+        include_self_confirmations,
         include_arguments,
         description,
         enabled,
@@ -85,8 +116,18 @@ fn create(planner: &mut Planner, app: &App, path: &str, entry: ConfiguredWebhook
         ),
     })?;
     check_url(app, &url)?;
-    let new =
-        CreateWebhook { url, events, description, name, format, include_arguments }.into_new()?;
+    let new = CreateWebhook {
+        url,
+        events,
+        resources,
+        approver_groups,
+        include_self_confirmations,
+        description,
+        name,
+        format,
+        include_arguments,
+    }
+    .into_new(names)?;
     let (create, _) = app.requests.webhook_creation(planner.tenant, new)?;
     let id = create.id;
     planner.locate(&id, path);
@@ -96,7 +137,8 @@ fn create(planner: &mut Planner, app: &App, path: &str, entry: ConfiguredWebhook
         Change::UpdateWebhook(UpdateWebhook { id, enabled, ..UpdateWebhook::default() }),
     )?;
     if let Some(new) = planner.state().webhooks.get(&id).cloned() {
-        planner.record(subject(&new, path), None, Some(export::webhook(&new)));
+        let entry = export::webhook(planner.state(), &new);
+        planner.record(subject(&new, path), None, Some(entry));
     }
     Ok(())
 }
@@ -107,6 +149,7 @@ fn update(
     path: &str,
     old: &Webhook,
     entry: ConfiguredWebhook,
+    names: &ResourceNames,
 ) -> ApiResult<()> {
     check_unchanged("format", old.format, entry.format.unwrap_or(old.format), "webhook")?;
     if entry.url.is_none() {
@@ -121,6 +164,9 @@ fn update(
         id: old.id,
         name: Some(entry.name),
         events: Some(events_or_default(entry.events, old.format)?),
+        resources: Some(resolve_resources(entry.resources.as_deref(), names)?),
+        approver_groups: Some(entry.approver_groups),
+        include_self_confirmations: Some(entry.include_self_confirmations.unwrap_or(false)),
         include_arguments: Some(entry.include_arguments.unwrap_or(false)),
         description: Some(entry.description),
         enabled: entry.enabled,
@@ -134,7 +180,7 @@ fn update(
 }
 
 fn describe(state: &State, id: WebhookId) -> Option<export::Entry> {
-    Some(export::webhook(state.webhooks.get(&id)?))
+    Some(export::webhook(state, state.webhooks.get(&id)?))
 }
 
 fn subject<'a>(webhook: &Webhook, path: &'a str) -> Subject<'a> {

@@ -35,7 +35,12 @@ pub(super) fn with_large_items() -> World {
     let mut webhook = Webhook::clone(&world.state.webhooks[&wh(1)]);
     let names = || event_names().iter().map(|name| (*name).to_owned()).collect();
     webhook.events = Arc::new(names());
-    let past = |through| PastFilter { events: Arc::new(names()), through };
+    let selector = Arc::clone(&webhook.selector);
+    let past = |through| PastFilter {
+        events: Arc::new(names()),
+        selector: Arc::clone(&selector),
+        through,
+    };
     webhook.past = (0..limits::WEBHOOK_PAST_FILTERS_MAX as u64).map(past).collect();
     world.state.webhooks.insert(Arc::new(webhook));
     world

@@ -12,7 +12,6 @@ use authrai_core::{
     id::{OrgId, WebhookId},
     webhook::{AttemptResult, DeliveryAttempt},
 };
-use authrai_protocol::webhook::Message;
 use authrai_sys::{clock, log_limit::log_limited};
 use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
 use tokio::{sync::mpsc, task::JoinSet, time::Instant};
@@ -25,7 +24,7 @@ use super::{
     queue::{DeliveryQueue, PlannedAttempt},
     recorder::Report,
 };
-use crate::{audit::AuditError, limits};
+use crate::{audit::AuditError, delivery::topic, limits};
 
 const PAUSE: Duration = Duration::from_millis(limits::WEBHOOK_PAUSE_MS);
 /// The backoff after failing to read an event or a signing secret.
@@ -233,9 +232,11 @@ impl EndpointState {
                 return Ok(());
             }
         };
+
+        let latest = self.context.node.views.load_full();
         for entry in entries.into_iter().take_while(|entry| entry.seq <= *chain_end) {
-            let name = Message::name_of(&entry.text)?;
-            self.queue.add(outbox, entry.seq, webhook.chose(entry.seq, &name));
+            let is_wanted = topic::is_for(&latest.state, webhook, entry.seq, &entry.text)?;
+            self.queue.add(outbox, entry.seq, is_wanted);
         }
         if self.has_events_to_read(view) {
             // None of these events matched the filter. Handle other messages before reading on.

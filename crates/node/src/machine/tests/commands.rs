@@ -244,13 +244,23 @@ pub(super) fn policies() -> impl Strategy<Value = Action> {
     ]
 }
 
+fn schedule() -> impl Strategy<Value = Schedule> {
+    let time_zone = select(vec!["UTC", "Europe/Berlin", "Pacific/Chatham", "Mars/Olympus_Mons"]);
+    prop_oneof![
+        (0u64..60).prop_map(Schedule::FromFirstCharge),
+        (select(Period::ALL.to_vec()), time_zone).prop_map(|(period, time_zone)| {
+            Schedule::Calendar(Calendar { period, time_zone: time_zone.to_owned() })
+        }),
+    ]
+}
+
 fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
     let id = || (7u128..11).prop_map(PolicyId::from_ulid);
     let effect = prop_oneof![
         1 => Just(Effect::Allow(Allow { max_ttl_s: None })),
         1 => Just(Effect::Deny(())),
-        2 => (0u64..3, 0u64..60, select(Per::ALL.to_vec()))
-            .prop_map(|(limit, window_s, per)| Effect::Throttle(Throttle { name: None, cost: None, limit, window_s, per })),
+        2 => (0u64..3, schedule(), select(Per::ALL.to_vec()))
+            .prop_map(|(limit, schedule, per)| Effect::Throttle(Throttle { name: None, cost: None, limit, schedule, per })),
         3 => (0u64..600, any::<bool>(), 0u8..5).prop_map(|(approval_ttl_s, single_use, count)| {
             let approvers = match count {
                 0 => Approvers::Subject(()),

@@ -64,6 +64,11 @@ impl Fill {
         *text = Some(self.text(limits::DESCRIPTION_MAX_CHARS));
     }
 
+    fn approver_groups(self) -> std::collections::BTreeSet<String> {
+        let long = self.text(limits::GROUP_MAX_CHARS - 2);
+        (0..limits::WEBHOOK_GROUPS_MAX).map(|index| format!("{index:02}{long}")).collect()
+    }
+
     /// Sets the maximum number of scopes, each of the maximum length.
     fn scope(self, scope: &mut Vec<String>) {
         let long = "x".repeat(limits::SCOPE_MAX_BYTES - 3 + self.excess);
@@ -231,6 +236,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
             fill.name(new.name.get_or_insert_default());
             new.url = fill.bytes(limits::WEBHOOK_URL_MAX_BYTES);
             new.events = event_names().iter().map(|name| (*name).to_owned()).collect();
+            new.selector.approver_groups = Some(fill.approver_groups());
             fill.description(&mut new.description);
             new.sealed_secret = vec![7; limits::WEBHOOK_SEALED_SECRET_MAX_BYTES + fill.excess];
         }
@@ -240,6 +246,7 @@ fn enlarge(action: &mut Action, fill: Fill) {
             // Vary the selection, so that the endpoint retains the old one.
             let names = event_names().iter().skip(usize::from(change.enabled == Some(true)));
             change.events = Some(names.map(|name| (*name).to_owned()).collect());
+            change.approver_groups = Some(Some(fill.approver_groups()));
             fill.description(change.description.get_or_insert_default());
         }
         Action::RotateWebhookSecret(change) => {

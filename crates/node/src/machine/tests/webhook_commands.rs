@@ -9,7 +9,12 @@ use authrai_core::{
     webhook::*,
     *,
 };
-use proptest::{collection::vec, option, prelude::*, sample::select};
+use proptest::{
+    collection::{btree_set, vec},
+    option,
+    prelude::*,
+    sample::select,
+};
 
 fn id() -> impl Strategy<Value = WebhookId> {
     (1u128..5).prop_map(WebhookId::from_ulid)
@@ -18,6 +23,18 @@ fn id() -> impl Strategy<Value = WebhookId> {
 fn events() -> impl Strategy<Value = BTreeSet<String>> {
     let named = select(vec!["*", "token.issued", "token.denied", "agent.created", "no.such"]);
     vec(named, 0..3).prop_map(|names| names.into_iter().map(str::to_owned).collect())
+}
+
+fn selector() -> impl Strategy<Value = Selector> {
+    let resources = btree_set((1u128..4).prop_map(ResourceId::from_ulid), 0..3);
+    let groups = btree_set(select(vec!["admin", "member", " "]).prop_map(String::from), 0..3);
+    (option::weighted(0.15, resources), option::weighted(0.15, groups), any::<bool>()).prop_map(
+        |(resources, approver_groups, include_self_confirmations)| Selector {
+            resources,
+            approver_groups,
+            include_self_confirmations,
+        },
+    )
 }
 
 fn url() -> impl Strategy<Value = String> {
@@ -45,8 +62,8 @@ pub(super) fn webhooks() -> impl Strategy<Value = Action> {
         option::weighted(0.8, any::<bool>()),
     );
     prop_oneof![
-        4 => (id(), url(), events(), 0u8..8).prop_map(|(id, url, events, sealed)| {
-            Action::CreateWebhook(CreateWebhook { id, url, events, ..new_webhook(sealed) })
+        4 => (id(), url(), events(), selector(), 0u8..8).prop_map(|(id, url, events, selector, sealed)| {
+            Action::CreateWebhook(CreateWebhook { id, url, events, selector, ..new_webhook(sealed) })
         }),
         1 => (id(), events(), select(WebhookFormat::ALL.to_vec())).prop_map(|(id, events, format)| {
             let (url, sample) = (ORIGIN.into(), new_webhook(8));
@@ -58,6 +75,15 @@ pub(super) fn webhooks() -> impl Strategy<Value = Action> {
         1 => (id(), secret()).prop_map(|(id, secret)| {
             let (url, sealed_url) = (Some(ORIGIN.into()), Some(secret));
             UpdateWebhook { id, url, sealed_url, ..UpdateWebhook::default() }.into()
+        }),
+        1 => (id(), selector()).prop_map(|(id, selector)| {
+            Action::UpdateWebhook(UpdateWebhook {
+                id,
+                resources: Some(selector.resources),
+                approver_groups: Some(selector.approver_groups),
+                include_self_confirmations: Some(selector.include_self_confirmations),
+                ..UpdateWebhook::default()
+            })
         }),
         1 => id().prop_map(|id| DeleteWebhook(id).into()),
         2 => (id(), secret(), grace).prop_map(|(id, secret, grace_s)| {

@@ -1,0 +1,122 @@
+//! Narrows an endpoint's events to some resources and some approvers.
+//!
+//! Each part applies only to the events that it can judge. An event that is about no resource passes
+//! `resources`, and one that is about no approval passes the other two.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Rejection,
+    id::{ResourceId, Tenant},
+    limits,
+    protected_resource::ProtectedResources,
+    text::{self, invalid},
+};
+
+/// Which of the events that an endpoint subscribes to it receives.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Selector {
+    /// `None` selects every resource, and targets that are not registered.
+    pub resources: Option<BTreeSet<ResourceId>>,
+    /// Selects the approvals that need a reviewer in one of these groups. `None` selects all that
+    /// need a reviewer.
+    pub approver_groups: Option<BTreeSet<String>>,
+    /// Whether to select the approvals that only their subject must confirm.
+    pub include_self_confirmations: bool,
+}
+
+/// What a [`Selector`] needs to know about an event.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Topic {
+    /// The resources that the event is about, which are none for an unregistered target. `None` if
+    /// it has no particular target.
+    pub resources: Option<Vec<ResourceId>>,
+    /// For an approval's event: who decides.
+    pub deciders: Option<Deciders>,
+}
+
+/// Who decides an approval.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Deciders {
+    /// Only the person the agent acts for.
+    Subject,
+    /// Reviewers, and perhaps the subject too. These are all the groups that the requirements name.
+    Reviewers(BTreeSet<String>),
+}
+
+impl Selector {
+    /// Whether the endpoint receives an event about `topic`.
+    pub fn selects(&self, topic: &Topic) -> bool {
+        let selects_resource = match (&self.resources, &topic.resources) {
+            (Some(wanted), Some(resources)) => resources.iter().any(|id| wanted.contains(id)),
+            (None, _) | (_, None) => true,
+        };
+        let selects_deciders = match &topic.deciders {
+            Some(Deciders::Subject) => self.include_self_confirmations,
+            Some(Deciders::Reviewers(groups)) => {
+                self.approver_groups.as_ref().is_none_or(|wanted| !wanted.is_disjoint(groups))
+            }
+            None => true,
+        };
+        selects_resource && selects_deciders
+    }
+
+    /// Returns a selector for everything that either one selects, within the limits of its lists.
+    pub(super) fn union(&self, other: &Self) -> Self {
+        Self {
+            resources: either(
+                self.resources.as_ref(),
+                other.resources.as_ref(),
+                limits::WEBHOOK_RESOURCES_MAX,
+            ),
+            approver_groups: either(
+                self.approver_groups.as_ref(),
+                other.approver_groups.as_ref(),
+                limits::WEBHOOK_GROUPS_MAX,
+            ),
+            include_self_confirmations: self.include_self_confirmations
+                || other.include_self_confirmations,
+        }
+    }
+
+    /// Checks the size of the lists, and that `tenant` has each resource.
+    pub(super) fn check(
+        &self,
+        registered: &ProtectedResources,
+        tenant: Tenant,
+    ) -> Result<(), Rejection> {
+        if let Some(groups) = &self.approver_groups {
+            check_count("approver_groups", groups.len(), limits::WEBHOOK_GROUPS_MAX)?;
+            text::groups("approver_groups", groups)?;
+        }
+
+        let Some(resources) = &self.resources else { return Ok(()) };
+        check_count("resources", resources.len(), limits::WEBHOOK_RESOURCES_MAX)?;
+        match resources.iter().find(|id| registered.find(tenant, **id).is_none()) {
+            Some(id) => Err(invalid(
+                "resources",
+                format!("has {id}, which is not a resource in this environment; remove it"),
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+fn check_count(field: &str, count: usize, most: usize) -> Result<(), Rejection> {
+    if (1..=most).contains(&count) {
+        return Ok(());
+    }
+    Err(invalid(field, format!("must have 1 to {most} items")))
+}
+
+/// Joins two lists in which `None` means everything. Too many items become everything.
+fn either<T: Ord + Clone>(
+    first: Option<&BTreeSet<T>>,
+    second: Option<&BTreeSet<T>>,
+    most: usize,
+) -> Option<BTreeSet<T>> {
+    let both = first? | second?;
+    (both.len() <= most).then_some(both)
+}

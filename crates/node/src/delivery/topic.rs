@@ -1,0 +1,123 @@
+//! Finds out which resource and which approvers an audit event is about, for a webhook's selector.
+
+use std::collections::BTreeSet;
+
+use authrai_core::{
+    State,
+    approval::Approval,
+    id::{ResourceId, Tenant},
+    policy::Approvers,
+    rfc3339,
+    token::ANY_TARGET,
+    webhook::{Deciders, Topic, Webhook},
+};
+use serde::Deserialize;
+
+/// The parts of an audit event that filters read.
+#[derive(Deserialize)]
+struct Event {
+    event: String,
+    at: String,
+    data: EventData,
+}
+
+#[derive(Deserialize)]
+struct EventData {
+    resource_id: Option<String>,
+    target_service: Option<String>,
+    approval_id: Option<String>,
+    requirements: Option<Vec<Requirement>>,
+}
+
+#[derive(Deserialize)]
+struct Requirement {
+    approvers: RequiredApprovers,
+}
+
+#[derive(Deserialize)]
+struct RequiredApprovers {
+    #[serde(default)]
+    subject: bool,
+    #[serde(default)]
+    groups: BTreeSet<String>,
+}
+
+/// Whether `webhook` receives event `seq` of its chain, whose JSON is `text`.
+///
+/// # Errors
+///
+/// If `text` is not an audit event.
+pub fn is_for(
+    state: &State,
+    webhook: &Webhook,
+    seq: u64,
+    text: &str,
+) -> Result<bool, serde_json::Error> {
+    let event: Event = serde_json::from_str(text)?;
+    if !webhook.chose(seq, &event.event) {
+        return Ok(false);
+    }
+
+    let selector = webhook.selector_at(seq);
+    let mut topic = Topic { resources: None, deciders: event.deciders(state, webhook.tenant) };
+    // Most endpoints name no resources, so spare them the lookups.
+    if selector.resources.is_some() {
+        topic.resources = event.resources(state, webhook.tenant);
+    }
+    Ok(selector.selects(&topic))
+}
+
+impl Event {
+    /// Returns the approval that the event cancels. Such an event has little more than its ID.
+    fn canceled<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
+        let id = self.data.approval_id.as_ref().filter(|_| self.event == "approval.canceled")?;
+        state.approvals.find(tenant, id.parse().ok()?).map(AsRef::as_ref)
+    }
+
+    fn deciders(&self, state: &State, tenant: Tenant) -> Option<Deciders> {
+        let mut needs_reviewer = false;
+        let mut groups = BTreeSet::new();
+
+        if let Some(requirements) = &self.data.requirements {
+            for Requirement { approvers } in requirements {
+                needs_reviewer |= !approvers.subject;
+                groups.extend(approvers.groups.iter().cloned());
+            }
+        } else {
+            for requirement in &self.canceled(state, tenant)?.requirements {
+                if let Approvers::Reviewers(reviewers) = &requirement.approvers {
+                    needs_reviewer = true;
+                    groups.extend(reviewers.groups.iter().flatten().cloned());
+                }
+            }
+        }
+
+        Some(if needs_reviewer { Deciders::Reviewers(groups) } else { Deciders::Subject })
+    }
+
+    fn resources(&self, state: &State, tenant: Tenant) -> Option<Vec<ResourceId>> {
+        if let Some(id) = &self.data.resource_id {
+            return Some(id.parse().into_iter().collect());
+        }
+
+        let target = match &self.data.target_service {
+            Some(target) => target,
+            None => &self.canceled(state, tenant)?.target_service,
+        };
+        // A token for `any` is valid at every resource, and a summary of denials has no target.
+        if target == ANY_TARGET || target.is_empty() {
+            return None;
+        }
+
+        let current = state.resources.at(tenant, target).map(|resource| resource.id);
+        let Some(change) = state.revoked_targets.at(tenant, target) else {
+            return Some(current.into_iter().collect());
+        };
+
+        // The target may have changed hands since the event, or within the same millisecond.
+        let at = rfc3339::parse_ms(&self.at)?;
+        let before = change.former.filter(|_| at <= change.at);
+        let after = current.filter(|_| at >= change.at);
+        Some(before.into_iter().chain(after).collect())
+    }
+}

@@ -1,0 +1,212 @@
+//! Finds the days, weeks and months of calendar budgets, in the time zone data that is compiled in.
+//!
+//! A period starts at the first instant of its first local day. That is the earlier midnight if
+//! clocks repeat it, and the end of the gap if they skip it.
+
+use std::ops::Range;
+
+use authrai_core::{
+    Millis, State, limits,
+    policy::{Calendar, Period, Periods, PolicyResult},
+};
+use chrono::{DateTime, Datelike, Days, Months, NaiveDate, NaiveTime, TimeZone, Weekday};
+use chrono_tz::{GapInfo, TZ_VARIANTS, Tz};
+
+/// The time zone of a budget that names none.
+pub const DEFAULT_TIME_ZONE: &str = "UTC";
+
+/// How similar a zone's name must be to a misspelled one to be suggested.
+const SIMILARITY_MIN: f64 = 0.7;
+
+/// Returns the periods in which a request that is evaluated at `at` can be stamped, or `None` if
+/// this release does not know the time zone.
+pub fn periods_at(calendar: &Calendar, at: Millis) -> Option<Periods> {
+    let zone: Tz = calendar.time_zone.parse().ok()?;
+
+    // The leader's clock may be behind this node's.
+    let earliest = at.saturating_sub(limits::EVALUATION_AGE_MAX_MS);
+    let first = period_at(calendar.period, zone, earliest)?;
+    let second = period_at(calendar.period, zone, first.end)?;
+    Some(Periods { starts_at: first.start, ends_at: first.end, next_ends_at: second.end })
+}
+
+/// Adds the periods around `at` to each charge of a calendar budget. `state` has the policies that
+/// gave `result`.
+pub fn add_periods(state: &State, result: &mut PolicyResult, at: Millis) {
+    for charge in &mut result.throttles {
+        let throttle = state.policies.rule_at(charge.rule).and_then(|rule| rule.throttle());
+        let calendar = throttle.and_then(|throttle| throttle.schedule.calendar());
+        charge.periods = calendar.and_then(|calendar| periods_at(calendar, at));
+    }
+}
+
+/// Formats `at` as `2026-07-01 00:00 (Europe/Berlin)`.
+pub fn local_time(calendar: &Calendar, at: Millis) -> Option<String> {
+    let time = in_zone(calendar.time_zone.parse().ok()?, at)?;
+    Some(format!("{} ({})", time.format("%Y-%m-%d %H:%M"), calendar.time_zone))
+}
+
+pub(crate) fn is_unknown_zone(name: &str) -> bool {
+    name.parse::<Tz>().is_err()
+}
+
+/// Checks that `name` is exactly the name of a time zone.
+///
+/// # Errors
+///
+/// The cause and the fix, as the continuation of a sentence that starts with the field.
+pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
+    const EXAMPLE: &str = "use an IANA name, such as Europe/Berlin, America/New_York or UTC";
+
+    if !is_unknown_zone(name) {
+        return Ok(());
+    }
+    if name.len() > limits::TIME_ZONE_MAX_BYTES {
+        return Err(format!("is not a time zone; {EXAMPLE}"));
+    }
+
+    // The zone nearest to `UTC+2` is `Etc/GMT+2`, which is two hours behind UTC.
+    let is_offset = name.contains(|c: char| c.is_ascii_digit());
+    match nearest_zone(name).filter(|_| !is_offset) {
+        Some(zone) => Err(format!("is {name:?}, which is not a time zone; did you mean {zone}?")),
+        None => Err(format!("is {name:?}, which is not a time zone; {EXAMPLE}")),
+    }
+}
+
+/// Returns the zone whose name or city is most like `name`.
+fn nearest_zone(name: &str) -> Option<&'static str> {
+    let name = name.trim().to_ascii_lowercase().replace(' ', "_");
+
+    let mut nearest = None;
+    let mut highest = SIMILARITY_MIN;
+    for zone in TZ_VARIANTS.map(Tz::name) {
+        let lowercase = zone.to_ascii_lowercase();
+        let of_city = strsim::normalized_damerau_levenshtein(city(&name), city(&lowercase));
+        // Among zones with the same city, the whole name decides.
+        let similarity = of_city + strsim::normalized_levenshtein(&name, &lowercase) / 100.0;
+        if similarity > highest {
+            highest = similarity;
+            nearest = Some(zone);
+        }
+    }
+    nearest
+}
+
+fn city(zone: &str) -> &str {
+    zone.rsplit('/').next().unwrap_or(zone)
+}
+
+/// Returns the period that contains `at`.
+fn period_at(period: Period, zone: Tz, at: Millis) -> Option<Range<Millis>> {
+    let today = in_zone(zone, at)?.date_naive();
+    let mut first_day = match period {
+        Period::Day => today,
+        Period::Week => today.week(Weekday::Mon).checked_first_day()?,
+        Period::Month => today.with_day(1)?,
+    };
+
+    // Clocks that go back across midnight show a date whose period has already ended.
+    loop {
+        let next = match period {
+            Period::Day => first_day.checked_add_days(Days::new(1)),
+            Period::Week => first_day.checked_add_days(Days::new(7)),
+            Period::Month => first_day.checked_add_months(Months::new(1)),
+        }?;
+
+        let end = start_of(next, zone)?;
+        if at < end {
+            return Some(start_of(first_day, zone)?..end);
+        }
+        first_day = next;
+    }
+}
+
+/// Returns the first instant of `day`, or 0 if that is before 1970.
+fn start_of(day: NaiveDate, zone: Tz) -> Option<Millis> {
+    let midnight = day.and_time(NaiveTime::MIN);
+    let start = match zone.from_local_datetime(&midnight).earliest() {
+        Some(start) => start,
+        None => GapInfo::new(&midnight, &zone)?.end?,
+    };
+    Some(Millis::try_from(start.timestamp_millis()).unwrap_or(0))
+}
+
+fn in_zone(zone: Tz, at: Millis) -> Option<DateTime<Tz>> {
+    Some(DateTime::from_timestamp_millis(at.try_into().ok()?)?.with_timezone(&zone))
+}
+
+#[cfg(test)]
+mod tests {
+    use authrai_core::rfc3339;
+
+    use super::*;
+
+    fn time(text: &str) -> Millis {
+        rfc3339::parse_ms(&format!("{text}:00Z")).expect("a time")
+    }
+
+    #[test]
+    fn a_period_runs_from_local_midnight_to_local_midnight() {
+        use Period::{Day, Month, Week};
+
+        for (period, zone, at, start, end) in [
+            (Day, "UTC", "2026-07-01T00:00", "2026-07-01T00:00", "2026-07-02T00:00"),
+            (Day, "Asia/Kathmandu", "2026-07-01T18:14", "2026-06-30T18:15", "2026-07-01T18:15"),
+            // 23 and 25 hours.
+            (Day, "Europe/Berlin", "2026-03-29T12:00", "2026-03-28T23:00", "2026-03-29T22:00"),
+            (Day, "Europe/Berlin", "2026-10-25T12:00", "2026-10-24T22:00", "2026-10-25T23:00"),
+            // Midnight is skipped, and repeated.
+            (Day, "America/Havana", "2024-03-10T05:00", "2024-03-10T05:00", "2024-03-11T04:00"),
+            (Day, "America/Havana", "2024-11-03T05:30", "2024-11-03T04:00", "2024-11-04T05:00"),
+            // At 00:01, clocks went back to 23:01 of the day before.
+            (Day, "America/St_Johns", "2010-11-07T03:00", "2010-11-07T02:30", "2010-11-08T03:30"),
+            // December 30 was skipped.
+            (Day, "Pacific/Apia", "2011-12-30T09:59", "2011-12-29T10:00", "2011-12-30T10:00"),
+            (Day, "Pacific/Apia", "2011-12-30T10:00", "2011-12-30T10:00", "2011-12-31T10:00"),
+            // A Sunday in UTC, which is Monday in Tokyo.
+            (Week, "UTC", "2027-01-03T23:59", "2026-12-28T00:00", "2027-01-04T00:00"),
+            (Week, "Asia/Tokyo", "2027-01-03T23:59", "2027-01-03T15:00", "2027-01-10T15:00"),
+            (Month, "UTC", "2028-02-29T12:00", "2028-02-01T00:00", "2028-03-01T00:00"),
+            (Month, "America/New_York", "2027-01-01T04:59", "2026-12-01T05:00", "2027-01-01T05:00"),
+            (Week, "UTC", "1970-01-01T00:00", "1970-01-01T00:00", "1970-01-05T00:00"),
+        ] {
+            let found = period_at(period, zone.parse().expect("a zone"), time(at));
+            assert_eq!(found, Some(time(start)..time(end)), "{period:?} in {zone} at {at}");
+        }
+    }
+
+    #[test]
+    fn in_every_zone_the_periods_cover_each_stamp_that_the_core_accepts() {
+        let skew = limits::EVALUATION_AGE_MAX_MS;
+        for zone in TZ_VARIANTS {
+            for period in Period::ALL {
+                let calendar = Calendar { period, time_zone: zone.name().to_owned() };
+                let midnight =
+                    period_at(period, zone, time("2026-10-25T00:00")).expect("known").end;
+
+                for at in [midnight - 1, midnight + skew - 1, midnight + skew] {
+                    let periods = periods_at(&calendar, at).expect("known");
+                    assert!(periods.starts_at <= at - skew && at + skew < periods.next_ends_at);
+                    assert!(periods.ends_at - periods.starts_at <= period.max_ms(), "{zone}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_unknown_zone_gets_a_suggestion_unless_it_is_an_offset() {
+        for (name, fix) in [
+            ("Europe/Berln", "did you mean Europe/Berlin?"),
+            ("europe/berlin", "did you mean Europe/Berlin?"),
+            ("New York", "did you mean America/New_York?"),
+            ("Europe/Tokyo", "did you mean Asia/Tokyo?"),
+            ("utc", "did you mean UTC?"),
+            ("GMT+2", "America/New_York or UTC"),
+            ("+02:00", "America/New_York or UTC"),
+            ("", "America/New_York or UTC"),
+        ] {
+            let error = check_time_zone(name).expect_err(name);
+            assert!(error.ends_with(fix), "{error}");
+        }
+    }
+}
