@@ -19,7 +19,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::delivery::fault;
+use authrai_node::delivery::{chat, fault};
 use authrai_sys::untrusted::quoted;
 use authrai_wire::{
     Deleted,
@@ -215,7 +215,7 @@ async fn delete(
 /// deliveries.
 ///
 /// Fails with 502 `webhook_test_failed` if the endpoint does not accept the message; `target` then
-/// contains its response.
+/// contains its response, and `detail` quotes the error in it.
 #[utoipa::path(
     post, path = "/v1/webhooks/{id}/test", tag = "Webhooks", operation_id = "testWebhook",
     params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
@@ -235,7 +235,10 @@ async fn test(
                 "The endpoint responded with status {status}, a redirect, which is not followed. \
                  Register the final URL."
             ),
-            Some(status) => format!("The endpoint responded with status {status} instead of 2xx."),
+            Some(status) => {
+                let body = target.response_body.as_deref().unwrap_or_default();
+                chat::explain_rejection(webhook.format, status, body)
+            }
             None => format!("The test failed after {} ms: {cause}.", target.latency_ms),
         };
         Code::WEBHOOK_TEST_FAILED.problem(detail).with(Extension::Target(target))

@@ -48,7 +48,8 @@ def read_slack(body):
     assert 0 < len(payload["text"]) <= 4000 and 0 < len(payload["blocks"]) <= 50
     # Only notifications show this text, and only these characters make a mention or a link in it.
     assert payload["mrkdwn"] is False and not {"<", ">"} & set(payload["text"])
-    message.preview = payload["text"]
+    preview = payload["text"].split("\n")
+    message.preview = "\n".join(line for line in preview if "://" not in line)
     for block in payload["blocks"]:
         model = Block.parse(block)
         model.validate_json()
@@ -64,6 +65,8 @@ def read_slack(body):
             message.markup.append(SLACK_LINK.sub(r"\2", part["text"]))
         elif "url" in part:
             message.links.append(part["url"])
+    # A notification has exactly the message's links, each on a line of its own.
+    assert [line for line in preview if "://" in line] == message.links
     return message
 
 
@@ -86,6 +89,7 @@ def read_teams(body):
             message.markup += [part[it] for it in ("text", "title", "value", "summary", "fallbackText") if it in part]
         if "url" in part:
             message.links.append(part["url"])
+    assert re.findall(r"https?://\S+", card["fallbackText"]) == message.links
     return message
 
 

@@ -5,6 +5,7 @@
 
 mod entry;
 mod payload;
+mod rejection;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use authrai_core::{
 use authrai_sys::units::counted;
 
 pub use entry::Entry;
+pub use rejection::explain_rejection;
 
 use self::entry::Link;
 use crate::limits::{CHAT_ENTRIES_MAX, CHAT_LINES_MAX};
@@ -84,6 +86,7 @@ mod tests {
             };
             assert!(body(WebhookFormat::Teams).len() < 28_000, "{text} {count}");
             let slack: Value = serde_json::from_slice(&body(WebhookFormat::Slack)).expect("JSON");
+            assert!(slack["text"].as_str().expect("text").len() <= 4_000);
             let blocks = slack["blocks"].as_array().expect("blocks");
             assert!(blocks.len() <= 50);
             assert!(

@@ -7,6 +7,10 @@ use crate::limits::CHAT_LINE_MAX_BYTES;
 
 /// Slack's limit for the text of a section.
 const SECTION_MAX_BYTES: usize = 3_000;
+/// The length beyond which Slack truncates a message's plain text.
+const PLAIN_TEXT_MAX_BYTES: usize = 4_000;
+/// The shortest that a sentence is cut to make room for its link.
+const SENTENCE_MIN_BYTES: usize = 40;
 /// An invisible character that does not allow a line break.
 const WORD_JOINER: char = '\u{2060}';
 
@@ -24,12 +28,36 @@ pub(super) fn slack(entries: &[Entry]) -> Value {
         texts.chain(link).map(|text| json!({"type": "section", "text": text}))
     });
     json!({
-        "text": entries.first().map(|entry| line(&entry.text)),
+        "text": plain_text(entries),
         "blocks": blocks.collect::<Vec<_>>(),
         "mrkdwn": false,
         "unfurl_links": false,
         "unfurl_media": false,
     })
+}
+
+/// Returns each entry's sentence and link, for notifications and for clients that show no blocks.
+/// Sentences are shortened, but links never are.
+fn plain_text(entries: &[Entry]) -> String {
+    let share = PLAIN_TEXT_MAX_BYTES / entries.len().max(1);
+
+    let mut lines = Vec::new();
+    for entry in entries {
+        let url = entry.link.as_ref().map(|link| escaped(&link.url));
+        let room = share.saturating_sub(url.as_ref().map_or(0, String::len) + "\n\n".len());
+        let most_bytes = room.clamp(SENTENCE_MIN_BYTES, CHAT_LINE_MAX_BYTES);
+        lines.push(cut(escaped(&defanged(&entry.text)), most_bytes));
+        lines.extend(url);
+    }
+    lines.join("\n")
+}
+
+/// Returns what a client shows if it cannot render the card. Teams may parse it, so it has only the
+/// links, and nothing that an agent wrote.
+fn fallback_text(entries: &[Entry]) -> String {
+    let links = entries.iter().filter_map(|entry| entry.link.as_ref());
+    let lines: Vec<_> = links.map(|link| format!("{}: {}", link.label, link.url)).collect();
+    if lines.is_empty() { "A message from AuthRAI".to_owned() } else { lines.join("\n") }
 }
 
 /// Returns a payload for the workflow trigger "When a Teams webhook request is received". Unlike a
@@ -59,6 +87,7 @@ pub(super) fn teams(entries: &[Entry]) -> Value {
                 "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
                 "type": "AdaptiveCard",
                 "version": "1.4",
+                "fallbackText": fallback_text(entries),
                 "body": body.collect::<Vec<_>>(),
             },
         }],

@@ -1,0 +1,88 @@
+//! Explains why a chat rejected a message, in the chat's own words.
+//!
+//! The words come from the excerpt of the response that a test returns anyway, so this reveals no
+//! more about the server behind a URL.
+
+use authrai_core::webhook::WebhookFormat;
+use authrai_sys::untrusted::{quoted, shortened};
+use serde_json::Value;
+
+/// Maximum characters of a chat's error that are shown.
+const ERROR_MAX_CHARS: usize = 200;
+
+/// Describes a chat's response with a failing `status`, and how to fix the cause if it is known.
+pub fn explain_rejection(format: WebhookFormat, status: u16, body: &str) -> String {
+    let chat = match format {
+        WebhookFormat::Slack => "Slack",
+        WebhookFormat::Teams => "Teams",
+        WebhookFormat::Standard => "The endpoint",
+    };
+    let Some(error) = own_error(body) else {
+        return format!("{chat} responded with status {status} instead of 2xx.");
+    };
+
+    let shown = quoted(&shortened(&error, ERROR_MAX_CHARS));
+    let sentence = format!("{chat} responded with status {status}: {shown}.");
+    match slack_fix(&error).filter(|_| format == WebhookFormat::Slack) {
+        Some(fix) => format!("{sentence} {fix}"),
+        None => sentence,
+    }
+}
+
+/// Returns the error in a response: Slack's bare code, or the code and message in JSON from Teams.
+fn own_error(body: &str) -> Option<String> {
+    let body = body.trim();
+    // A page of HTML comes from a proxy or a wrong URL, and its start says nothing.
+    if body.is_empty() || body.starts_with('<') {
+        return None;
+    }
+
+    let json: Value = serde_json::from_str(body).unwrap_or_default();
+    let error = &json["error"];
+    let parts = [error, &error["code"], &error["message"]];
+    let parts: Vec<_> = parts.into_iter().filter_map(Value::as_str).collect();
+    Some(if parts.is_empty() { body.to_owned() } else { parts.join(": ") })
+}
+
+/// Returns the fix for an error of Slack's incoming webhooks.
+fn slack_fix(error: &str) -> Option<&'static str> {
+    match error {
+        "no_service" | "no_service_id" | "no_team" | "no_active_hooks" | "invalid_token" => Some(
+            "The URL is incomplete, or its webhook was removed. Copy a new URL from the Slack app.",
+        ),
+        "channel_not_found" | "channel_is_archived" => {
+            Some("The channel is gone or archived. Add a webhook for another channel in Slack.")
+        }
+        "action_prohibited" | "posting_to_general_channel_denied" => {
+            Some("The workspace restricts posting to this channel. Ask its administrator.")
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chats_own_error_is_shown_escaped_and_bounded() {
+        use WebhookFormat::{Slack, Teams};
+
+        let flood = "x".repeat(1_000);
+        for (format, body, expected) in [
+            (Slack, "no_service\n", r#"Slack responded with status 400: "no_service". The URL is"#),
+            (Slack, "invalid_payload", r#"400: "invalid_payload"."#),
+            (
+                Teams,
+                r#"{"error": {"code": "Off", "message": "It is off"}}"#,
+                r#": "Off: It is off"."#,
+            ),
+            (Slack, "a\". Run\n\u{1b}[2J\u{202e}", r#": "a\". Run\n\u001b[2J\u202e"."#),
+            (Slack, &flood, r#"x… (+800)"."#),
+            (Teams, "<html>Bad gateway", "Teams responded with status 400 instead of 2xx."),
+        ] {
+            let sentence = explain_rejection(format, 400, body);
+            assert!(sentence.contains(expected), "{sentence}");
+        }
+    }
+}
