@@ -4,6 +4,7 @@ mod approvals;
 mod attempts;
 mod audit;
 mod budgets;
+mod calendar;
 mod leveling;
 
 use std::sync::Arc;
@@ -124,7 +125,14 @@ impl Node {
                 Effect::Throttle(throttle) => {
                     let cost = if throttle.cost.is_some() { cents } else { 1 };
                     let agents = [&parties.agent].into_iter().chain(&parties.delegators);
-                    throttles.extend(agents.map(|agent| Charge::new(rule, agent.id, cost)));
+                    let calendar = throttle.schedule.calendar();
+                    let periods = calendar.and_then(|own| calendar::periods_at(own, state.clock));
+                    throttles.extend(agents.map(|agent| Charge {
+                        rule,
+                        agent: agent.id,
+                        cost,
+                        periods,
+                    }));
                 }
                 Effect::RequireApproval(_) => match decision {
                     PolicyDecision::RequireApproval(rules) => rules.insert(rule),
@@ -237,7 +245,8 @@ impl Node {
     /// Returns each open window of policy 1: its rule, whom it counts and what they spent.
     fn usage(&self) -> Vec<(u16, Counted, u64)> {
         let state = &self.world.state;
-        let usage = state.throttle_usage(&state.policies[&pol(1)], state.clock, |_, _| None);
+        let usage =
+            state.throttle_usage(&state.policies[&pol(1)], state.clock, calendar::periods_at);
         usage.map(|it| (it.rule, it.counted.clone(), it.window.count)).collect()
     }
 

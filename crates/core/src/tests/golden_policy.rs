@@ -23,6 +23,11 @@ fn a_throttle(per: Per) -> Effect {
     Effect::Throttle(Throttle { name, cost, limit: 1, schedule: Schedule::FromFirstCharge(2), per })
 }
 
+fn a_calendar_budget(period: Period) -> Effect {
+    let schedule = Schedule::Calendar(Calendar { period, time_zone: "z".into() });
+    Effect::Throttle(Throttle { name: None, cost: None, limit: 1, schedule, per: Per::Agent })
+}
+
 pub(crate) fn a_rule() -> Rule {
     Rule {
         tools: Some(vec!["t".into()]),
@@ -175,11 +180,11 @@ fn policy_action_encodings_are_stable() {
         ),
         (
             Action::CreatePolicy(create),
-            "014600000000000000000000000000000001016101016264010301016e010163010202010101740101016500000101016100000000000001010163010101016201016d0301",
+            "014600000000000000000000000000000001016101016264010301016e01016301010202010101740101016500000101016100000000000001010163010101016201016d0301",
         ),
         (
             Action::UpdatePolicy(update),
-            "014700000000000000000000000000000001000100010701010301016e010163010202010101740101016500000101016100000000000001010163010101016201016d030100",
+            "014700000000000000000000000000000001000100010701010301016e01016301010202010101740101016500000101016100000000000001010163010101016201016d030100",
         ),
         (DeletePolicy(PolicyId::from_ulid(1)).into(), "014800000000000000000000000000000001"),
         (
@@ -229,7 +234,7 @@ fn policy_outcome_encodings_are_stable() {
     check(&[
         (
             Outcome::Policy(Arc::new(a_policy())),
-            "010b00000000000000000000000000000001000000000000000000000000000000010101610064010301016e010163010202010101740101016500000101016100000000000001010163010101016201016d0201030405",
+            "010b00000000000000000000000000000001000000000000000000000000000000010101610064010301016e01016301010202010101740101016500000101016100000000000001010163010101016201016d0201030405",
         ),
         (
             Outcome::Approval(Arc::new(an_approval())),
@@ -284,8 +289,9 @@ fn effect_encodings_are_stable() {
     check(&[
         (Effect::Allow(Allow { max_ttl_s: Some(1) }), "01010101"),
         (Effect::Deny(()), "0102"),
-        (a_throttle(Per::Agent), "010301016e010163010201"),
-        (a_throttle(Per::Organization), "010301016e010163010203"),
+        (a_throttle(Per::Agent), "010301016e01016301010201"),
+        (a_calendar_budget(Period::Week), "01030000010202017a01"),
+        (a_throttle(Per::Organization), "010301016e01016301010203"),
         (Effect::RequireApproval(require_approval(1)), "0104010001000100"),
         (
             Effect::RequireApproval(RequireApproval {

@@ -3,6 +3,7 @@
 mod chat;
 mod delivery;
 mod retention;
+mod selector;
 
 use std::collections::BTreeSet;
 

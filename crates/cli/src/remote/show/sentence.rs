@@ -121,6 +121,10 @@ mod tests {
                 "throttle: At most 5 tokens in 2 hours in total",
             ),
             (
+                json!({"effect": "throttle", "limit": 5, "period": "week", "time_zone": "Asia/Tokyo"}),
+                "throttle: At most 5 tokens each calendar week (Asia/Tokyo) per agent",
+            ),
+            (
                 json!({"effect": "require_approval", "agents": ["agent_1"], "approvers": {"count": 2}}),
                 "approval: Every request needs 2 reviewers for researcher",
             ),
