@@ -87,6 +87,9 @@ test("Tell me in Slack when an approval waits", async ({ page, api, visit, click
   await once(slack.listen(0, "127.0.0.1").unref(), "listening");
   const origin = `http://127.0.0.1:${(slack.address() as AddressInfo).port}`;
   const key = await api.newOrganization("Chatters");
+  await api
+    .as(key)
+    .post("/resources", { name: "Payments", identifier: "https://pay.example", scopes: [{ name: "pay" }] });
   const stored = async () => (await api.as(key).get("/webhooks")).data;
   const dialog = page.getByRole("dialog");
   await visit("/", { key });
@@ -95,7 +98,7 @@ test("Tell me in Slack when an approval waits", async ({ page, api, visit, click
   await expect(dialog.getByLabel("Slack webhook URL")).toBeFocused();
   await page.keyboard.insertText(`${origin}/services/mistyped`);
   await button(page, "Add and send a test").click();
-  await expect(dialog).toContainText(/Test failed.*404/);
+  await expect(dialog).toContainText(/Test failed.*404: "no_service"/);
   expect(clicks()).toBe(3);
   expect(await stored()).toMatchObject([{ format: "slack", include_arguments: false }]);
   expect((await stored())[0].events).toContain("approval.requested");
@@ -111,9 +114,16 @@ test("Tell me in Slack when an approval waits", async ({ page, api, visit, click
   await button(page, "Edit").click();
   await dialog.getByRole("textbox", { name: "Name" }).fill("reviews");
   await dialog.getByRole("checkbox", { name: "Include each call's arguments" }).check();
+  await dialog.getByRole("combobox", { name: "Only these resources" }).click();
+  await page.getByRole("option", { name: "Payments" }).click();
+  await dialog.getByRole("combobox", { name: "Only these approver groups" }).fill("finanse");
+  await page.keyboard.press("Enter");
+  await expect(dialog).toContainText("No rule asks finanse for approval");
   await button(page, "Save").click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("reviews");
-  await expect(region(page, "About")).toContainText(/Slack.*\/•+Receives.*Included in messages/);
+  await expect(region(page, "About")).toContainText(
+    /Slack.*\/•+Receives.*Only Payments.*Only finanse.*Skipped.*Included in messages/,
+  );
   await button(page, "Send a test").click();
   await expect(dialog).toContainText("Test succeeded");
   await button(page, "Done").click();

@@ -10,6 +10,7 @@ import { Name } from "../ui/name";
 import { Page } from "../ui/page";
 import { WebhookMenu } from "../webhooks/actions";
 import { Subscribed } from "../webhooks/events";
+import { FilterSummary } from "../webhooks/filter";
 import { addWebhook, useMayEdit } from "../webhooks/form";
 import { FORMATS, shownUrl } from "../webhooks/formats";
 import { WebhookError, Health, nameOf, type Webhook } from "../webhooks/health";
@@ -47,7 +48,15 @@ const COLUMNS: Column<Webhook>[] = [
       </>
     ),
   },
-  { title: "Receives", cell: (it) => <Subscribed events={it.events} most={2} /> },
+  {
+    title: "Receives",
+    cell: (webhook) => (
+      <>
+        <Subscribed events={webhook.events} most={2} />
+        <FilterSummary webhook={webhook} />
+      </>
+    ),
+  },
   { title: "", cell: (it) => <WebhookMenu webhook={it} inRow /> },
 ];
 

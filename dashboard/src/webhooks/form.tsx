@@ -11,6 +11,7 @@ import { closeDialog, openDialog } from "../ui/dialog";
 import { ApiForm, changed, orNull, notify } from "../ui/form";
 import { sendTest } from "./attempt";
 import { ChatEventsField, EventsField } from "./events";
+import { FilterFields, filterBodyOf, filterValuesOf } from "./filter";
 import { FORMATS, type Format, FormatField, isChat, shownUrl } from "./formats";
 import type { Webhook } from "./health";
 
@@ -62,15 +63,17 @@ const valuesOf = (webhook?: Webhook) => ({
   /** `null` for the destination's default. */
   events: webhook?.events ?? null,
   include_arguments: webhook?.include_arguments ?? false,
+  ...filterValuesOf(webhook),
 });
 
 type Values = ReturnType<typeof valuesOf>;
 
-const bodyOf = (format: Format, { url, name, description, events, include_arguments }: Values) => ({
+const bodyOf = (format: Format, { url, name, description, events, include_arguments, ...filter }: Values) => ({
   url: url.trim(),
   name: orNull(name.trim()),
   description: orNull(description),
   events: events ?? ([isChat({ format }) ? "approval.requested" : "*"] as Webhook["events"]),
+  ...filterBodyOf(filter),
   ...(isChat({ format }) && { include_arguments }),
 });
 
@@ -150,6 +153,7 @@ function Fields({ form, format, webhook }: FieldsProps) {
   const chat = isChat({ format });
   const isHidden = chat && webhook !== undefined;
   const Events = chat ? ChatEventsField : EventsField;
+  const { events } = bodyOf(format, form.values);
   return (
     <>
       {help && <Text>{help}</Text>}
@@ -171,7 +175,8 @@ function Fields({ form, format, webhook }: FieldsProps) {
       />
       <TextInput label="Name" placeholder={chat ? "approvals" : "siem"} {...form.getInputProps("name")} />
       {(!chat || webhook) && <TextInput label="Description" {...form.getInputProps("description")} />}
-      <Events {...form.getInputProps("events")} value={bodyOf(format, form.values).events} />
+      <Events {...form.getInputProps("events")} value={events} />
+      <FilterFields form={form} events={events} />
       {chat && (
         <Checkbox
           label="Include each call's arguments"

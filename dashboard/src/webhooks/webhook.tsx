@@ -13,6 +13,7 @@ import { enableWebhook, WebhookMenu } from "./actions";
 import { sendTest } from "./attempt";
 import { Deliveries } from "./deliveries";
 import { Subscribed } from "./events";
+import { filterFacts } from "./filter";
 import { editWebhook, useMayEdit } from "./form";
 import { FORMATS, isChat, shownUrl } from "./formats";
 import { Alerts, Health, nameOf, type Webhook } from "./health";
@@ -88,6 +89,7 @@ function About({ webhook }: { webhook: Webhook }) {
           Destination: FORMATS[format].label,
           URL: <Untrusted text={shownUrl(webhook)} most={500} />,
           Receives: <Subscribed events={events} most={events.length} />,
+          ...filterFacts(webhook),
           "Call arguments": isChat(webhook) && (include_arguments ? "Included in messages" : "Not included"),
           Signature: !isChat(webhook) && "Standard Webhooks",
           "Old secret": previous_secret_expires_at && (

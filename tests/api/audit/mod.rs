@@ -10,4 +10,5 @@ mod pruned_log;
 mod reference_verifiers;
 mod stats;
 mod webhook_crash;
+mod webhook_filters;
 mod webhooks;

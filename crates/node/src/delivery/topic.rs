@@ -121,3 +121,42 @@ impl Event {
         Some(before.into_iter().chain(after).collect())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use authrai_core::{
+        protected_resource::{Identifier, UpdateResource},
+        testing::{
+            client_samples::{res, update_resource},
+            world::{ALICE, ALICE_TENANT, T0, World},
+        },
+    };
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_event_belongs_to_the_resource_that_had_its_target_at_the_time() {
+        const NEW: &str = "https://moved.example";
+
+        let mut world = World::with_people();
+        let old = world.state.resources[&res(1)].identifier.to_string();
+        let identifier = Some(Identifier { url: NEW.into(), key: NEW.into() });
+        world.state.clock = T0 + 10;
+        world.events(ALICE, UpdateResource { identifier, ..update_resource(1) }.into());
+
+        for (target, at, expected) in [
+            (old.as_str(), T0 + 5, Some(vec![res(1)])),
+            (old.as_str(), T0 + 15, Some(vec![])),
+            (NEW, T0 + 5, Some(vec![])),
+            (NEW, T0 + 15, Some(vec![res(1)])),
+            ("unregistered", T0 + 15, Some(vec![])),
+            (ANY_TARGET, T0 + 15, None),
+        ] {
+            let data = json!({"target_service": target});
+            let event = json!({"event": "token.issued", "at": rfc3339::millis(at), "data": data});
+            let event: Event = serde_json::from_value(event).expect("an event");
+            assert_eq!(event.resources(&world.state, ALICE_TENANT), expected, "{target} at {at}");
+        }
+    }
+}

@@ -116,6 +116,7 @@ impl Largest<'_> {
                 return padded(&format!("https://{}.example/", self.letter()), most);
             }
             "condition" => return self.condition(most),
+            "time_zone" => return "America/Argentina/ComodRivadavia".to_owned(),
             "cost" => return format!("{:most$}", "1"),
             "units" => {
                 let fill = if self.fill.is_control() { '"' } else { self.fill };
@@ -192,7 +193,9 @@ impl Largest<'_> {
         let conflicting: &[&str] = match (field, self.effect) {
             ("approvers", _) => &["subject"],
             ("rules", "require_approval") => &["tools", "except_tools", "except_scopes"],
-            ("rules", "deny" | "throttle") => &["signed", "scopes", "target_services"],
+            ("rules", "deny" | "throttle") => {
+                &["signed", "scopes", "target_services", "window_seconds"]
+            }
             _ => &[],
         };
         object.retain(|name, _| !conflicting.contains(&name.as_str()));

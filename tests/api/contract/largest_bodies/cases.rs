@@ -50,7 +50,7 @@ pub fn case(route: &str) -> Option<Case> {
         | "POST /v1/tokens/verify"
         | "POST /v1/tokens/verify/batch" => PLAIN,
         // The generated format is `standard`.
-        "POST /v1/webhooks" => Case { without: &["include_arguments"], ..PLAIN },
+        "POST /v1/webhooks" => Case { without: &["include_arguments", "resources"], ..PLAIN },
         "POST /v1/configuration/plan" => Case { names: &["configuration"], ..PLAIN },
         "POST /v1/configuration/apply" => {
             Case { names: &["configuration"], without: &["digest", "prune"], ..PLAIN }
@@ -124,7 +124,7 @@ pub fn case(route: &str) -> Option<Case> {
             Case { of: Some(Kind::Policy), names: &["resources"], without: &["revision"], ..PLAIN }
         }
         "PATCH /v1/webhooks/{id}" => {
-            Case { of: Some(Kind::Webhook), without: &["include_arguments"], ..PLAIN }
+            Case { of: Some(Kind::Webhook), without: &["include_arguments", "resources"], ..PLAIN }
         }
         "POST /v1/webhooks/{id}/rotate-secret" => Case { of: Some(Kind::Webhook), ..PLAIN },
         // No plan has a name of maximum length.
