@@ -38,6 +38,8 @@ const RULE: Record<keyof Rule, Shape> = {
   max_ttl: "number",
   cost: "string",
   limit: "number",
+  period: /^(day|week|month)$/,
+  time_zone: "string",
   window_seconds: "number",
   per: /^(agent|person|owner|organization)$/,
   approvers: { count: "number", groups: ["string"], allow_local: "boolean", subject: "boolean" },

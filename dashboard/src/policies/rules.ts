@@ -27,6 +27,8 @@ const EFFECTS: Effect[] = ["deny", "require_approval", "throttle", "allow"];
 export const EFFECT_OF: Record<Exclude<keyof Rule, Selector | "effect">, Effect> = {
   max_ttl: "allow",
   limit: "throttle",
+  period: "throttle",
+  time_zone: "throttle",
   window_seconds: "throttle",
   per: "throttle",
   name: "throttle",

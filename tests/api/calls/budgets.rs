@@ -10,7 +10,7 @@ use crate::{
     testkit::{
         harness::{assert_fields, until_true},
         mcp_host::open_resource,
-        tool_caller::{ToolCaller, approval_above, budget, decided},
+        tool_caller::{PAY, ToolCaller, approval_above, budget, decided},
     },
 };
 
@@ -44,6 +44,34 @@ async fn a_call_is_admitted_only_if_all_of_its_cost_fits() {
     });
     assert_fields(&usage["data"][0], counter);
     assert!(usage["total"] == 1 && usage["data"][0]["resets_at"].is_string(), "{usage}");
+    shop.stop().await;
+}
+
+#[tokio::test]
+async fn a_budget_that_moves_to_the_calendar_keeps_what_was_spent_and_names_its_reset() {
+    let shop = Shop::with(&[budget(100)]).await;
+    decided("allowed", shop.caller.refund(60).await);
+
+    // The day must not end during the test, so use a zone in which it is daytime.
+    let hour = authrai_sys::clock::now_ms() / 3_600_000 % 24;
+    let time_zone = if (3..21).contains(&hour) { "UTC" } else { "Pacific/Honolulu" };
+    let mut daily = with(&budget(100), &json!({"period": "day", "time_zone": time_zone}));
+    daily.as_object_mut().expect("a rule").remove("window_seconds");
+    shop.set_rules(&[daily]).await;
+
+    shop.assert_both("throttled", "refund", &json!({"cents": 41})).await;
+    let throttled = shop.caller.refund(41).await;
+    assert_mentions(&throttled, "message", &format!(" 00:00 ({time_zone})."));
+    assert_eq!(throttled["remaining"], 40);
+
+    let call = json!({"tool": "refund", "arguments": {"cents": 41}});
+    let request =
+        json!({"agent_id": shop.bot.id, "scope": ["refund"], "target_service": PAY, "call": call});
+    let simulated = shop.api.post("/v1/policies/simulate", &request).await.expect(200);
+    assert_mentions(&simulated, "message", " 00:00 (");
+
+    decided("allowed", shop.caller.refund(40).await);
+    assert_eq!(shop.spent().await, 100);
     shop.stop().await;
 }
 

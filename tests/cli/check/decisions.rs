@@ -75,6 +75,34 @@ fn earlier_requests_spend_the_budgets_of_their_own_test_only() {
 }
 
 #[test]
+fn a_calendar_budget_resets_at_local_midnight_however_late_it_was_spent() {
+    let rules = "
+policies:
+  - name: Calendar
+    rules:
+      - {effect: throttle, scopes: [daily], limit: 1, period: day, time_zone: Europe/Berlin}
+      - {effect: throttle, scopes: [weekly], limit: 1, period: week}
+      - {effect: throttle, scopes: [monthly], limit: 1, period: month, time_zone: America/New_York}
+";
+    let cases = [
+        // Clocks go back on this day, so it has 25 hours.
+        ("daily", "10-24T22:00:00", "10-25T22:59:59", "throttled"),
+        ("daily", "10-25T22:59:59", "10-25T23:00:00", "allowed"),
+        ("weekly", "06-29T00:00:00", "07-05T23:59:59", "throttled"),
+        ("weekly", "07-05T23:59:59", "07-06T00:00:00", "allowed"),
+        ("monthly", "07-01T04:00:00", "08-01T03:59:59", "throttled"),
+        ("monthly", "08-01T03:59:59", "08-01T04:00:00", "allowed"),
+    ]
+    .map(|(scope, first, second, outcome)| {
+        let times = format!("before: [{{time: 2026-{first}Z}}], time: 2026-{second}Z");
+        (format!("scope: [{scope}], {times}"), outcome)
+    });
+
+    let cases: Vec<_> = cases.iter().map(|(request, outcome)| (&**request, *outcome)).collect();
+    assert_outcomes(&[rules], &cases);
+}
+
+#[test]
 fn token_rules_decide_token_requests_and_the_tokens_of_calls() {
     let rules = "
 settings: {default_effect: deny}

@@ -91,7 +91,8 @@ async fn a_node_accepts_the_example_of_every_field() {
 
     let rules = rows().into_iter().map(|(name, Row { effects, example, .. })| {
         let mut rule = match effects[0] {
-            "throttle" => json!({"effect": "throttle", "limit": 1, "window_seconds": 1}),
+            "throttle" if name == "window_seconds" => json!({"effect": "throttle", "limit": 1}),
+            "throttle" => json!({"effect": "throttle", "limit": 1, "period": "day"}),
             effect => json!({"effect": effect}),
         };
         // These fields exist only in call rules, where a throttle needs more.

@@ -220,7 +220,7 @@ steps:
       rules:
         - {effect: require_approval, resources: [Payments], tools: [refund], condition: call.arguments.cents > 10000}
         - {effect: throttle, name: daily-refunds, resources: [Payments], tools: [refund],
-          per: agent, cost: call.arguments.cents, limit: 50000, window_seconds: 86400}
+          per: agent, cost: call.arguments.cents, limit: 50000, period: day, time_zone: "${office.time_zone}"}
   - by: dana
     path: /v1/policies
     body:

@@ -48,6 +48,7 @@ impl Demo {
         let memory = Memory::open(&config.data_dir, has_data)?;
         if !has_data {
             memory.keep(DEMO, json!({"key": Secret::mint(KeyKind::ApiLive).expose()}));
+            memory.keep("office", json!({"time_zone": office_time_zone()}));
         }
         receiver::start(&memory).await;
         memory.save()?;
@@ -106,4 +107,11 @@ impl Demo {
         }
         lines + "\nThe demo is running.\n"
     }
+}
+
+/// Returns a time zone whose midnight is hours away, so that a new demo's daily budget stays spent
+/// while someone looks at it.
+fn office_time_zone() -> &'static str {
+    let utc_hour = authrai_sys::clock::now_ms() / 3_600_000 % 24;
+    if (1..19).contains(&utc_hour) { "Europe/Berlin" } else { "America/Los_Angeles" }
 }
