@@ -14,6 +14,7 @@ mod defaults;
 mod evaluate;
 #[cfg(test)]
 mod fixtures;
+mod forecast;
 mod input;
 mod matching;
 mod rule;
@@ -28,4 +29,5 @@ pub use checker::{
 pub use condition::{Condition, ConditionError, Failure, Session, Stage, on_parser_stack};
 pub use defaults::{Baseline, RequestSource};
 pub use evaluate::{CompiledPolicy, Explanation, Matched, PolicySet, default_decision};
+pub use forecast::ApprovalForecast;
 pub use input::{CallInput, PolicyInput, RequestOrigin};

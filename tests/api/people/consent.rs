@@ -89,6 +89,35 @@ async fn a_person_grants_only_the_checked_scopes_that_policies_offer() {
 }
 
 #[tokio::test]
+async fn each_scope_lists_its_tools_and_those_that_may_need_approval() {
+    let node = TestNode::start().await;
+    let id = text(&mcp_host::resource(&node.api).await, "id");
+    let tools = json!([
+        {"name": "read_file", "scope": "files.read"},
+        {"name": "read_secret", "scope": "files.read", "hidden": true},
+        {"name": "append", "scope": "files.write"},
+        {"name": "write_file", "scope": "files.write", "title": "Write a file"},
+    ]);
+    node.api.patch(&format!("/v1/resources/{id}"), &json!({"tools": tools})).await.expect(200);
+
+    let rules = json!([{
+        "effect": "require_approval", "resources": [id], "tools": ["write_*"],
+        "condition": "call.arguments.size > 1000",
+    }]);
+    node.api.post("/v1/policies", &json!({"name": "Large", "rules": rules})).await.expect(201);
+
+    let sam = Person::new(&node.api, "Sam", &["member"]).await;
+    let page = Host::register(&node.api).await.ask(&sam.browser, &[ALL]).await.text;
+    let expected = [
+        ["files.read", "Read your files", "1 tool", "read_file"].concat(),
+        ["files.write", "Change your files", "2 tools, 1 may need approval"].concat(),
+        ["Write a file write_file may need approval", "append", "files.delete"].concat(),
+    ];
+    assert!(page.contains(&expected.concat()), "{page}");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_error_before_the_decision_is_a_page_and_never_a_redirect() {
     let node = TestNode::start().await;
     let (host, sam) =

@@ -1,6 +1,7 @@
 //! Tests for call rules: how they match and combine, alone and with token rules.
 
 mod errors;
+mod forecast;
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,7 +1,7 @@
 //! Determines which requested scopes a person can consent to: those that the resource defines, the
 //! agent may use, and policies do not deny.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_core::{
     State,
@@ -12,8 +12,9 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     token::{ClientAuth, GrantType, Parties, SignedRequest, TokenRequest, TokenSource},
 };
-use authrai_http::app::App;
+use authrai_http::{app::App, problem::Problem};
 use authrai_protocol::oauth::within;
+use authrai_token::scope::covers;
 use maud::html;
 
 use super::{client::Client, parameters::Parameters};
@@ -33,6 +34,15 @@ pub struct OfferedScope {
     pub terms: ScopeAvailability,
     /// Set if the scope may be restricted only because the person's groups are unknown.
     pub unknown_groups: Option<UnknownGroups>,
+    /// The tools that the scope lets the client call. Those that may need approval come first.
+    pub tools: Vec<OfferedTool>,
+}
+
+/// A tool on the page.
+pub struct OfferedTool {
+    pub name: String,
+    pub title: Option<String>,
+    pub may_need_approval: bool,
 }
 
 /// The policy decision for a scope.
@@ -66,6 +76,10 @@ pub async fn scopes(
     let unknown_groups = person.groups.as_ref().err().copied();
     let token = first_token(server, resource, client, known_scopes(request, client)?);
     let parties = Parties::of_consent(Arc::clone(&client.agent), person);
+    let gated = Box::pin(app.policies.tools_that_may_need_approval(&token, &parties))
+        .await
+        .map_err(Problem::from)?;
+
     let offered = |(name, decision): (String, PolicyDecision)| {
         let terms = match decision {
             PolicyDecision::Allow(_) => ScopeAvailability::Allowed,
@@ -81,6 +95,7 @@ pub async fn scopes(
         let known = resource.scopes.iter().find(|known| known.name == name);
         OfferedScope {
             description: known.and_then(|known| known.description.clone()),
+            tools: tools_of(resource, &name, &gated),
             name,
             terms,
             unknown_groups,
@@ -88,6 +103,28 @@ pub async fn scopes(
     };
     let results = decide_scopes(app, &token, &parties).await?;
     Ok(results.into_iter().map(|(scope, result)| offered((scope, result.decision))).collect())
+}
+
+/// Returns the callable tools under `scope`. `gated` names those that may need approval.
+fn tools_of(
+    resource: &ProtectedResource,
+    scope: &str,
+    gated: &BTreeSet<String>,
+) -> Vec<OfferedTool> {
+    let mut tools: Vec<_> = resource
+        .tools
+        .iter()
+        .flatten()
+        .filter(|tool| !tool.hidden && covers(scope, &tool.scope))
+        .map(|tool| OfferedTool {
+            name: tool.name.clone(),
+            title: tool.title.clone(),
+            may_need_approval: gated.contains(&tool.name),
+        })
+        .collect();
+
+    tools.sort_by_key(|tool| !tool.may_need_approval);
+    tools
 }
 
 /// Returns the requested or default scopes that the resource defines and the agent may use.

@@ -15,7 +15,7 @@ use maud::{Markup, html};
 
 use super::{
     client::{Client, NameAuthority},
-    offer::{OfferedScope, ScopeAvailability},
+    offer::{OfferedScope, OfferedTool, ScopeAvailability},
 };
 use crate::api::pages::layout::{Page, untrusted, untrusted_whole};
 
@@ -30,6 +30,9 @@ pub const UPSTREAM_KEY: &str = "upstream_key";
 pub const NO_SCOPE: &str = "Check at least one scope that does not ask each time, or choose Deny.";
 pub const NO_KEY: &str =
     "Enter your API key exactly as it was issued, without spaces or a prefix such as Bearer.";
+
+/// The most tools that a scope lists without a click.
+const TOOLS_EXPANDED_MAX: usize = 5;
 
 /// Returns the field name for a scope's checkbox.
 pub fn checkbox(scope: &str) -> String {
@@ -205,7 +208,7 @@ fn account(upstream: &UpstreamSettings) -> Markup {
 }
 
 fn row(scope: &OfferedScope, is_checked: bool) -> Markup {
-    let OfferedScope { name, description, terms, unknown_groups } = scope;
+    let OfferedScope { name, description, terms, unknown_groups, tools } = scope;
     let is_offered = !matches!(terms, ScopeAvailability::Unavailable(_));
     html! {
         label.check {
@@ -226,6 +229,35 @@ fn row(scope: &OfferedScope, is_checked: bool) -> Markup {
                 }
                 @if let Some(why) = unknown_groups {
                     span.muted { "Your groups are unknown because " (why.as_str()) "." }
+                }
+            }
+        }
+        @if is_offered && !tools.is_empty() {
+            (tool_list(tools, *terms == ScopeAvailability::OnApproval))
+        }
+    }
+}
+
+/// Lists a scope's tools. A long list starts collapsed, so that the buttons stay within reach.
+fn tool_list(tools: &[OfferedTool], always_asks: bool) -> Markup {
+    let gated = tools.iter().filter(|tool| tool.may_need_approval).count();
+    html! {
+        details.tools open[tools.len() <= TOOLS_EXPANDED_MAX] {
+            summary {
+                (tools.len()) @if tools.len() == 1 { " tool" } @else { " tools" }
+                @if gated > 0 && !always_asks { ", " (gated) " may need approval" }
+            }
+            ul {
+                @for tool in tools {
+                    li {
+                        span {
+                            @if let Some(title) = &tool.title { (untrusted(title)) " " }
+                            span.tool { (tool.name) }
+                        }
+                        @if tool.may_need_approval && !always_asks {
+                            " " span.badge.warn { "may need approval" }
+                        }
+                    }
                 }
             }
         }

@@ -3,14 +3,16 @@
 //! Evaluations run sequentially, and each is charged to the organization like a token request. So a
 //! request with many scopes occupies no more policy threads than a request with one.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, slice, sync::Arc};
 
 use authrai_core::{
     policy::PolicyResult,
     token::{Parties, TokenRequest},
 };
+use authrai_policy::{ApprovalForecast, PolicyInput};
+use authrai_token::scope::covers;
 
-use super::{Policies, ResolvedRequest};
+use super::{Policies, ResolvedRequest, cost_of};
 use crate::actors::CommandError;
 
 impl Policies {
@@ -54,4 +56,51 @@ impl Policies {
         }
         Ok(decisions)
     }
+
+    /// Returns the names of the tools, under the scopes of `request`, that these parties may need an
+    /// approval to call even if the scope is allowed.
+    ///
+    /// # Errors
+    ///
+    /// Fails if too many evaluations are queued.
+    pub async fn tools_that_may_need_approval(
+        &self,
+        request: &TokenRequest,
+        parties: &Parties,
+    ) -> Result<BTreeSet<String>, CommandError> {
+        let view = self.views.load_full();
+        let resolved =
+            ResolvedRequest::new(view, request.clone().into(), parties.clone()).checked()?;
+        let tenant = resolved.tenant;
+        let listed = resolved.resource.as_ref().and_then(|resource| resource.tools.as_ref());
+        let tools = listed.map_or(0, Vec::len) as u64;
+        if tools == 0 {
+            return Ok(BTreeSet::new());
+        }
+
+        let policies = resolved.view.state.policies.list(&tenant);
+        let steps: u64 = policies.map(|policy| policy.steps).sum();
+        let cost = cost_of(steps.saturating_mul(tools).min(ApprovalForecast::STEPS_MAX));
+
+        let _permit = self.limiter.enter(tenant.org)?;
+        self.run(tenant.org, cost, move || gated_tools(&resolved)).await
+    }
+}
+
+fn gated_tools(resolved: &ResolvedRequest) -> BTreeSet<String> {
+    let input = resolved.input();
+    let policies = resolved.view.state.policies.list(&resolved.tenant);
+    let mut forecast = ApprovalForecast::new(policies.map(AsRef::as_ref));
+
+    let mut names = BTreeSet::new();
+    let Some(resource) = input.resource else { return names };
+    for scope in input.scope {
+        let token = PolicyInput { scope: slice::from_ref(scope), ..input };
+        for tool in resource.tools.iter().flatten().filter(|tool| covers(scope, &tool.scope)) {
+            if forecast.may_need_approval(&token, tool) {
+                names.insert(tool.name.clone());
+            }
+        }
+    }
+    names
 }

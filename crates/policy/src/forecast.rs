@@ -1,0 +1,67 @@
+//! Predicts which tools may need approval, before any call or argument is known.
+//!
+//! The prediction errs in one direction only: a rule counts whatever its condition says, and so
+//! does every rule that there is no time left to match.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    limits,
+    policy::{Effect, Policy},
+    protected_resource::Tool,
+};
+
+use crate::{CallInput, PolicyInput, rule::CompiledRule};
+
+/// The rules of a tenant that can make a call with an access token wait for approval.
+#[derive(Debug)]
+pub struct ApprovalForecast {
+    rules: Vec<CompiledRule>,
+    steps_left: u64,
+}
+
+impl ApprovalForecast {
+    /// The most steps that one forecast spends on all of its tools.
+    pub const STEPS_MAX: u64 = limits::CALL_RUN_STEPS_MAX;
+
+    /// Collects the rules of the active `policies`.
+    pub fn new<'a>(policies: impl Iterator<Item = &'a Policy>) -> Self {
+        let mut rules = Vec::new();
+        for policy in policies.filter(|policy| policy.is_active) {
+            for (place, rule) in policy.rules.iter().enumerate() {
+                // A token rule's condition can become true by the time a token is refreshed. Without
+                // one, the rule has had its say in the decision on the scope.
+                let can_apply_later = rule.tools.is_some() || rule.condition.is_some();
+                if can_apply_later && matches!(rule.effect, Effect::RequireApproval(_)) {
+                    rules.push(CompiledRule::new(policy, place, rule, false));
+                }
+            }
+        }
+        Self { rules, steps_left: Self::STEPS_MAX }
+    }
+
+    /// Whether some call of `tool` could need approval, if `token` is allowed now and makes it.
+    pub fn may_need_approval(&mut self, token: &PolicyInput<'_>, tool: &Tool) -> bool {
+        let arguments = Arc::default();
+        let call = CallInput {
+            tool: &tool.name,
+            listed: Some(tool),
+            arguments: &arguments,
+            delegators: &[],
+            has_token: true,
+        };
+        let input = PolicyInput { call: Some(call), ..*token };
+        let lowercase_name = tool.name.to_ascii_lowercase();
+
+        for rule in &self.rules {
+            let is_selected = rule.selects_tool(&lowercase_name);
+            let steps = rule.tool_steps + if is_selected { rule.selector_steps } else { 0 };
+            self.steps_left = self.steps_left.saturating_sub(steps);
+
+            if self.steps_left == 0 || is_selected && rule.fields_match(&input) {
+                return true;
+            }
+        }
+        false
+    }
+}
