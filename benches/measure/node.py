@@ -16,13 +16,23 @@ from typing import Any
 
 from process import Process, free_port
 
-#: The `unlimited` plan allows a million requests per second, more than a node can serve.
+#: The `unlimited` plan allows a million requests per second, more than a node can serve. Floods use `free`.
 CONFIGURATION = """\
 listen = "127.0.0.1:{port}"
 data_dir = "{directory}/data"
 
-[plans]
-default = "unlimited"
+[[plans.offered]]
+name = "free"
+price = "Free"
+agents = 25
+tokens_per_month = 10000
+webhooks = 2
+requests_per_second = 20
+
+[[plans.offered]]
+name = "unlimited"
+price = "Self-hosted"
+requests_per_second = 1000000
 
 [metrics]
 listen = ""

@@ -187,7 +187,7 @@ test("an operator creates an organization and a key that can change the plan", a
   await expect(page.getByRole("dialog").getByText("This key can invite people")).toBeVisible();
   await page.getByRole("textbox", { name: "Name" }).fill("First");
   await button(page, "Create key").click();
-  await visit("/plan", { key: await takeSecret(page, "API key") });
+  await visit("/usage", { key: await takeSecret(page, "API key") });
   const usage = page.getByRole("region", { name: "Usage" });
   await expect(usage).toContainText(/Agents\s*0 of 25/);
   await button(page, "Choose team").click();

@@ -23,7 +23,11 @@ async fn a_stale_configuration_changes_nothing_and_gets_a_warning() {
         command.args(settings.iter().flat_map(|setting| ["--set", *setting]));
         command
     };
-    let seed = ["audit.retention=400d", "plans.default=team"];
+    let seed = [
+        "audit.retention=400d",
+        "plans.offered=[{ name = 'team', price = 'x', requests_per_second = 100 }]",
+        "plans.default=team",
+    ];
     let key = word_in(&ended(&output_of(command(&["cluster", "init"], &seed)).await, 0), "rai_op_");
     let stale = [
         "audit.retention=1s",

@@ -14,7 +14,7 @@ use authrai::{
 };
 use authrai_http::app::{App, Parts};
 use authrai_node::{
-    config::{Config, Flag, Profile, Sources},
+    config::{Config, Flag, Profile, SAMPLE_PLANS, Sources},
     requests::setup::{self, DevSetup},
 };
 use authrai_sys::secrets::{KeyKind, Secret};
@@ -387,6 +387,7 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
         ("data_dir", &data_dir),
         // No client fails over to another node.
         ("server.drain_ms", "0"),
+        ("plans.offered", SAMPLE_PLANS),
     ]);
     keys.extend(settings.iter().copied());
     let flags = keys

@@ -22,7 +22,7 @@ export const editOrganization = (organization: Organization) =>
 
 /** Free text, because only tenants can list plans. The server's error lists the valid names. */
 const PlanField = (props: TextInput.Props) => (
-  <TextInput label="Plan" description="A plan this cluster offers, such as free." {...props} />
+  <TextInput label="Plan" description="A plan from the cluster's settings." {...props} />
 );
 
 function CreateForm() {

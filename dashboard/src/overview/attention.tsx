@@ -230,7 +230,7 @@ function limits({ usage, limits }: Schema<"Billing">) {
   ] as const;
   return all.flatMap(([what, used, limit]) =>
     limit && used >= limit * USAGE_MIN ? (
-      <Item key={what} icon={IconGauge} verb="View plan" link={{ to: "/plan" }}>
+      <Item key={what} icon={IconGauge} verb="View usage" link={{ to: "/usage" }}>
         You have used{" "}
         <b>
           {number(used)} of {number(limit)}

@@ -1,4 +1,4 @@
-// Usage against the plan's limits.
+// Usage against the organization's limits.
 
 import { Stack } from "@mantine/core";
 import type { Schema } from "../api/client";

@@ -95,7 +95,7 @@ const SECTIONS: Section[] = [
       { title: "Sign-in", to: "/sign-in", needs: ["identity_providers:read"] },
       { title: "Domains", to: "/domains", needs: ["domains:read"] },
       { title: "Configuration", to: "/configuration", needs: ["policies:read"] },
-      { title: "Plan", to: "/plan", needs: ["billing:read"] },
+      { title: "Usage", to: "/usage", needs: ["billing:read"] },
       { title: "Your account", to: "/me", needs: ["person"] },
     ],
   },

@@ -39,8 +39,7 @@ pub struct Dev {
     /// Use this API key instead of a generated one, for CI [key: dev.api_key]
     #[arg(long, value_name = "KEY")]
     api_key: Option<String>,
-    /// Plan for the organization, such as free; a new organization defaults to unlimited [key:
-    /// dev.plan]
+    /// Put the organization on a sample plan: free, team, enterprise or unlimited [key: dev.plan]
     #[arg(long, value_name = "NAME")]
     plan: Option<String>,
     /// Serve TLS with a self-signed certificate [key: dev.tls]
@@ -61,12 +60,13 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         ("--plan", "dev.plan", dev.plan),
         ("--tls", "dev.tls", dev.tls.then(|| "true".to_owned())),
     ];
-    let mut config = dev.overrides.clone().resolve(Profile::Dev, None, &flags)?.config;
+    let profile = if dev.demo { Profile::Demo } else { Profile::Dev };
+    let mut config = dev.overrides.clone().resolve(profile, None, &flags)?.config;
     // The issuer and all links contain the port, so it must be known before the node starts.
     if config.listen.port() == 0
         && let Ok(free) = TcpListener::bind(config.listen).and_then(|socket| socket.local_addr())
     {
-        config = dev.overrides.listening_on(free).resolve(Profile::Dev, None, &flags)?.config;
+        config = dev.overrides.listening_on(free).resolve(profile, None, &flags)?.config;
     }
     if config.peers.listen.is_some() {
         require_linux()?;

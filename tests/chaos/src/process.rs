@@ -34,6 +34,11 @@ const SPARE_BYTES: u64 = 64 * 1024;
 /// The interval between uploads of a chain.
 const ARCHIVE_EVERY_S: u64 = 2;
 
+/// The plans on offer. The hostile tenant and the tests of limits use `free`.
+const PLANS: &str = "[\
+    { name = 'free', price = 'Free', agents = 25, tokens_per_month = 10000, webhooks = 2, requests_per_second = 20 }, \
+    { name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
+
 /// The environment variable that makes a test build support a second state machine version.
 const NEXT_VERSION: &str = "AUTHRAI_TEST_NEXT_VERSION";
 
@@ -129,7 +134,7 @@ impl Process {
              data_dir = \"{data}\"\n\
              node_id = {id}\n\
              public_url = \"http://chaos.test\"\n\
-             [plans]\ndefault = \"unlimited\"\n\
+             [plans]\noffered = {PLANS}\n\
              [webhooks]\nprivate_hosts = \"*\"\nretry_schedule = \"1,1,1,2,2,2,5,5,5,5,5,5,10,10,10\"\n\
              [storage]\nsnapshot_every_entries = {snapshot_every}\n\
              {audit}\

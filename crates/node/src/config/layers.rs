@@ -16,6 +16,7 @@ use toml::{
 };
 
 use super::{
+    SAMPLE_PLANS,
     key::{Key, KeyDefault, Origin, Values},
     schema::{Config, KEYS},
     setting::Setting,
@@ -26,6 +27,8 @@ use super::{
 pub enum Profile {
     /// `authrai dev`.
     Dev,
+    /// `authrai dev --demo`.
+    Demo,
     /// Any other command.
     Serve,
 }
@@ -101,7 +104,7 @@ impl Sources {
         values.derive(self.profile);
         let config = Config::read(&mut values);
         if let Some(config) = &config {
-            values.check_plans(config);
+            values.check_plans(config, self.profile);
             values.check_founding(config);
         }
         if values.problems.is_empty() {
@@ -238,7 +241,7 @@ impl Layers {
 
     /// Sets the defaults that depend on the command or on other keys.
     fn derive(&mut self, profile: Profile) {
-        if profile == Profile::Dev {
+        if matches!(profile, Profile::Dev | Profile::Demo) {
             self.initial("data_dir", ".authrai".to_owned(), Origin::DevDefault);
             let listen = self.text("listen").to_owned();
             self.initial("metrics.listen", listen, Origin::DevDefault);
@@ -247,11 +250,15 @@ impl Layers {
             self.initial("oauth.any_client_document", "true".to_owned(), Origin::DevDefault);
             self.initial("oauth.root_organization", "first".to_owned(), Origin::DevDefault);
             self.initial("server.drain_ms", "300".to_owned(), Origin::DevDefault);
-            if let plan = self.text("dev.plan").to_owned()
-                && !plan.is_empty()
-            {
+
+            let plan = self.text("dev.plan").to_owned();
+            if profile == Profile::Demo || !plan.is_empty() {
+                self.initial("plans.offered", SAMPLE_PLANS.to_owned(), Origin::DevDefault);
+            }
+            if !plan.is_empty() {
                 self.initial("plans.default", plan, Origin::DevDefault);
             }
+
             if self.text("dev.tls") == "true" {
                 let dir = Path::new(self.text("data_dir")).join("tls");
                 let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
@@ -309,9 +316,9 @@ impl Layers {
     }
 
     /// Checks that the plans referenced by other keys exist in `plans.offered`.
-    fn check_plans(&mut self, config: &Config) {
+    fn check_plans(&mut self, config: &Config, profile: Profile) {
         let default = Some(&config.plans.default);
-        let dev = config.dev.plan.as_ref();
+        let dev = config.dev.plan.as_ref().filter(|_| profile != Profile::Serve);
         // Under `authrai dev`, `plans.default` is derived from `dev.plan`, so avoid reporting the
         // same error twice.
         let named = [("dev.plan", dev), ("plans.default", default.filter(|_| default != dev))];

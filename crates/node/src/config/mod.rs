@@ -19,7 +19,7 @@ pub use addresses::{Hosts, ProxyUrl};
 pub use audit::{ArchiveUrl, Period, RETENTION_PATTERN};
 pub use key::{Key, KeyDefault, Origin};
 pub use layers::{ConfigError, Flag, Profile, Resolved, Sources};
-pub use plans::OfferedPlans;
+pub use plans::{OfferedPlans, SAMPLE_PLANS};
 pub use schema::{Audit, Config, KEYS, Lease, Outbound, Peers, Server, Tls};
 pub use setting::{LogFormat, Setting};
 pub use show::{as_json, as_toml, reference};

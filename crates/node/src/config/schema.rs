@@ -336,11 +336,7 @@ settings! {
             /// Organizations can switch to a `self_service` plan themselves; only an operator can
             /// assign the others. An organization keeps its plan even if it is no longer offered.
             /// Only seeds a new cluster; later, use `authrai cluster update-settings --plans`.
-            offered: OfferedPlans = "[\
-                { name = 'free', price = 'Free', self_service = true, agents = 25, tokens_per_month = 10000, webhooks = 2, requests_per_second = 20 }, \
-                { name = 'team', price = '49 USD a month', self_service = true, agents = 500, tokens_per_month = 1000000, webhooks = 20, requests_per_second = 200 }, \
-                { name = 'enterprise', price = 'On request', agents = 100000, tokens_per_month = 100000000, webhooks = 500, requests_per_second = 2000 }, \
-                { name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
+            offered: OfferedPlans = "[{ name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
 
             /// The plan for new organizations that do not specify one. `authrai dev` defaults to
             /// `dev.plan`, if that is set. Applies only when a cluster is created; to change it
@@ -376,6 +372,7 @@ settings! {
 
             /// The development organization's plan, applied at every startup. If unset, a new
             /// organization gets `plans.default` and an existing one keeps its plan.
+            /// Unless you set `plans.offered`, this also offers the sample plans in docs/limits.md.
             plan: Option<PlanName> = "";
         }
     }

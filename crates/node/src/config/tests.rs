@@ -228,19 +228,20 @@ fn a_dev_only_key_is_an_error_in_production() {
 }
 
 #[test]
-fn commercial_limits_are_opt_in() {
+fn only_the_demo_and_a_dev_plan_offer_the_sample_plans() {
     let dev = |env: &[(&str, &str)]| sources(Profile::Dev, None, env).resolve().unwrap().config;
-    let serve = resolve("", &[]).unwrap().config;
-    let config = dev(&[]);
-    assert_eq!(config.plans.offered, serve.plans.offered);
-    let names: Vec<&str> = serve.plans.offered.0.iter().map(|plan| plan.name.as_str()).collect();
-    assert_eq!(names, ["free", "team", "enterprise", "unlimited"]);
-    assert_eq!(serve.plans.offered.0[0].limits.agents, Some(25));
-    assert_eq!(
-        (serve.plans.default.0.as_str(), config.plans.default.0.as_str()),
-        ("unlimited", "unlimited")
-    );
+    let names = |config: &Config| -> Vec<String> {
+        config.plans.offered.0.iter().map(|plan| plan.name.clone()).collect()
+    };
+    assert_eq!(names(&resolve("", &[]).unwrap().config), ["unlimited"]);
+    assert_eq!(names(&dev(&[])), ["unlimited"]);
+
+    let demo = sources(Profile::Demo, None, &[]).resolve().unwrap().config;
+    assert_eq!(names(&demo), ["free", "team", "enterprise", "unlimited"]);
+    assert_eq!(demo.plans.default.0, "unlimited");
+
     let free = dev(&[("AUTHRAI_DEV__PLAN", "free")]);
+    assert_eq!(free.plans.offered, demo.plans.offered);
     assert_eq!(
         (free.plans.default.0.as_str(), free.dev.plan.unwrap().0.as_str()),
         ("free", "free")

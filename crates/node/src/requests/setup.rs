@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 use authrai_core::{
     Actor, Permissions, Role,
     audit::SetAuditSettings,
-    billing::{ChangePlan, SetPlans},
+    billing::{ChangePlan, Plan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
     operator_key::ReplaceOperatorKey,
     organization::CreateOrganization,
@@ -100,9 +100,13 @@ pub struct DevSetup<'a> {
 /// exist. Returns the organization.
 pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<OrgId, CommandError> {
     let DevSetup { organization: name, api_key, operator_key, seed, plan } = setup;
-    seed_settings(requests, seed).await?;
+    let (audit, plans) = seed;
+    seed_settings(requests, (audit, plans.clone())).await?;
     if let Some(secret) = operator_key {
         hashed_operator_key(requests, &KeyHash::of(secret)).await?;
+        if let Some(plan) = plan {
+            offer_missing_plan(requests, secret, plan, plans).await?;
+        }
     }
     let existing = requests.views().load().state.organizations.values().next().cloned();
     let organization = match existing {
@@ -124,6 +128,36 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
         development_key(requests, organization.id, name, secret).await?;
     }
     Ok(organization.id)
+}
+
+/// Adds the `configured` plans that a development node lacks, if `wanted` is one of them. A node
+/// that first started without `--plan` has none of the sample plans.
+async fn offer_missing_plan(
+    requests: &Requests,
+    operator_key: &Secret,
+    wanted: &str,
+    configured: SetPlans,
+) -> Result<(), CommandError> {
+    let view = requests.views().load_full();
+    let current = &view.state.plans;
+    if current.offered(wanted).is_some() {
+        return Ok(());
+    }
+
+    // Once a cluster is set up, only an operator can change its plans.
+    let Some(operator) = view.state.operator_keys.by_secret(&operator_key.hash()) else {
+        return Ok(());
+    };
+
+    let mut plans = configured.0;
+    plans.retain(|plan| current.offered(&plan.name).is_none());
+    plans.extend(current.all_offered().into_iter().map(|plan| Plan::clone(plan)));
+    for (plan, rank) in plans.iter_mut().zip(0..) {
+        plan.rank = rank;
+    }
+
+    let offer = SetPlans::with_default(&plans, current.default_name());
+    when_ready(requests.propose(context_of(Actor::Operator(operator.id)), offer)).await
 }
 
 /// Creates a live API key with all permissions and this secret, unless it exists.
@@ -174,7 +208,11 @@ pub async fn development_link(requests: &Requests, org: OrgId) -> Result<Secret,
 
 /// Returns the context for a setup command, with a new request id.
 fn context() -> RequestContext {
-    RequestContext::new(Actor::Setup(()), OrgId::SYSTEM, format!("setup-{:032x}", mint::ulid()))
+    context_of(Actor::Setup(()))
+}
+
+fn context_of(actor: Actor) -> RequestContext {
+    RequestContext::new(actor, OrgId::SYSTEM, format!("setup-{:032x}", mint::ulid()))
 }
 
 /// Awaits a proposal on a new node, which takes a moment to become the leader.

@@ -112,7 +112,7 @@ impl From<Usage> for UsageBody {
 
 /// A calendar month (UTC).
 #[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Period)]
+#[schema(as = BillingPeriod)]
 pub struct PeriodBody {
     /// The start of the month.
     pub starts_at: schema::Timestamp,
@@ -125,6 +125,8 @@ pub struct PeriodBody {
 pub struct Billing {
     /// The organization's ID.
     pub organization_id: schema::OrganizationId,
+    /// Whether the operator has configured plans. If not, every organization is on `unlimited`.
+    pub has_plans: bool,
     /// The plan's name.
     pub plan: schema::PlanName,
     /// The plan's price, as display text.
@@ -138,12 +140,21 @@ pub struct Billing {
     pub period: PeriodBody,
 }
 
+/// The limits of the one plan that a cluster has by default.
+const NO_LIMITS: authrai_core::billing::PlanLimits = authrai_core::billing::PlanLimits {
+    agents: None,
+    tokens_per_month: None,
+    webhooks: None,
+    requests_per_second: authrai_core::limits::REQUESTS_PER_SECOND_MAX,
+};
+
 impl Billing {
     /// Returns an organization's billing data as of `at`, if it exists.
     pub fn of(state: &State, org: OrgId, at: Millis) -> Option<Self> {
         let (plan, period) = (state.plan_of(org)?, Period::of(at));
         Some(Self {
             organization_id: schema::OrganizationId(org.to_string()),
+            has_plans: state.plans.all_offered() != [plan] || plan.limits != NO_LIMITS,
             plan: schema::PlanName(plan.name.clone()),
             price: plan.price.clone(),
             limits: (&plan.limits).into(),

@@ -16,7 +16,7 @@ use crate::{
 pub const THROTTLED: &str = "throttled";
 /// The token limit of a throttled agent.
 pub const THROTTLE_LIMIT: u64 = 25;
-/// The agent limit of the default `free` plan.
+/// The agent limit of the `free` plan.
 pub const FREE_AGENTS: u64 = 25;
 /// The number of clients contending for one limit.
 const CLIENTS: u32 = 4;

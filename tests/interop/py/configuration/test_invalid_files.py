@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from conftest import running_node
 from repository import GITHUB, MAIL, Repository, company
 
 # The text of a file, in which `#!` marks the line at fault, and a part of the error.
@@ -123,7 +124,8 @@ def test_aliases_cannot_exhaust_memory(repo):
 
 
 @pytest.mark.nightly
-def test_a_file_that_exceeds_the_plan_changes_nothing(node, tmp_path):
-    repo = Repository(node.organization("Small", plan="free"), tmp_path).write(company())
-    repo.write({"agents": [{"name": f"worker-{n}", "owner": "fleet"} for n in range(24)]}, "fleet.yaml")
-    assert "25" in repo.rejects()
+def test_a_file_that_exceeds_the_plan_changes_nothing(tmp_path, tmp_path_factory):
+    with running_node(tmp_path_factory.mktemp("free"), "--plan", "free") as node:
+        repo = Repository(node.organization("Small"), tmp_path).write(company())
+        repo.write({"agents": [{"name": f"worker-{n}", "owner": "fleet"} for n in range(24)]}, "fleet.yaml")
+        assert "25" in repo.rejects()

@@ -95,7 +95,7 @@ pub const ABOUT: [(&str, &str); 14] = [
     ("person", "Assign roles, and offboard or erase people"),
     ("grant", "List and revoke people's grants to MCP hosts"),
     ("domain", "Verify domain ownership"),
-    ("billing", "Show and change the plan"),
+    ("billing", "Show usage, and plans if the cluster has any"),
     ("org", "Create, suspend and delete organizations (for operators)"),
 ];
 

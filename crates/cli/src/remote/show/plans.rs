@@ -1,4 +1,4 @@
-//! An organization's plan, with its usage and limits.
+//! An organization's usage and limits, and its plan if the cluster has plans.
 
 use serde_json::Value;
 
@@ -24,8 +24,14 @@ const QUOTAS: [[&str; 3]; 6] = [
 
 /// Renders an organization's billing in at most `room` columns.
 pub fn lines(billing: &Value, room: usize) -> Vec<Text> {
-    let (plan, price) = (Look::Strong.of(text(&billing["plan"])), text(&billing["price"]));
-    let mut lines = (Text::from("The plan is ") + plan + format!(" ({price}).")).wrapped(room);
+    let mut lines = Vec::new();
+    if billing["has_plans"] == true {
+        let plan = Look::Strong.of(text(&billing["plan"]));
+        let price = text(&billing["price"]);
+        lines = (Text::from("The plan is ") + plan + format!(" ({price}).")).wrapped(room);
+        lines.push(Text::default());
+    }
+
     let reader = Reader::new(&Value::Null);
     let used = QUOTAS.map(|[_, field, _]| reader.value(field, &billing["usage"][field]));
     let limits = QUOTAS.map(|[.., field]| limit(field, billing, &reader));
@@ -34,7 +40,6 @@ pub fn lines(billing: &Value, room: usize) -> Vec<Text> {
         Column::new("used", Fit::Number, used),
         Column::new("limit", Fit::Number, limits),
     ];
-    lines.push(Text::default());
     lines.extend(table(columns, room));
     let end = minute(billing["period"]["ends_at"].as_str().unwrap_or_default());
     lines.extend(footnote(&format!("The month ends at {end}."), room));

@@ -1,4 +1,4 @@
-// The organization's plan, usage and operator-controlled settings.
+// The organization's usage and operator-controlled settings, and its plan if the cluster has plans.
 
 import { createFileRoute, Link } from "@tanstack/react-router";
 import type { Schema } from "../api/client";
@@ -15,25 +15,25 @@ import { count, retention } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Columns, Facts, Page, Panel } from "../ui/page";
 
-export const Route = createFileRoute("/plan")({ component: Plan });
+export const Route = createFileRoute("/usage")({ component: UsagePage });
 
-function Plan() {
+function UsagePage() {
   const can = useCan();
   const query = useGet("/v1/billing");
   return (
     <Page
-      title="Plan"
-      description="Your organization's usage and plan limits."
-      actions={<ActionMenu of="the plan" items={[]} json={query.data} read={(api) => api.GET("/v1/billing")} />}
+      title="Usage"
+      description="What your organization uses, and its limits."
+      actions={<ActionMenu of="the usage" items={[]} json={query.data} read={(api) => api.GET("/v1/billing")} />}
     >
-      <Loaded query={query} what="the plan" height={320}>
+      <Loaded query={query} what="the usage" height={320}>
         {(billing) => (
           <>
             <Columns aside={<Organization billing={billing} />}>
               <Usage billing={billing} />
             </Columns>
-            <Plans billing={billing} />
-            {can("live") && can("audit:read") && <Changes />}
+            {billing.has_plans && <Plans billing={billing} />}
+            {billing.has_plans && can("live") && can("audit:read") && <Changes />}
           </>
         )}
       </Loaded>
@@ -48,7 +48,8 @@ const Changes = () => (
   </Panel>
 );
 
-function Organization({ billing: { organization_id, plan, price, limits } }: { billing: Schema<"Billing"> }) {
+function Organization({ billing }: { billing: Schema<"Billing"> }) {
+  const { organization_id, has_plans, plan, price, limits } = billing;
   const can = useCan();
   const enabled = can("policies:read");
   const settings = useGet("/v1/settings", undefined, { enabled });
@@ -58,9 +59,9 @@ function Organization({ billing: { organization_id, plan, price, limits } }: { b
         facts={{
           Name: <Untrusted text={useIdentity().organization_name ?? ""} />,
           ID: <Id id={organization_id} />,
-          Plan: <b>{plan}</b>,
-          Price: price,
-          "Rate limit": `${count(limits.requests_per_second, "request")} per second`,
+          Plan: has_plans && <b>{plan}</b>,
+          Price: has_plans && price,
+          "Rate limit": has_plans && `${count(limits.requests_per_second, "request")} per second`,
           "Audit log": enabled && (
             <Loaded query={settings} what="the retention period" height={20}>
               {({ audit_retention }) => `Kept ${retention(audit_retention)}`}
