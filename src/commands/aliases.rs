@@ -59,7 +59,6 @@ const FLAGS: Table = &[
     (&["roles"], &["role"]),
     (&["scope"], &["scopes"]),
     (&["required-scope", "allowed-scope"], &["scope"]),
-    (&["target-service"], &["target"]),
     (&["resource-id"], &["resource"]),
     (&["search"], &["q", "query"]),
     (&["add-scope"], &["add-scopes"]),

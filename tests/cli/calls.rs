@@ -82,7 +82,7 @@ async fn the_exit_code_of_a_call_tells_its_decision() {
     let shop = Shop::open().await;
     for (tool, arguments, code, said) in [
         ("refund", r#"{"order": 8, "cents": 4900}"#, 0, "The call is allowed."),
-        ("refund", r#"{"order": 8, "cents": 14900}"#, 75, "authrai approval approve apr_"),
+        ("refund", r#"{"order": 8, "cents": 14900}"#, 75, "/approvals/apr_"),
         ("refund", r#"{"order": 8, "cents": -1}"#, 77, "denied: "),
         ("refund", r#"{"order": 8, "cents": 49000}"#, 79, "daily-refunds has 45100 left"),
         ("refund", r#"{"cents": 49000, "cents": 1}"#, 64, "--arguments is not valid JSON"),
@@ -241,13 +241,14 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
     for (cents, said) in [
         (
             4900,
-            "The call would be allowed. MATCHING POLICY RULE EFFECT COST refunds 1 throttle 4,900",
+            "The call would be allowed. MATCHING POLICY RULE EFFECT COST refunds 2 throttle 4,900",
         ),
-        (14_900, "The call would need approval, by rule 0 of refunds."),
-        (-1, "The call would be denied, by rule 1 of refunds. The caller would see: "),
+        (14_900, "The call would need approval, by rule 1 of refunds."),
+        (-1, "The call would be denied, by rule 2 of refunds. The caller would see: "),
     ] {
         let call = json!({"tool": "refund", "arguments": {"cents": cents}}).to_string();
-        let words = ["policy", "simulate", "support-bot", "--target", "Payments", "--call", &call];
+        let words =
+            ["policy", "simulate", "support-bot", "--resource", "Payments", "--call", &call];
         assert_has(&shop.admin.get(&words).await, said);
     }
     assert_has(&shop.admin.get(&["policy", "usage", "refunds"]).await, "Nothing is charged");
@@ -279,7 +280,7 @@ async fn a_plan_for_a_budget_of_one_cent_gives_no_verdict() {
     let output = output_of(shop.admin.command(&["plan", "-f", &path])).await;
 
     let plan = String::from_utf8(output.stdout).expect("UTF-8");
-    assert_has(&plan, "No verdict on 1 rule that the replay cannot evaluate: refunds, rule 1: ");
+    assert_has(&plan, "No verdict on 1 rule that the replay cannot evaluate: refunds, rule 2: ");
     assert!(!plan.contains("None of"), "{plan}");
     shop.node.stop().await;
 }

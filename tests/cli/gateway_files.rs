@@ -180,7 +180,7 @@ async fn renaming_a_resource_in_git_and_reverting_it_keeps_its_rules() {
     let gateway = repository.read("gateway.yaml");
 
     repository.edit("gateway.yaml", "protocol: http", "protocol: http\n    resource_name: Archive");
-    repository.run("apply -f .").await.expect(65, "policies.yaml:4: rules[0].resources[0]");
+    repository.run("apply -f .").await.expect(65, "policies.yaml:4: item 1 of resources in rule 1");
     repository.edit("policies.yaml", "[files]", "[Archive]");
     repository.run("apply -f .").await.expect(0, "name: files → Archive");
     repository.assert_rules_apply().await;
@@ -222,8 +222,8 @@ async fn a_tool_that_moves_to_a_stricter_scope_keeps_its_approval_and_no_default
 async fn a_mistake_is_reported_at_its_line_in_any_of_the_files() {
     let repository = Repository::new().await;
     for (file, old, new, located) in [
-        ("policies.yaml", "[query]", "[qeury]", "policies.yaml:7: rules[1].tools[0]"),
-        ("policies.yaml", "body.sql", "body.sq", "policies.yaml:8: rules[1].condition"),
+        ("policies.yaml", "[query]", "[qeury]", "policies.yaml:7: item 1 of tools in rule 2"),
+        ("policies.yaml", "body.sql", "body.sq", "policies.yaml:8: condition in rule 2"),
         (
             "files.tools.yaml",
             "/query\n",
@@ -292,7 +292,7 @@ async fn warnings_are_part_of_the_plan_and_strict_never_exits_as_drift() {
 
     let plan = repository.run("plan -f .").await;
     assert!(
-        plan.stdout.contains("warning: policies.yaml:8: rules[1].owners[0]"),
+        plan.stdout.contains("warning: policies.yaml:8: item 1 of owners in rule 2"),
         "{}",
         plan.stdout
     );

@@ -138,7 +138,7 @@ async fn a_policy_file_is_applied_once_and_deletes_only_with_prune() {
         let rejected = user.run(&[command, &["-f", &file]].concat()).await;
         let said = String::from_utf8_lossy(&rejected.stderr);
         assert_eq!(rejected.status.code(), Some(65), "{said}");
-        assert!(said.contains("policies.yaml:3: rules[0].scope"), "{said}");
+        assert!(said.contains("policies.yaml:3: scope in rule 1"), "{said}");
     }
     write(&format!(" [{{name: by hand, rules: {rules}}}]"));
     assert_eq!(user.run(&["apply", "--prune", "-f", &file]).await.status.code(), Some(64));

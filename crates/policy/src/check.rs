@@ -347,8 +347,7 @@ fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
                 ),
             ] {
                 if !is_given {
-                    errors
-                        .add(field, format!("is missing; a throttle on tools needs it {purpose}"));
+                    errors.add(field, format!("is missing; a budget on tools needs it {purpose}"));
                 }
             }
         }
@@ -368,7 +367,7 @@ fn check_texts(draft: &RuleDraft, earlier: &[RuleDraft], errors: &mut FieldError
         }
     }
     if draft.name.is_some() && earlier.iter().any(|other| other.name == draft.name) {
-        errors.add("name", "is the name of an earlier rule, and would share its counters");
+        errors.add("name", "is the name of an earlier rule, and would share its budget");
     }
 }
 

@@ -55,10 +55,10 @@ request_body! {
         /// another approval.
         optional approval_id: ApprovalId as schema::ApprovalId =
             rules::parsed("an approval ID (apr_ followed by 26 characters)"),
-        /// The environment that your service belongs to. Take it from your configuration, never from
+        /// The environment that the resource belongs to. Take it from your configuration, never from
         /// the token.
         required environment: Environment as schema::Environment = environment,
-        /// The organization that your service belongs to. Take it from your configuration, never from
+        /// The organization that the resource belongs to. Take it from your configuration, never from
         /// the token, because any tenant can get a token for your URL.
         required organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
     }

@@ -295,7 +295,7 @@ function useUnenforced(policies: Schema<"Policy">[] = []) {
     can("audit:read") &&
     policies.some((it) => it.is_active && it.rules.some((rule: Rule) => rule.tools));
   const resources = useAll("/v1/resources", { enabled });
-  const stats = useStats({ group_by: "target", limit: GROUPS_MAX }, "7d", { enabled });
+  const stats = useStats({ group_by: "resource", limit: GROUPS_MAX }, "7d", { enabled });
   if (!enabled) return [];
   if (resources.error || !resources.data) return rowsOf("the resources", resources, () => []);
   return rowsOf("the calls", stats, (stats) => unenforced(stats, resources.data.data, policies));

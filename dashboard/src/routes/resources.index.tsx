@@ -21,7 +21,7 @@ const FIRST = { name: "Files", identifier: "https://files.example.com/mcp", scop
 function Resources() {
   const navigate = useNavigate();
   const register = () => registerResource(({ id }) => navigate({ to: "/resources/$id", params: { id } }));
-  const issued = useCounts("target", "issued");
+  const issued = useCounts("resource", "issued");
   const columns: (Column<Resource> | false)[] = [
     {
       title: "Resource",

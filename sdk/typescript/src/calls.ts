@@ -150,7 +150,7 @@ function decisionOf(token: string, request: CallRequest, body: unknown): Decisio
     return { decision, text, message, policyId: policyId ?? undefined };
   }
   if (decision === "throttled" && typeof message === "string") {
-    const text = `The call exceeds a limit and has not run. ${message}`;
+    const text = `The call exceeds a budget and has not run. ${message}`;
     return { decision, text, message, retryAfter: rest.retry_after, remaining: rest.remaining, policyId };
   }
   if (decision === "pending" && typeof approvalUrl === "string") {

@@ -118,7 +118,7 @@ for (const [kind, listenerOf, mode] of [
     assert.notEqual(approvalIn(await call({ cents: 15_000 })), approval);
 
     await Promise.all(Array.from({ length: 4 }, () => client.callTool({ name: "refund", arguments: { cents: 8000 } })));
-    assert.match(await call({ cents: 1001 }), /^The call exceeds a limit.*daily-refunds has 1000 left/);
+    assert.match(await call({ cents: 1001 }), /^The call exceeds a budget.*daily-refunds has 1000 left/);
     assert.deepEqual(
       ran,
       [10_000, 15_000, 8000, 8000, 8000].map((cents) => ({ cents })),

@@ -191,7 +191,7 @@ fn token_request() -> Value {
             "grant_type": {"type": "string", "enum": grants.map(GrantType::as_str).collect::<Vec<_>>()},
             "scope": text("A space-separated list of scopes. The response lists those that were granted."),
             "resource": text("The URL of the resource that the token is for."),
-            "audience": text("The name of the target, if it has no URL."),
+            "audience": text("The name of the resource, if it has no URL."),
             "ttl": {"type": "integer", "minimum": 1, "maximum": limits::TTL_MAX_S},
             "intent": text("The purpose of the token."),
             "authorization_details": text("The specific action that the token authorizes, as a JSON array (RFC 9396)."),

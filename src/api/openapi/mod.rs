@@ -80,7 +80,7 @@ write.";
         (name = "Search", description = "Find objects by name, ID or a pasted secret."),
         (name = "Verified Domains", description = "Domains that an organization controls."),
         (name = "Grants", description = "Access that people have granted to MCP hosts and other clients."),
-        (name = "Resources", description = "Services that accept tokens, such as MCP servers."),
+        (name = "Resources", description = "The APIs and MCP servers that accept tokens."),
         (
             name = "Trusted Issuers",
             description = "Platforms whose tokens agents can authenticate with.",

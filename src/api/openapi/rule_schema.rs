@@ -62,7 +62,7 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
     let approvers = APPROVERS.replace('{', "{approvers.");
     let tokens = "[At most {limit:count token}|A limited number of tokens]";
     let matched = "[ with {scopes:patterns}][ at {resources:either}][ at {target_services:either}]";
-    let budget = "[ to a total {cost:cel} of {limit:number}| to {limit:number}]";
+    let budget = "[ so that {cost:cel} totals at most {limit:number}| to {limit:number}]";
     [
         sentence(
             ("allow", Tone::Good),
@@ -77,7 +77,7 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
             "",
         ),
         sentence(
-            ("throttle", Tone::Neutral),
+            ("budget", Tone::Neutral),
             &format!("{tokens}{WINDOW}{matched}"),
             Some(format!("{CALLS} are limited{budget}{WINDOW}")),
             "[ ({name:name})]",

@@ -96,7 +96,7 @@ async fn written<P>(
 
 /// Create a policy
 ///
-/// Creates a policy whose rules allow, deny or throttle token requests, or require approval. Once
+/// Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
 /// this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
 ///
 /// Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
@@ -299,7 +299,7 @@ fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
 ///
 /// Evaluates a token request without issuing a token or, with `call`, a call made with an access
 /// token. Returns the decision, the deciding rule, the caller's message and all matching rules. A
-/// simulation changes no data and charges no throttle. Use `changes` to test policies before you
+/// simulation changes no data and charges no budget. Use `changes` to test policies before you
 /// save them. It checks the policies, the agent's `allowed_scope`, and the resource's
 /// `allowed_people` and `tools`.
 ///
@@ -359,7 +359,7 @@ async fn simulate(
 /// whose outcome differs, grouped and with examples. A replay changes no data.
 ///
 /// Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
-/// on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+/// on any other argument is counted as `unjudged`. Budgets are not replayed.
 /// If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
 ///
 /// A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says

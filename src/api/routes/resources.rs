@@ -46,7 +46,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 
 /// Register a resource
 ///
-/// Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
+/// Registers an API or MCP server that accepts tokens. OAuth clients can then request
 /// tokens for it by URL, limited to its scopes. It is closed to people until you set
 /// `allowed_people`.
 ///

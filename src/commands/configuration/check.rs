@@ -10,6 +10,7 @@ use authrai_cli::{
     },
     styled::{self, Look, Text},
 };
+use authrai_core::policy::rule_number;
 use authrai_http::problem::FieldError;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
@@ -147,7 +148,7 @@ fn untested(files: &Files, report: &Report) -> Vec<Text> {
 }
 
 fn rule_name(rule: &NamedRule) -> String {
-    format!("{}, rule {}", rule.policy, rule.index)
+    format!("{}, rule {}", rule.policy, rule_number(rule.index))
 }
 
 /// Returns the report for `--output json`, with a `location` next to each `path`.

@@ -24,7 +24,7 @@ fn add(sum: &mut [u64; 3], counts: [u64; 3]) {
 /// Asserts that the totals, series and groups of each kind match an export of the log.
 async fn assert_equal_to_log(api: &Caller) {
     let export = api.get("/v1/audit/export").await.expect(200);
-    for by in ["agent", "scope", "target", "policy"] {
+    for by in ["agent", "scope", "resource", "policy"] {
         let (mut totals, mut groups) = ([0; 3], BTreeMap::new());
         for event in export.as_array().expect("events") {
             let data = &event["data"];
@@ -36,7 +36,7 @@ async fn assert_equal_to_log(api: &Caller) {
             };
             let keys = match by {
                 "scope" => data["scope"].as_array().cloned().unwrap_or_default(),
-                "target" => vec![data["target_service"].clone()],
+                "resource" => vec![data["target_service"].clone()],
                 _ => vec![event[format!("{by}_id")].clone()],
             };
             add(&mut totals, counts);
@@ -133,7 +133,7 @@ async fn a_period_is_not_rounded_and_has_a_limited_number_of_buckets() {
     for (query, remedy) in [
         (format!("from={to}&to={to}"), "must be before `to`"),
         ("interval=34".into(), "at least 35 seconds"),
-        ("group_by=owner".into(), "agent, scope, target, policy"),
+        ("group_by=owner".into(), "agent, scope, resource, policy"),
     ] {
         let rejected = node.api.get(&format!("/v1/stats?{query}")).await.expect(422);
         assert!(text(&rejected["errors"][0], "message").contains(remedy), "{rejected}");

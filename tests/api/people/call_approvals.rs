@@ -122,7 +122,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
         let names = ["issued", "calls_allowed", "calls_denied", "calls_throttled", "calls_held"];
         names.map(|name| of[name].as_u64().expect("a count"))
     };
-    assert_eq!(counts(&stats("group_by=target").await["groups"][0]), [1, 0, 0, 0, 0]);
+    assert_eq!(counts(&stats("group_by=resource").await["groups"][0]), [1, 0, 0, 0, 0]);
 
     request["authorization_details"] = json!([{"type": "list", "arguments": {}}]);
     api.post("/v1/tokens", &request).await.expect(201);

@@ -156,17 +156,17 @@ fn a_failure_shows_both_outcomes_and_the_deciding_rule() {
     let expected = "\
 ✗ b.yaml:2: test 0
     Expected allowed, but the call is pending.
-    Decided by Refunds, rule 0, at a.yaml:22.
+    Decided by Refunds, rule 1, at a.yaml:22.
 ✗ b.yaml:3: test 1
     Expected denied, but the call is allowed.
     No rule restricts it. The test names no agent.
 ✗ b.yaml:4: test 2
     Earlier request 6 of 9 went wrong. Expected allowed, but the call is throttled.
-    Decided by Refunds, rule 1, at a.yaml:23.
+    Decided by Refunds, rule 2, at a.yaml:23.
 
 No test triggers these rules:
-  a.yaml:25: Refunds, rule 2
-  a.yaml:26: Refunds, rule 3
+  a.yaml:25: Refunds, rule 3
+  a.yaml:26: Refunds, rule 4
 
 ";
     assert_eq!(checked.stdout, expected);
@@ -211,8 +211,8 @@ policies:
     }
 
     let shown = check(&[STORE, &tests(&[malformed])], &[]).expect(1).stdout;
-    assert!(shown.contains("rule 3, at a.yaml:26, cannot be evaluated: "), "{shown}");
-    assert!(shown.contains("  a.yaml:26: Refunds, rule 3\n"), "an error triggers no rule: {shown}");
+    assert!(shown.contains("rule 4, at a.yaml:26, cannot be evaluated: "), "{shown}");
+    assert!(shown.contains("  a.yaml:26: Refunds, rule 4\n"), "an error triggers no rule: {shown}");
 }
 
 #[test]

@@ -12,11 +12,11 @@ fn a_misspelled_tool_is_an_error_and_a_warning_fails_only_with_strict() {
     check(&[STORE, &policy("refund")], &["--strict"]).expect(0);
 
     let error = check(&[STORE, &policy("refnud")], &[]).expect(65).stderr;
-    assert!(error.contains("b.yaml:3: rules[0].tools[0] "), "{error}");
+    assert!(error.contains("b.yaml:3: item 1 of tools in rule 1 "), "{error}");
 
     let idle = policy("refund, 'wipe_*'");
     let shown = check(&[STORE, &idle], &[]).expect(0).stdout;
-    assert!(shown.starts_with("warning: b.yaml:3: rules[0].tools[1]: "), "{shown}");
+    assert!(shown.starts_with("warning: b.yaml:3: item 2 of tools in rule 1: "), "{shown}");
     check(&[STORE, &idle], &["--strict"]).expect(65);
 }
 

@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use regex::Regex;
+
 use super::{blocks, fences, read};
 
 /// Shell code that exists only for tests. See `commands.rs` for what to write instead.
@@ -113,4 +115,21 @@ fn has_heading(page: PathBuf, anchor: &str) -> bool {
         let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
         kept.collect::<String>().to_lowercase().replace(' ', "-") == anchor
     })
+}
+
+#[test]
+fn pages_and_the_api_say_resource_and_budget_and_count_rules_from_one() {
+    let retired = r"(?i)\btarget services?\b|\b(a|the|each|every|matching) throttles?\b|\brule 0\b";
+    let retired = Regex::new(retired).expect("a pattern");
+
+    // The CLI's help and the SDKs' documentation are generated from the OpenAPI document.
+    let mut texts = pages_in(&["docs", "docs/runbooks"]);
+    for path in ["README.md", "docs/reference/openapi.json"] {
+        texts.insert(path.to_owned(), read(path));
+    }
+
+    for (path, text) in &texts {
+        let found = retired.find(text).map(|found| found.as_str());
+        assert_eq!(found, None, "{path} must use the terms in docs/concepts.md");
+    }
 }

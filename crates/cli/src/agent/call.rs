@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::flags::{connect, connection, resource, resource_flag, scope, scope_flag, text};
 use crate::{
     Exit, Failure, flag, http,
-    output::{print, unreadable},
+    output::{HOW_TO_GET_APPROVAL, print, unreadable},
     pasted,
     remote::{self, Access, tenant},
     verbatim,
@@ -141,12 +141,8 @@ fn outcome(response: &Value) -> Result<(), Failure> {
         Some("denied") => (Exit::Denied, format!("denied: {message}")),
         Some("throttled") => (Exit::Throttled, format!("throttled: {message}")),
         Some("pending") => {
-            let [id, url] = ["approval_id", "approval_url"].map(|it| remote::text(&response[it]));
-            let message = format!(
-                "the call needs approval at {url}, or with `authrai approval approve {id}`. Then \
-                 run this command again"
-            );
-            (Exit::TryAgain, message)
+            let url = remote::text(&response["approval_url"]);
+            (Exit::TryAgain, format!("the call needs approval at {url}\n{HOW_TO_GET_APPROVAL}"))
         }
         _ => (Exit::Unavailable, "the response has no decision. Check the node's URL".to_owned()),
     };

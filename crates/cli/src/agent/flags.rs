@@ -23,7 +23,7 @@ pub(super) fn scope_flag(help: &'static str) -> Arg {
 
 /// Returns the flag that [`resource`] reads.
 pub(super) fn resource_flag(help: &'static str) -> Arg {
-    flag::with_value("resource", "NAME|URL", help).alias("target")
+    flag::with_value("resource", "NAME|URL", help)
 }
 
 /// Returns the URL of `--resource`.

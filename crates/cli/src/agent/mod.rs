@@ -165,8 +165,7 @@ async fn ask(
     flags: &ArgMatches,
 ) -> Result<Value, Failure> {
     let agent = agent.on_approval(|approval| {
-        eprintln!("Waiting for approval: authrai approval approve {}", word(&approval.id));
-        eprintln!("Reviewers can also open {}", word(&approval.url));
+        eprintln!("Waiting for a reviewer to approve at {}", word(&approval.url));
     });
     let mut request = agent.token(&scope(flags)).wait(!flags.get_flag("no-wait"));
     if let Some(resource) = &resource {
@@ -190,9 +189,9 @@ async fn ask(
     let token = request.await.map_err(|error| match error.approval() {
         Some(approval) => {
             let message = format!(
-                "the request requires approval: authrai approval approve {}. Then run this \
-                 command again",
-                word(&approval.id)
+                "the request needs approval at {}\n{}",
+                word(&approval.url),
+                crate::output::HOW_TO_GET_APPROVAL
             );
             Failure::new(Exit::TryAgain, message)
         }

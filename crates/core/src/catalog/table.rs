@@ -65,11 +65,11 @@ event_types! {
             sentence(denied, Bad, "{agent_id} was denied [{data.tool:code}|{data.scope:code}|a token][ at {data.target_service}]\
                 [{data.last_at:if} {data.count:count more time}]\
                 [ by {policy_id}|, because it may not use that {data.rejected:words}|{data.scope:if}, because no rule allows it]\
-                [{data.retry_after:if}, for asking too often]\
+                [{data.retry_after:if}, for exceeding a budget]\
                 [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]"),
             ocsf(Logon, Low, "was denied a token for {agent_id}", Failure);
         "call.allowed": CallAllowed,
-            sentence(called, Good, caller!("was allowed to call [{data.tool:code}|a tool]\
+            sentence(allowed, Good, caller!("was allowed to call [{data.tool:code}|a tool]\
                 [ ({data.arguments:pairs})] at {data.target_service}[, approved by {data.approved_by}]")),
             ocsf(Other("Call"), Informational, "was allowed to call {tool} at {target_service}");
         "call.denied": CallDenied,

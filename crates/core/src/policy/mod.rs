@@ -12,6 +12,7 @@ mod commands;
 mod evaluation;
 mod evaluation_error;
 mod events;
+mod numbering;
 mod records;
 mod rules;
 mod schedule;
@@ -26,6 +27,7 @@ pub use commands::{CreatePolicy, DeletePolicy, UpdatePolicy};
 pub use evaluation::{Charge, Evaluation, PolicyDecision, PolicyResult};
 pub use evaluation_error::{EvaluationError, EvaluationErrorKind};
 pub use events::PolicyEvent;
+pub use numbering::{path_in_words, rule_number};
 pub use records::{Policies, Policy};
 pub use rules::{
     Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Reviewers, Rule, RuleRef, Rules,

@@ -51,7 +51,7 @@ pub(crate) fn check(
     result: &PolicyResult,
 ) -> Result<ThrottleCheck, Rejection> {
     if result.throttles.len() > limits::THROTTLES_PER_EVALUATION_MAX {
-        return Err(invalid("evaluation", "has too many throttles"));
+        return Err(invalid("evaluation", "has too many budgets"));
     }
     if !result.has_bounded_errors() {
         return Err(invalid("evaluation", "has errors that are too large to store"));
@@ -95,12 +95,12 @@ fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Rejectio
     let own = Bound {
         used: state.policies.windows.of_tenant.get(&tenant),
         most: limits::THROTTLE_WINDOWS_PER_TENANT_MAX,
-        what: "throttle windows in this environment",
+        what: "budget windows in this environment",
     };
     let all = Bound {
         used: state.policies.windows.open.len() as u64,
         most: limits::THROTTLE_WINDOWS_MAX as u64,
-        what: "throttle windows in the cluster",
+        what: "budget windows in the cluster",
     };
     shares::check(opened, &own, &all)
 }

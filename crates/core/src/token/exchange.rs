@@ -86,7 +86,7 @@ impl State {
         if !is_holder && !is_target && may_act != Some(client.id) {
             return Err(invalid(
                 SUBJECT_TOKEN,
-                "belongs to another agent; it must name this agent in may_act or target this \
+                "belongs to another agent; it must name this agent in may_act or be for this \
                  agent's resource",
             ));
         }

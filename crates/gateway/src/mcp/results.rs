@@ -90,7 +90,7 @@ pub fn admit(decision: Decision, is_tool_call: bool) -> Result<(), Rejection> {
         Decision::Allowed { .. } => return Ok(()),
         Decision::Denied { message, .. } => denied(&message),
         Decision::Throttled { message, .. } => {
-            let text = format!("The call exceeds a limit and has not run. {message}");
+            let text = format!("The call exceeds a budget and has not run. {message}");
             Rejection::new(StatusCode::OK, "call_throttled", text)
         }
         Decision::Pending { approval_id, approval_url, .. } => match is_tool_call {

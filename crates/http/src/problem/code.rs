@@ -187,7 +187,7 @@ codes! {
         "Add a claim that identifies the owner, as described in `detail`.";
     422 INVALID_AUTHORIZATION_DETAILS = "invalid_authorization_details", "The resource does not accept this call",
         "Call one of the resource's `tools` with that tool's scope, or add the tool to them.";
-    422 UNKNOWN_RESOURCE = "unknown_resource", "The call's target is not a registered resource",
+    422 UNKNOWN_RESOURCE = "unknown_resource", "The call's resource is not registered",
         "Use the `identifier` of a registered resource, not its name, or register the resource.";
     422 SUBJECT_TOKEN_REFUSED = "subject_token_refused", "The agent cannot exchange this token",
         "Use a valid token that lists this agent in `may_act` or was issued for this agent's \
@@ -198,7 +198,7 @@ codes! {
         "Remove unusual values from the request. See the node's log for the reason.";
     422 IDEMPOTENCY_KEY_REUSED = "idempotency_key_reused", "The Idempotency-Key was used for another request",
         "Use a new `Idempotency-Key` for each request, and reuse one only to retry.";
-    429 POLICY_THROTTLED = "policy_throttled", "A throttle's limit was reached",
+    429 POLICY_THROTTLED = "policy_throttled", "A budget is used up",
         "Retry after the delay in `Retry-After`, or raise the limit in the policy.";
     429 LIMIT_REACHED = "limit_reached", "A limit was reached",
         "Wait for some of your requests to complete, or retry after the delay in `Retry-After`.";

@@ -5,7 +5,7 @@ use authrai_core::{
     State,
     id::{AgentId, Tenant},
     limits,
-    policy::{Effect, EvaluationError, Rule, RuleRef, Throttle},
+    policy::{Effect, EvaluationError, Rule, RuleRef, Throttle, rule_number},
     protected_resource::{Exclusion, Unit},
     reply::Throttled,
     token::{Parties, Rejected, RequestRef, TokenRequest},
@@ -42,7 +42,7 @@ pub fn denied(
         (Baseline::Environment(_) | Baseline::Covered, None) | (_, Some(_)) => by_rule(state, rule),
         (Baseline::NeedsRule, None) => not_granted(agent.id),
         (Baseline::NeedsRuleForTarget, None) => Code::POLICY_DENIED.problem(format!(
-            "This exchange changes the token's target, which is denied by default. Add an allow rule for the \
+            "This exchange changes the token's resource, which is denied by default. Add an allow rule for the \
              agent {} that covers the scopes and names {target} in target_services.",
             agent.name
         )),
@@ -77,7 +77,8 @@ pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
 
 /// Returns the error for a token that is denied because a rule could not be evaluated.
 pub fn by_evaluation_error(error: &EvaluationError) -> Problem {
-    let RuleRef { policy, rule } = error.rule;
+    let policy = error.rule.policy;
+    let rule = rule_number(error.rule.rule);
     let detail = format!(
         "This token is denied because rule {rule} of the policy {policy} could not be evaluated: {}.",
         error.detail
@@ -93,7 +94,7 @@ pub fn evaluation_error_message(error: &EvaluationError) -> String {
 /// Tells the model that a budget applies only because its condition could not be evaluated.
 pub fn unevaluated_throttle_message(error: &EvaluationError) -> String {
     format!(
-        "This request exceeds a limit that applies because its rule could not be evaluated: {}.",
+        "This request exceeds a budget that applies because its rule could not be evaluated: {}.",
         error.detail
     )
 }
@@ -127,7 +128,7 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
     };
     match (&rule.effect, &rule.message) {
         (Effect::Throttle(_), _) => format!(
-            "This call is denied because it matches more than {} throttles.",
+            "This call is denied because it matches more than {} budgets.",
             limits::THROTTLES_PER_EVALUATION_MAX
         ),
         (Effect::RequireApproval(_), _) => NO_SUBJECT.to_owned(),
@@ -227,7 +228,8 @@ pub fn not_granted(agent: AgentId) -> Problem {
 fn excluded(target: &str, why: Exclusion) -> String {
     match why {
         Exclusion::Unregistered => format!(
-            "A token on behalf of a person must target a registered resource, but the target is '{target}'. \
+            "A token on behalf of a person must be for a registered resource, but this one is \
+             for '{target}'. \
              Request a resource whose allowed_people includes the person."
         ),
         Exclusion::Closed => format!(

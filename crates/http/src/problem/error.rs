@@ -7,7 +7,11 @@ mod quotas;
 
 use authrai_core::{
     GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, UpstreamRejection,
-    agent::AgentStatus, approval::ApprovalStatus, limits, policy::RuleRef, reply::Throttled,
+    agent::AgentStatus,
+    approval::ApprovalStatus,
+    limits,
+    policy::{RuleRef, rule_number},
+    reply::Throttled,
 };
 use authrai_node::actors::CommandError;
 use authrai_sys::log_limit::log_limited;
@@ -214,7 +218,7 @@ impl From<Rejection> for Problem {
                  Retry the request.",
             ),
             Rejection::UnknownResource(()) => Code::UNKNOWN_RESOURCE.problem(
-                "A call needs a registered resource, and this target is not one. Register it, or \
+                "A call needs a registered resource, and this is not one. Register it, or \
                  use the identifier of a registered resource.",
             ),
             Rejection::Exists(kind) => Code::ALREADY_EXISTS.problem(format!(
@@ -350,7 +354,7 @@ fn upstream_rejected(why: UpstreamRejection) -> Problem {
              their consent for this resource, not an agent's own, delegated or single-use token.",
         ),
         UpstreamRejection::Changed => Code::CONFLICT.problem(
-            "The service behind this resource has just changed. Go back to your application and \
+            "The upstream behind this resource has just changed. Go back to your application and \
              connect again.",
         ),
         UpstreamRejection::NotPending => Code::FORBIDDEN.problem(
@@ -416,8 +420,9 @@ pub fn with_approval_advice(problem: Problem, has_named_it: bool) -> Problem {
 pub fn policy_denied(rule: Option<RuleRef>) -> Problem {
     let detail = match rule {
         Some(RuleRef { policy, rule }) => format!(
-            "Rule {rule} of the policy {policy} denies this token. POST /v1/policies/simulate \
-             shows the rules that match."
+            "Rule {} of the policy {policy} denies this token. POST /v1/policies/simulate shows \
+             the rules that match.",
+            rule_number(rule)
         ),
         None => {
             "No policy allows this token, and the environment's default_effect is deny. Add an \
@@ -432,7 +437,8 @@ pub fn policy_denied(rule: Option<RuleRef>) -> Problem {
 pub fn policy_throttled(by: &Throttled) -> Problem {
     let RuleRef { policy, rule } = by.rule;
     let detail = format!(
-        "Rule {rule} of the policy {policy} has reached its limit. Retry in {} seconds.",
+        "This token would exceed the budget in rule {} of the policy {policy}. Retry in {} seconds.",
+        rule_number(rule),
         by.retry_after_s
     );
     let problem = Code::POLICY_THROTTLED.problem(detail).with(Extension::Policy(policy));

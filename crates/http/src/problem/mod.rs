@@ -12,6 +12,7 @@ pub mod unknown_resource;
 
 use std::borrow::Cow;
 
+use authrai_core::policy::path_in_words;
 use authrai_sys::fair::Full;
 use axum::{
     body::Body,
@@ -206,8 +207,10 @@ impl Problem {
     /// Returns the 422 for a request with these invalid fields.
     pub fn invalid(errors: Vec<FieldError>) -> Self {
         let detail = match errors.as_slice() {
-            [only] if only.message.ends_with('?') => format!("{} {}", only.field, only.message),
-            [only] => format!("{} {}.", only.field, only.message),
+            [only] => {
+                let period = if only.message.ends_with('?') { "" } else { "." };
+                format!("{} {}{period}", path_in_words(&only.field), only.message)
+            }
             many if many.len() >= limits::FIELD_ERRORS_MAX => {
                 format!(
                     "{} or more fields are not valid; see errors for the first ones.",

@@ -235,13 +235,13 @@ schemas! {
     /// Why a replay cannot evaluate a rule.
     EvaluationErrorKind(Word) = words(authrai_core::policy::EvaluationErrorKind::ALL.map(authrai_core::policy::EvaluationErrorKind::as_str));
     SkipReason(Word) = words(["throttle", "unrecorded_argument", "shortened_target", "resource", "approvers"]);
-    /// How a throttle groups tokens for counting.
+    /// How a budget groups tokens for counting.
     Per(Word) = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
     /// A rule's priority. The highest priority wins.
     Priority(u16) = integer(0, limits::PRIORITY_MAX.into());
     /// The revision of a policy.
     Revision(u64) = integer(1, limits::JSON_INTEGER_MAX);
-    /// The number of tokens that a throttle allows per window.
+    /// The number of tokens that a budget allows per window.
     ThrottleLimit = integer(1, limits::THROTTLE_LIMIT_MAX);
     /// The length of a window, in seconds.
     WindowSeconds = integer(1, limits::THROTTLE_WINDOW_MAX_S);

@@ -64,7 +64,7 @@ settings! {
         section tokens: Tokens {
             /// The prefix of every token's `iss` claim, which is followed by
             /// `/o/ORGANIZATION/ENVIRONMENT`. OAuth clients require the default. Use the same value
-            /// on all nodes, and do not change it once services verify tokens offline.
+            /// on all nodes, and do not change it once resources verify tokens offline.
             issuer: Issuer = from "`public_url`";
 
             /// How often the node rotates its signing key, in hours. The old public key stays

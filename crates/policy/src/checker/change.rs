@@ -192,7 +192,7 @@ impl<'a> Judge<'_, 'a> {
         };
 
         let name = culprit.name();
-        let rule = format!("{} of the policy {:?}", task.path(&issue.field), task.policy.name);
+        let rule = task.describe_field(&issue.field);
         let (field, message) = match issue.cause {
             Cause::MissingResource(_) => (
                 "id",
@@ -205,7 +205,7 @@ impl<'a> Judge<'_, 'a> {
                 "name",
                 format!(
                     "A resource cannot be named {name:?}, because {rule} has that name as a \
-                     literal target, which would not match the resource. Choose another name, or \
+                     literal value, which would not match the resource. Choose another name, or \
                      take it out of the rule and select the resource with resources."
                 ),
             ),

@@ -256,21 +256,19 @@ impl Mover<'_> {
         let effect = task.rule.effect.as_str();
         let message = match (self, exit) {
             (Self::Resource { old, new }, Exit::Escape(field)) => format!(
-                "Moving the resource {:?} to {:?} would take it out of the {effect} rule at {} of \
-                 the policy {:?}, which matches {:?}. Select it with resources: [{:?}] instead, or \
-                 add the new identifier to the rule.",
+                "Moving the resource {:?} to {:?} would take it out of a {effect} rule: {} matches \
+                 {:?}. Select it with resources: [{:?}] instead, or add the new identifier to the \
+                 rule.",
                 new.name,
                 new.identifier,
-                task.path(field),
-                task.policy.name,
+                task.describe_field(field),
                 old.identifier,
                 new.name,
             ),
             (Self::Resource { new, .. }, Exit::OtherList | Exit::Reads(_)) => format!(
-                "The {effect} rule at {} of the policy {:?} reads request.target_service, so it may \
-                 no longer apply to {:?}. Select the resource with resources instead.",
-                task.path(""),
-                task.policy.name,
+                "The condition of {} reads request.target_service, so it may no longer apply to \
+                 {:?}. Select the resource with resources instead.",
+                task.describe(),
                 new.name,
             ),
             (Self::Agent { old, new }, Exit::Escape(field)) if was_restricted => format!(

@@ -120,7 +120,7 @@ fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a Pro
 fn misnamed(field: String, resource: &ProtectedResource) -> Issue<'static> {
     let ProtectedResource { name, identifier, .. } = resource;
     let message = format!(
-        "This refers to the resource {name:?} by its name or ID, but a token's target is the \
+        "This refers to the resource {name:?} by its name or ID, but a token's target_service is the \
          identifier, {identifier:?}, so it would never match. Use resources: [{name:?}] instead."
     );
     Issue::new(Level::Error, field, message).caused_by(Cause::ResourceName(resource.id))

@@ -59,10 +59,10 @@ impl<'a> Allows<'a> {
             if allow.covers(rule) {
                 let Policy { name, priority, .. } = allow.policy;
                 let message = format!(
-                    "This {} rule is shadowed: rules[{}] of the policy {name:?} allows its requests \
+                    "This {} rule is shadowed: rule {} of the policy {name:?} allows its requests \
                      first. Give this policy a priority of at least {priority}, or narrow that rule.",
                     rule.effect.as_str(),
-                    allow.index,
+                    allow.index + 1,
                 );
                 return Ok(Some(Issue::warning("", message)));
             }

@@ -1,6 +1,6 @@
 //! One rule to check, and what follows from its issues.
 
-use authrai_core::policy::{Effect, Policy, Rule, RuleRef};
+use authrai_core::policy::{Effect, Policy, Rule, RuleRef, path_in_words, rule_number};
 
 use super::{Finding, Level, Subject, issue::Issue};
 
@@ -82,8 +82,17 @@ impl<'p> Task<'p> {
 
     /// Names the rule in a message about something else.
     pub fn describe(&self) -> String {
-        let effect = self.rule.effect.as_str();
-        format!("the {effect} rule at {} of the policy {:?}", self.path(""), self.policy.name)
+        let number = rule_number(self.at.rule);
+        format!(
+            "rule {number} ({}) of the policy {:?}",
+            self.rule.effect.as_str(),
+            self.policy.name
+        )
+    }
+
+    /// Names one of the rule's fields in a message about something else.
+    pub fn describe_field(&self, field: &str) -> String {
+        format!("{} of the policy {:?}", path_in_words(&self.path(field)), self.policy.name)
     }
 
     /// Reports that the rule's references could not be checked. That fails closed, except that a

@@ -26,11 +26,11 @@ impl Stage {
                  `request.has_call`"
                     .to_owned())
             }
-            (Self::Call | Self::Cost, "request", "target_service") => {
-                Err("`request.target_service` is only available to token rules; select the target \
+            (Self::Call | Self::Cost, "request", "target_service") => Err(
+                "`request.target_service` is only available to token rules; select the resource \
                  with this rule's `resources`"
-                    .to_owned())
-            }
+                    .to_owned(),
+            ),
             (Self::Call | Self::Cost, "request", "scope") => Err(
                 "`request.scope` is only available to token rules; select tools with this rule's \
                  `tools` and `except_scopes`"

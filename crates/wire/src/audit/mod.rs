@@ -224,7 +224,7 @@ pub struct AuditFilter {
     pub actor: Option<String>,
     /// Only return events for this resource: token requests, calls, approvals, grants and
     /// changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    /// `target_service`. Use `any` for tokens without a target.
+    /// `target_service`. Use `any` for tokens without a resource.
     #[param(value_type = Option<schema::TargetService>)]
     pub resource: Option<String>,
     /// Only return token requests, calls, approvals and grants whose scopes cover this one.

@@ -135,7 +135,7 @@ fn round_interval(period_s: Seconds) -> Seconds {
 pub struct Counts {
     /// The number of tokens issued.
     pub issued: u64,
-    /// The number of token requests denied by a policy, by a throttle, or because no rule allowed them.
+    /// The number of token requests denied by a policy, by a budget, or because no rule allowed them.
     pub denied: u64,
     /// The number of tokens revoked individually or together with all of their agent's tokens.
     /// Tokens invalidated through their parent, grant or person are not counted.
@@ -189,7 +189,7 @@ pub struct StatsBucket {
     pub counts: Counts,
 }
 
-/// The counts for one agent, scope, target, policy or tool.
+/// The counts for one agent, scope, resource, policy or tool.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct StatsGroup {
     /// The agent ID, policy ID, scope, `target_service` or tool name.

@@ -1,6 +1,10 @@
 //! Words the checker's findings for responses.
 
-use authrai_core::{Action, State, id::PolicyId};
+use authrai_core::{
+    Action, State,
+    id::PolicyId,
+    policy::{path_in_words, rule_number},
+};
 use authrai_http::problem::FieldError;
 use authrai_policy::{Finding, Subject};
 use authrai_sys::untrusted::quoted;
@@ -17,9 +21,9 @@ impl Reader<'_> {
         match (finding.subject, finding.rule) {
             (Subject::Agent(_), Some(at)) => {
                 format!(
-                    "Policy {}, rules[{}]: {}",
+                    "Policy {}, rule {}: {}",
                     self.policy(at.policy),
-                    at.rule,
+                    rule_number(at.rule),
                     finding.message
                 )
             }
@@ -33,10 +37,11 @@ impl Reader<'_> {
     pub fn elsewhere(&self, finding: &Finding) -> String {
         let Subject::Policy(id) = finding.subject else { return self.at_field(finding) };
 
+        let field = path_in_words(&finding.field);
         if self.can_read_policies {
-            format!("Policy {}, {}: {}", self.policy(id), finding.field, with_position(finding))
+            format!("Policy {}, {field}: {}", self.policy(id), with_position(finding))
         } else {
-            format!("Policy {id} is affected in {}. Ask someone with policies:read.", finding.field)
+            format!("Policy {id} is affected in {field}. Ask someone with policies:read.")
         }
     }
 

@@ -65,7 +65,7 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable owners: Vec<String> as schema::Patterns = patterns,
         /// Only for token rules: patterns for the requested `target_service`. For a registered
-        /// resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+        /// resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
         /// `*` covers it. URLs are normalized before comparison.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable target_services: Vec<String> as schema::Patterns = patterns,
@@ -97,7 +97,7 @@ request_body! {
         /// Shown to a caller whom the rule denies or throttles.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable message: String as schema::RuleMessage = rules::string,
-        /// Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
+        /// Only for `throttle`: names the budget, so that edits keep what was spent. Required
         /// in a call rule.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable name: String as schema::Name = rules::string,
@@ -378,7 +378,7 @@ impl PatchPolicy {
     }
 }
 
-/// A named list of rules that allow, deny, throttle or require approval for token requests.
+/// A named list of rules that allow or deny requests, set budgets, or require approval.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Policy {
     /// The policy's unique identifier.

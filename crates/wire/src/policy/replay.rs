@@ -100,7 +100,7 @@ pub struct Replay {
     /// The changed requests, by new outcome.
     pub changed_to: ReplayChanges,
     /// The number of examined requests whose real outcome may differ, because a rule reads the
-    /// target, and events do not record its userinfo, query or fragment.
+    /// resource, and events do not record its userinfo, query or fragment.
     pub uncertain: u64,
     /// The number of calls whose outcome depends on an argument that their event does not record in
     /// full. They count as neither examined nor changed. List the argument in the tool's

@@ -293,7 +293,7 @@ pub struct MatchedRule {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub delegator_id: Option<schema::AgentId>,
-    /// For a throttle, what the request would be charged. Omitted if the rule's `cost` failed to
+    /// For a budget, what the request would be charged. Omitted if the rule's `cost` failed to
     /// evaluate, which denies the call.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -308,7 +308,7 @@ pub struct MatchedRule {
 /// A simulated decision on a token request or a call.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Simulation {
-    /// The decision. `throttle` means that the request would exceed a matching throttle.
+    /// The decision. `throttle` means that the request would exceed a matching budget.
     pub decision: schema::Effect,
     /// The ID of the deciding policy, or null if the decision comes from a default, the agent's
     /// `allowed_scope`, the resource's `allowed_people` or `tools`, or the size of the arguments.

@@ -122,7 +122,7 @@ request_body! {
         optional tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
         optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
-        /// The service behind the resource, at which each person uses their own account.
+        /// The API behind the resource, at which each person uses their own account.
         optional upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
 }
@@ -184,7 +184,7 @@ request_body! {
         clearable tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody.
         clearable allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
-        /// The service at which each person uses their own account. Replaces the existing one, and
+        /// The API at which each person uses their own account. Replaces the existing one, and
         /// revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
         clearable upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
@@ -218,7 +218,7 @@ impl PatchResource {
     }
 }
 
-/// A protected resource: a service that accepts tokens, such as an MCP server.
+/// A protected resource: an API or MCP server that accepts tokens.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Resource {
     /// The resource's unique identifier.
@@ -251,7 +251,7 @@ pub struct Resource {
     /// The people on whose behalf agents can get its tokens, or null for nobody.
     #[schema(required)]
     pub allowed_people: Option<AllowedPeople>,
-    /// The service at which each person uses their own account, or null.
+    /// The API at which each person uses their own account, or null.
     #[schema(required)]
     pub upstream: Option<Upstream>,
     /// The redirect URI for a client that you register at the upstream.

@@ -22,7 +22,7 @@ pub fn redirect_uri(public_url: &str, resource: ResourceId) -> String {
     format!("{}/upstreams/{resource}/callback", public_url.trim_end_matches('/'))
 }
 
-/// The service behind a resource, at which each person uses their own account. The type `api_key`
+/// The API behind a resource, at which each person uses their own account. The type `api_key`
 /// takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
 /// and either `client_id` or `registration_endpoint`.
 #[derive(Debug, Serialize, ToSchema)]

@@ -24,20 +24,20 @@ request_body! {
         required token: String as schema::TokenText = rules::string,
         /// The name of the resource that received the token.
         required target_service: String as schema::TargetService = target_service,
-        /// A random string of at least 16 characters, new for each request that your service
+        /// A random string of at least 16 characters, new for each request that the resource
         /// receives. Reuse it only to retry an attempt whose response was lost.
         required attempt_id: String as schema::AttemptId =
             rules::text(ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
-        /// The call that your service was asked to run. The token must be bound to the same call, or
+        /// The call that the resource was asked to run. The token must be bound to the same call, or
         /// to none if this is omitted.
         optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
             details::read,
         /// Scopes that the token must cover. All are required.
         optional required_scope: Vec<String> as schema::RequiredScopes = scopes(0),
-        /// The environment that your service belongs to. Take it from your configuration, never from
+        /// The environment that the resource belongs to. Take it from your configuration, never from
         /// the token.
         required environment: Environment as schema::Environment = environment,
-        /// The organization that your service belongs to. Take it from your configuration, never from
+        /// The organization that the resource belongs to. Take it from your configuration, never from
         /// the token, because any tenant can get a token for your URL.
         required organization_id: OrgId as schema::OrganizationId = rules::parsed(AN_ORGANIZATION_ID),
         /// Has no effect, because a node without a lease cannot consume tokens.

@@ -51,7 +51,7 @@ request_body! {
         /// to false, unless an approval rule requires it.
         optional single_use: bool,
         /// The ID of an agent that may exchange the token for its own. If omitted, only the agent
-        /// itself and the target resource can.
+        /// itself and its resource can.
         optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
         /// The ID of the approval that the request is waiting for. Optional. With it, the request
         /// keeps failing once that approval is closed; without it, the same request eventually

@@ -35,7 +35,7 @@ request_body! {
         /// accepted.
         optional organization_id: OrgId as schema::OrganizationId =
             rules::parsed(AN_ORGANIZATION_ID),
-        /// The call that your service was asked to run. Only single-use tokens are bound to a call,
+        /// The call that the resource was asked to run. Only single-use tokens are bound to a call,
         /// so this makes every verification fail; use `POST /v1/tokens/consume` instead.
         optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
             details::read,

@@ -80,7 +80,7 @@ class ThrottledCall(_NotAllowed):
     @property
     def text(self) -> str:
         """What to tell the model instead of the tool's result."""
-        return f"The call exceeds a limit and has not run. {self.message}"
+        return f"The call exceeds a budget and has not run. {self.message}"
 
 
 @dataclass(frozen=True, slots=True)

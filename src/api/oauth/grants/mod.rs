@@ -97,7 +97,7 @@ fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> ApiResult<()> {
     }
     if form.get("target_service").is_some() {
         return Err(invalid_request(
-            "Specify the target with resource or audience, not target_service.",
+            "Specify the resource with resource or audience, not target_service.",
         ));
     }
     Ok(())

@@ -28,7 +28,7 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 /// Count tokens and calls
 ///
 /// Counts the audit events that match all filters: in total, per interval, and, with `group_by`,
-/// per agent, scope, target, policy or tool. Counts are exact, and the period is not rounded.
+/// per agent, scope, resource, policy or tool. Counts are exact, and the period is not rounded.
 ///
 /// A request with several scopes counts toward each scope's group. Only denials by a rule and held
 /// calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
@@ -63,7 +63,7 @@ async fn stats(
 fn too_long() -> Problem {
     let detail = format!(
         "This node could not count the period within {} seconds: it has too many events, scopes \
-         or targets, or the node is still summarizing its audit log. Choose a shorter period, or \
+         or resources, or the node is still summarizing its audit log. Choose a shorter period, or \
          retry.",
         STATS_MAX_MS / 1_000
     );

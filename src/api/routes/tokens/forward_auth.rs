@@ -217,7 +217,7 @@ fn reject_lookalikes(headers: &HeaderMap) -> ApiResult<()> {
         return Ok(());
     };
     Err(Code::FORBIDDEN.problem(format!(
-        "The service could mistake the header {} for one of the X-AuthRAI-* headers, which only the \
+        "The resource could mistake the header {} for one of the X-AuthRAI-* headers, which only the \
          proxy sets. Send the request without it.",
         shortened(name)
     )))

@@ -88,7 +88,7 @@ impl FromRequestParts<App> for Admitted {
 ///   for a reviewer. Retry the same request after `Retry-After` seconds, until you get the token or
 ///   a 409 `approval_denied` or `approval_expired`. The OAuth token endpoint works the same way.
 /// - If they deny the token, the request fails with 403 `policy_denied`, or with 429
-///   `policy_throttled` if a throttle's limit was reached.
+///   `policy_throttled` if a budget is used up.
 ///
 /// An agent can sign its request with its secret key, and must do so if its `require_signature` is
 /// true. The signature follows RFC 9421 and covers at least `"@method" "@path" "content-digest"`.

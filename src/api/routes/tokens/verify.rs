@@ -41,7 +41,7 @@ const VERDICTS_BEFORE_YIELD: usize = 8;
 
 /// Verify a token
 ///
-/// Checks whether a token is valid and meets the given conditions. Services call this endpoint for
+/// Checks whether a token is valid and meets the given conditions. Resources call this endpoint for
 /// each token that they receive; it needs no API key. An invalid token is not an error: the
 /// response is a 200 with `"valid": false` and a `reason`.
 ///

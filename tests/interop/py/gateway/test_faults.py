@@ -27,7 +27,7 @@ LIMIT, COST = 10, 3
 #: How often each scenario must succeed after each kill and each restart.
 ROUNDS = 3
 #: What a caller sees when a tool has run, a budget is spent, an approval is used, or a token is revoked.
-RAN, THROTTLED, CONSUMED, REVOKED = '"ran ', "exceeds a limit", "already used", "invalid_token"
+RAN, THROTTLED, CONSUMED, REVOKED = '"ran ', "exceeds a budget", "already used", "invalid_token"
 #: What a caller sees when no node decides: in a tool result, or in a 503 if its call was not parsed yet.
 UNAVAILABLE = "cannot be authorized right now"
 

@@ -135,7 +135,7 @@ def test_concurrent_calls_cannot_exceed_a_budget(pay, client, upstream, rule):
     rule(effect="throttle", tools=["refund"], resources=["pay"], **budget)
     with ThreadPoolExecutor(6) as pool:
         responses = list(pool.map(lambda _: client.call("refund", {"cents": 300}), range(6)))
-    assert sum("exceeds a limit and has not run" in it.text for it in responses) == 3
+    assert sum("exceeds a budget and has not run" in it.text for it in responses) == 3
     assert "daily has 100 left" in tool_text(client.call("refund", {"cents": 101}), is_error=True)
     assert upstream.calls() == [("refund", {"cents": 300})] * 3
 

@@ -126,7 +126,7 @@ def test_a_renamed_argument_hides_its_tool_until_the_rules_fit_again(gateway, up
     assert registered(gateway, url) == {"get": "files.read"}
     with gateway.editing("files.tools.yaml") as pins:
         pins["tools"]["put"] = {"scope": "files.write"}
-    assert 'rules[0].condition of the policy "p"' in gateway.cli("apply", "-f", ".", status=65)
+    assert 'condition in rule 1 of the policy "p"' in gateway.cli("apply", "-f", ".", status=65)
 
 
 def test_resource_tools_prints_a_list_that_a_resource_accepts(gateway, upstream):

@@ -88,7 +88,7 @@ pub const ABOUT: [(&str, &str); 14] = [
     ("policy", "Control which tokens agents get and which calls they make"),
     ("settings", "Show and change environment settings"),
     ("approval", "Approve or deny pending token requests and calls"),
-    ("webhook", "Send events to your services"),
+    ("webhook", "Send events to your endpoints and chats"),
     ("resource", "Register resources that accept tokens"),
     ("issuer", "Trust tokens from the platforms your agents run on"),
     ("provider", "Let people sign in with your identity provider"),

@@ -2,6 +2,7 @@
 //!
 //! API messages refer to routes and fields. This module adds the equivalent commands.
 
+use authrai_core::policy::path_in_words;
 use authrai_sys::untrusted;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -43,7 +44,7 @@ pub fn message(problem: &Value, status: u16, url: &str, source: Option<&str>) ->
     let errors = items(&problem["errors"]);
     let field = |error: &Value| {
         let message = translated(untrusted::line(error["message"].as_str().unwrap_or_default()));
-        format!("{FIELD}{}: {message}", text(&error["field"]))
+        format!("{FIELD}{}: {message}", path_in_words(&text(&error["field"])))
     };
     let fields: String = errors.iter().map(field).collect();
     // This detail only restates the field errors.
@@ -128,7 +129,7 @@ pub fn of_token(reason: &Value) -> String {
         "agent_revoked" => "This is permanent: create a new agent",
         "agent_paused" | "origin_paused" => "Resume the agent with `authrai agent resume AGENT`",
         "wrong_environment" => "Use a key for the token's environment, or pass --environment",
-        "wrong_target" => "Pass the token's resource with --target-service",
+        "wrong_target" => "Pass the token's resource with --resource",
         "insufficient_scope" => "Omit --required-scope to see the token's scopes",
         "single_use" => "Only `authrai token consume` accepts it",
         "not_single_use" => "Use `authrai token verify` instead",

@@ -35,13 +35,17 @@ struct Input<'a> {
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
 
-/// The two flags of a target. The first must resolve, and the second can be any string.
+/// The flag for a resource, and its hidden twin, which sets the API's field to any string.
 pub(super) const RESOURCE: &str = "resource";
 const TARGET_SERVICE: &str = "target-service";
 
 impl Input<'_> {
     /// Returns the flag name, which is also the clap argument ID.
     fn flag(&self) -> String {
+        if matches!(self.kind, Kind::Resource) {
+            return RESOURCE.into();
+        }
+
         // `--q` would be too close to `-q`.
         let name = if self.name == "q" { "search".into() } else { self.name.replace('_', "-") };
         if RESERVED.contains(&name.as_str()) { format!("new-{name}") } else { name }
@@ -89,25 +93,19 @@ impl Input<'_> {
         }
     }
 
-    /// Returns the other flag that sets a target: [`RESOURCE`] or [`TARGET_SERVICE`].
+    /// Returns [`TARGET_SERVICE`], if this input is a resource.
     fn twin(&self) -> Option<Arg> {
-        if !matches!(self.kind, Kind::Service) {
+        if !matches!(self.kind, Kind::Resource) {
             return None;
         }
 
-        let arg = if self.name == RESOURCE {
-            let help = "Like --resource, but also takes a target that is not registered";
-            flag::with_value(TARGET_SERVICE, "SERVICE", help)
-        } else {
-            let help = "Like --target-service, but a name must be that of a registered resource";
-            flag::with_value(RESOURCE, "NAME|URL", help)
-        };
-        Some(arg.conflicts_with(self.flag()))
+        let help = "Like --resource, but also takes a name that is not registered";
+        Some(flag::with_value(TARGET_SERVICE, "TEXT", help).conflicts_with(RESOURCE).hide(true))
     }
 
     /// Returns the flag's value, with names resolved to IDs or URLs.
     async fn value(&self, flags: &ArgMatches, how: Match) -> Result<Option<Value>, Failure> {
-        if matches!(self.kind, Kind::Service) {
+        if matches!(self.kind, Kind::Resource) {
             return target(flags).await;
         }
 
@@ -277,7 +275,7 @@ pub fn command(operation: &Operation) -> Command {
             // They default to the caller's own.
             ("consumeToken", "organization_id" | "environment") => arg,
             (_, "target_service") if input.is_required => {
-                arg.required_unless_present_any(["file", RESOURCE])
+                arg.required_unless_present_any(["file", TARGET_SERVICE])
             }
             _ if input.is_required => arg.required_unless_present("file"),
             _ => arg,

@@ -1,5 +1,6 @@
 //! Runs a single-operation command: builds the request, sends it, and prints the response.
 
+use authrai_core::policy::path_in_words;
 use authrai_core::{id::TokenId, rfc3339};
 use authrai_sys::{clock, secrets::KeyKind, untrusted};
 use clap::{ArgMatches, Command};
@@ -119,6 +120,7 @@ fn warn_about_rules(response: &Value) {
         let [policy, field, message] = [policy, &warning["field"], &warning["message"]]
             .map(|it| it.as_str().unwrap_or_default());
         let (policy, message) = (untrusted::quoted(policy), untrusted::line(message));
+        let field = path_in_words(field);
         output::note(&format!("warning: policy {policy}, {field}: {message}"));
     }
 }
@@ -216,9 +218,9 @@ fn negative(operation: &Operation, response: &Value) -> Option<String> {
         "provider" if response["ok"] == false => "the provider has these problems".into(),
         _ if response["ok"] == false => "the token was rejected for these reasons".into(),
         _ if response["status"] == "pending_approval" => format!(
-            "no token yet: the request needs approval at {}. Once it is approved, run this \
-             command again",
-            render::text(&response["approval_url"])
+            "no token yet: the request needs approval at {}\n{}",
+            render::text(&response["approval_url"]),
+            output::HOW_TO_GET_APPROVAL
         ),
         _ => return None,
     })

@@ -24,7 +24,7 @@ const PHRASES: [(&str, &str); 21] = [
     (": `metadata.<key>=<value>` for each entry", ""),
     ("A pair with the value null is removed", "KEY:=null removes a pair"),
     ("To remove all pairs, send null instead of an object", "null alone removes all"),
-    (" Services call this endpoint for each token that they receive; it needs no API key.", ""),
+    (" Resources call this endpoint for each token that they receive; it needs no API key.", ""),
 ];
 
 /// Returns a description's first paragraph as plain text, without sentences about HTTP. `label`

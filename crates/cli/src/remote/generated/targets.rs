@@ -93,7 +93,7 @@ pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Resul
         format!("{} is not a registered resource. {}", quoted(given), suggestion(resources, given));
     if must_resolve {
         let has_literal_flag = flags.try_contains_id("target-service").is_ok();
-        let hint = "\nFor a target that is not registered, use --target-service";
+        let hint = "\nTo pass a name that is not registered, use --target-service";
         let message = if has_literal_flag { problem + hint } else { problem };
         return Err(Failure::new(Exit::Usage, message));
     }

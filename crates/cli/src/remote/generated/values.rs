@@ -26,8 +26,8 @@ pub enum Kind {
     Token,
     /// The ID or name of an object of one of these nouns.
     Id(Vec<&'static Noun>),
-    /// A token's target: a resource name or any other string.
-    Service,
+    /// A resource's name, ID or identifier.
+    Resource,
     /// One of these words.
     Word(Vec<String>),
     Number,
@@ -90,7 +90,7 @@ impl Kind {
             ("about", _) => Self::Id(nouns::ALL.iter().collect()),
             ("event", _) => Self::Patterns,
             ("token", _) => Self::Token,
-            ("target_service" | "resource", _) => Self::Service,
+            ("target_service" | "resource", _) => Self::Resource,
             ("from" | "since", Some("date-time")) => Self::Time(Purpose::From),
             ("to", Some("date-time")) => Self::Time(Purpose::To),
             (_, Some("date-time")) => Self::Time(Purpose::Expiry),
@@ -105,7 +105,7 @@ impl Kind {
             Self::Id(_) => "NAME|ID",
             Self::Text | Self::Word(_) => "TEXT",
             Self::Token => "TOKEN",
-            Self::Service => "SERVICE",
+            Self::Resource => "NAME|URL",
             Self::Number => "NUMBER",
             Self::Seconds => "DURATION",
             Self::Time(_) => "TIME",
@@ -128,7 +128,7 @@ impl Kind {
                 [noun] => format!("or a name from `authrai {}`", noun.command),
                 _ => "or a name".into(),
             },
-            Self::Service => "or a name from `authrai resource list`".into(),
+            Self::Resource => "or a name from `authrai resource list`".into(),
             Self::Token => "- reads standard input".into(),
             Self::Seconds => "such as 90s, 15m, 1h or 7d".into(),
             Self::Time(_) => "also a date, or a duration such as 2h or 30d".into(),
@@ -158,7 +158,7 @@ impl Kind {
                 ));
             }
             Self::Token => json!(pasted::secret_or_input(first)?),
-            Self::Text | Self::Service | Self::Id(_) => json!(first),
+            Self::Text | Self::Resource | Self::Id(_) => json!(first),
             Self::Word(words) => json!(known(first, words).map_err(|it| invalid(&it))?),
             Self::Number => {
                 json!(

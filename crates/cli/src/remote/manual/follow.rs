@@ -125,7 +125,7 @@ fn shown(event: &Value, names: &Value, format: Format) -> Result<String, Failure
 /// `authrai webhook listen`
 pub fn listen_command() -> Command {
     Command::new("listen")
-        .about("Forward events to a local service as signed webhooks")
+        .about("Forward events to a local endpoint as signed webhooks")
         .arg(flag::with_value("forward-to", "URL", "URL to forward events to").required(true))
 }
 

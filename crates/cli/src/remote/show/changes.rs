@@ -135,7 +135,7 @@ fn changed_rules(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
     for place in (0..old.len().max(new.len())).filter(|place| old.get(*place) != new.get(*place)) {
         for (rules, look, sign) in [(old, Look::Bad, '-'), (new, Look::Good, '+')] {
             let Some(one) = rules.get(place) else { continue };
-            let head = look.of(format!("    {sign} rule {place}: "));
+            let head = look.of(format!("    {sign} rule {}: ", place + 1));
             lines.extend(sentence::rule(one, &reader).behind(head, room));
         }
     }

@@ -175,7 +175,7 @@ fn first_step(list: &str) -> (&'static str, &'static str, &'static str) {
         }
         "listApiKeys" => ("API keys", "Create one:", "key create NAME --environment live"),
         "listWebhooks" => {
-            ("webhooks", "Send events to a service:", "webhook create URL --events '*'")
+            ("webhooks", "Send events to an endpoint:", "webhook create URL --events '*'")
         }
         "listDeliveries" => ("deliveries", "Try the endpoint:", "webhook test WEBHOOK"),
         "listResources" => (

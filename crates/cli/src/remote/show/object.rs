@@ -177,7 +177,8 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     let shown = match value {
         Value::Array(rules) if field == "rules" => {
             let numbered = |(index, one): (usize, _)| {
-                sentence::rule(one, reader).behind(Look::Faint.of(format!("{index}:")) + " ", room)
+                sentence::rule(one, reader)
+                    .behind(Look::Faint.of(format!("{}:", index + 1)) + " ", room)
             };
             return rules.iter().enumerate().flat_map(numbered).collect();
         }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use authrai_core::policy::rule_number;
 use authrai_core::rfc3339;
 use authrai_sys::untrusted;
 use clap::{Arg, ArgMatches};
@@ -47,7 +48,7 @@ const OBSTACLES: [(&str, &str); 4] = [
 
 /// The reasons in `skipped_rules`, with their explanations.
 const SKIP_REASONS: [(&str, &str); 5] = [
-    ("throttle", "a replay does not count throttles and budgets"),
+    ("throttle", "a replay does not count budgets"),
     ("unrecorded_argument", "the outcome depends on an argument that is not logged"),
     ("shortened_target", "the outcome depends on a part of a URL that is not logged"),
     ("resource", "it covers a resource that is new, changes too, or has moved"),
@@ -237,7 +238,7 @@ fn outcome(outcome: &Value) -> String {
 }
 
 fn rule(place: &Value) -> String {
-    format!("{}, rule {}", name(&place["policy_name"]), count(&place["rule"]))
+    format!("{}, rule {}", name(&place["policy_name"]), rule_number(count(&place["rule"])))
 }
 
 /// Returns one line for each thing the replay left out.

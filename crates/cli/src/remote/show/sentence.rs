@@ -118,11 +118,11 @@ mod tests {
             ),
             (
                 json!({"effect": "throttle", "limit": 5, "window_seconds": 7200, "per": "organization"}),
-                "throttle: At most 5 tokens in 2 hours in total",
+                "budget: At most 5 tokens in 2 hours in total",
             ),
             (
                 json!({"effect": "throttle", "limit": 5, "period": "week", "time_zone": "Asia/Tokyo"}),
-                "throttle: At most 5 tokens each calendar week (Asia/Tokyo) per agent",
+                "budget: At most 5 tokens each calendar week (Asia/Tokyo) per agent",
             ),
             (
                 json!({"effect": "require_approval", "agents": ["agent_1"], "approvers": {"count": 2}}),
@@ -144,7 +144,7 @@ mod tests {
             (
                 json!({"effect": "throttle", "tools": ["refund"], "name": "daily", "cost": "c",
                     "limit": 50_000, "window_seconds": 86_400, "per": "person"}),
-                "throttle: Calls to refund are limited to a total c of 50,000 in 1 day per person (daily)",
+                "budget: Calls to refund are limited so that c totals at most 50,000 in 1 day per person (daily)",
             ),
         ] {
             assert_eq!(rule(&value, &Reader::new(&names())).to_string(), text);

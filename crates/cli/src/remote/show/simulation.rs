@@ -1,5 +1,6 @@
 //! Renders the result of a policy simulation.
 
+use authrai_core::policy::rule_number;
 use serde_json::Value;
 
 use super::{
@@ -53,7 +54,9 @@ fn decision(response: &Value, is_call: bool) -> Text {
     let found = items(&response["matched"]).iter().find(|it| it["policy_id"] == *policy);
     let name = text(found.map_or(policy, |it| &it["policy_name"]));
     let cause = match response["rule"].as_u64() {
-        Some(rule) => Text::from(format!(", by rule {rule} of ")) + Look::Strong.of(name),
+        Some(rule) => {
+            Text::from(format!(", by rule {} of ", rule_number(rule))) + Look::Strong.of(name)
+        }
         // Calls have no default effect.
         None if is_call || has_no_rule(response) => Text::default(),
         None => ", by default".into(),

@@ -106,7 +106,7 @@ fn groups(by: &str, stats: &Value, reader: &Reader<'_>, room: usize) -> Vec<Text
         Column::new(heading, fit, groups.iter().map(|group| reader.value(meaning, &group[field])))
     };
     let mut columns =
-        vec![column(by, Fit::Cut, "key", if by == "target" { "target_service" } else { by })];
+        vec![column(by, Fit::Cut, "key", if by == "resource" { "target_service" } else { by })];
     let amount = |amount: u64| match amount {
         0 => Look::Faint.of("0"),
         amount => number(amount).into(),

@@ -2,6 +2,7 @@
 //!
 //! The field name determines the formatting, so new API fields need no code here.
 
+use authrai_core::policy::rule_number;
 use authrai_core::rfc3339;
 use authrai_sys::{clock, units, untrusted};
 use indicatif::HumanBytes;
@@ -40,6 +41,9 @@ impl<'a> Reader<'a> {
             Value::Null => Text::default(),
             Value::Bool(is_so) => Text::from(if *is_so { "yes" } else { "no" }),
             Value::Number(number) => match number.as_u64() {
+                Some(index) if matches!(field, "rule" | "rule_index") => {
+                    rule_number(index).to_string().into()
+                }
                 Some(number) => quantity(field, number).into(),
                 None => number.to_string().into(),
             },
@@ -103,7 +107,7 @@ pub fn label(field: &str) -> String {
     let words = match field {
         "at" => "when",
         "is_active" => "active",
-        "target_service" => "target",
+        "target_service" => "resource",
         "rule_index" => "#",
         "event_id" => "event id",
         "response_status" => "response",

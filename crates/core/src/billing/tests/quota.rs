@@ -328,7 +328,7 @@ fn windows_and_nonces_are_limited_per_tenant() {
     let issue_throttled = throttled_token(&world, 20);
     let most = limits::THROTTLE_WINDOWS_PER_TENANT_MAX;
     world.state.policies.windows.of_tenant.add(ALICE_TENANT, most);
-    let rejection = Rejection::too_many("throttle windows in this environment", most);
+    let rejection = Rejection::too_many("budget windows in this environment", most);
     world.rejects("full", ALICE, issue_throttled.clone(), rejection);
     world.state.policies.windows.of_tenant.subtract(ALICE_TENANT, 1);
     world.events(ALICE, issue_throttled);

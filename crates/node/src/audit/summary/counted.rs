@@ -118,7 +118,7 @@ impl Dimension {
         match self {
             Self::Agent => "agent",
             Self::Scope => "scope",
-            Self::Target => "target",
+            Self::Target => "resource",
             Self::Policy => "policy",
             Self::Tool => "tool",
         }

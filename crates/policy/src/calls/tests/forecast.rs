@@ -37,7 +37,8 @@ fn a_tool_may_need_approval_if_any_arguments_or_time_could_make_a_rule_match() {
 #[test]
 fn a_forecast_that_runs_out_of_steps_says_that_approval_may_be_needed() {
     let owners = (0..20).map(|number| format!("owner-{number}")).collect();
-    let policies = policies(&[RuleDraft { owners: Some(owners), ..on_refunds("require_approval") }]);
+    let policies =
+        policies(&[RuleDraft { owners: Some(owners), ..on_refunds("require_approval") }]);
     let mut forecast = ApprovalForecast::new(policies.iter());
 
     assert!(!may_wait(&mut forecast, "refund"));

@@ -50,7 +50,7 @@ fn a_resource_cannot_drop_a_tool_or_an_argument_that_a_rule_needs() {
         (on("*", "has(call.arguments.force)"), edit_push(drop_arguments), "no argument \"force\""),
         (json!({"tools": ["git_push"]}), delete(GIT), "Deleting the resource \"Git\" would break"),
         (json!({"tools": ["*"], "resources": [GIT]}), delete(GIT), "\"Git\" cannot be deleted"),
-        (json!({"resources": [STORE, GIT]}), delete(GIT), "rules[0].resources[1] of the policy"),
+        (json!({"resources": [STORE, GIT]}), delete(GIT), "item 2 of resources in rule 1 of"),
     ] {
         let findings = Tenant::new().with_rules(&[rule]).check([change]);
 

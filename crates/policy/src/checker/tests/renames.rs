@@ -113,7 +113,7 @@ fn an_argument_or_an_enum_value_cannot_be_renamed_out_of_a_rule() {
     ] {
         let tenant = mirrored(&rule);
         let findings = tenant.check([replace_push(vec![push_with(schema)])]);
-        assert_first(&findings, Level::Error, "loses what the deny rule");
+        assert_first(&findings, Level::Error, "loses what rule 1 (deny)");
 
         let findings = tenant.check([replace_push(vec![hidden(push_with(schema))])]);
         assert_first(&findings, Level::Warning, "before you unhide");

@@ -1,5 +1,6 @@
 //! Errors, warnings and notes about a configuration, each with its file and line.
 
+use authrai_core::policy::path_in_words;
 use authrai_sys::untrusted;
 use clap::ArgMatches;
 use serde_json::Value;
@@ -17,6 +18,7 @@ pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
     for error in errors {
         let path = error["field"].as_str().unwrap_or_default();
         let (place, field) = files.locate(path.strip_prefix("configuration.").unwrap_or(path));
+        let field = path_in_words(&field);
         let message = error["message"].as_str().unwrap_or_default();
         let message = message.replace("field of this request", "known field");
 
@@ -40,7 +42,7 @@ fn line(files: &Files, warning: &Value) -> Text {
     if field.is_empty() {
         return level + format!(": {message}");
     }
-    level + format!(": {place}{field}: {message}")
+    level + format!(": {place}{}: {message}", path_in_words(&field))
 }
 
 /// Prints a plan's `warnings` to standard output.
