@@ -66,9 +66,14 @@ pub async fn policy(admin: &Caller, rules: &[Value]) -> String {
     format!("/v1/policies/{}", text(&made.expect(201), "id"))
 }
 
+/// Returns the budgets of the policy at `path`.
+pub async fn budgets(admin: &Caller, path: &str) -> Value {
+    admin.get(&path.replace("/v1/policies/", "/v1/budgets?limit=1000&policy_id=")).await.expect(200)
+}
+
 /// Returns the sum of all counters of the policy at `path`.
 pub async fn spent(admin: &Caller, path: &str) -> u64 {
-    let usage = admin.get(&format!("{path}/usage")).await.expect(200);
+    let usage = budgets(admin, path).await;
     let counters = usage["data"].as_array().expect("counters");
     counters.iter().map(|it| it["spent"].as_u64().expect("a number")).sum()
 }

@@ -182,7 +182,7 @@ pub const AUDIT_GROWTH_SAMPLE_MIN_EVENTS: u64 = 1_000;
 /// The event size assumed until then: a `token.issued` event plus its index entries.
 pub const AUDIT_EVENT_USUAL_BYTES: u64 = 130;
 /// The size of an event's row in the statistics summaries.
-pub const AUDIT_EVENT_SUMMARY_BYTES: u64 = 16;
+pub const AUDIT_EVENT_SUMMARY_BYTES: u64 = 22;
 /// How long the archive or a webhook may hold an expired event before the disk forecast assumes
 /// that the chain is no longer being pruned. Uploads are hourly.
 pub const AUDIT_PRUNING_OVERDUE_S: u64 = 3 * 3_600;
@@ -223,6 +223,12 @@ pub const REPLAY_GROUP_MAX_EXAMPLES: usize = 3;
 /// Memory for the groups that a statistics query counts in one pass. More groups require more
 /// passes over the period.
 pub const STATS_GROUPS_MAX_BYTES: usize = 8 * 1024 * 1024;
+/// Maximum events that a list of calls covers. A longer period is cut at its start.
+pub const ACTIVITY_SCAN_MAX_EVENTS: u64 = 10_000_000;
+/// Maximum held calls whose outcome a list of calls is looking for at one time.
+pub const ACTIVITY_UNSETTLED_MAX: usize = 200_000;
+/// Maximum offset in a list of calls.
+pub const ACTIVITY_OFFSET_MAX: usize = 10_000;
 /// Positions per stretch of a chain. Summaries never cross a stretch boundary. A query looks up
 /// every key of every summary, so a stretch should hold several events per agent.
 pub const SUMMARY_STRETCH_RECORDS: u64 = 65_536;

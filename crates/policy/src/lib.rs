@@ -5,6 +5,7 @@
 
 mod agents;
 mod approval;
+mod budgets;
 pub mod calendar;
 mod calls;
 mod check;
@@ -22,6 +23,7 @@ mod selector_cost;
 mod target_pattern;
 
 pub use agents::rules_for;
+pub use budgets::{BudgetMatcher, Calls};
 pub use check::{RuleDraft, RuleError, ValidationCost, check};
 pub use checker::{
     Checker, Finding, Known, Level, Subject, check_all, check_change, check_known, check_policies,

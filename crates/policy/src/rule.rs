@@ -3,8 +3,9 @@
 use authrai_core::{
     glob::{Glob, any, globs},
     id::ResourceId,
-    person::UnknownGroups,
+    person::{PersonFacts, UnknownGroups},
     policy::{Effect, Policy, Rule, RuleRef},
+    protected_resource::{ProtectedResource, Tool},
     token::ANY_TARGET,
 };
 
@@ -145,15 +146,40 @@ impl CompiledRule {
         any(self.tools.as_ref(), |glob| glob.matches(lowercase_name))
     }
 
+    /// Whether this is a call rule that selects `tool` and does not exempt it.
+    pub fn selects_call_of(&self, tool: &str, resource: Option<&ProtectedResource>) -> bool {
+        let listed = resource.and_then(|resource| resource.tool(tool));
+        self.is_for_calls()
+            && self.selects_tool(&tool.to_ascii_lowercase())
+            && !self.except_tools.iter().any(|glob| glob.matches(tool))
+            && !self.exempts_scope_of(listed)
+    }
+
+    /// Whether the rule's `resources` and `target_services` select `resource`.
+    pub fn selects_resource(&self, resource: &ProtectedResource) -> bool {
+        self.resources.as_ref().is_none_or(|named| named.contains(&resource.id))
+            && any(self.target_services.as_ref(), |pattern| pattern.overlaps(&resource.key))
+    }
+
+    /// Whether the rule's groups may match. Unknown groups count as a match, and the caller then
+    /// treats the rule like one whose condition failed.
+    pub fn may_select_person(&self, person: Option<&PersonFacts>) -> bool {
+        any(self.groups.as_ref(), |glob| match person.map(|person| &person.groups) {
+            Some(Ok(groups)) => groups.iter().any(|group| glob.matches(group)),
+            Some(Err(_)) => true,
+            None => false,
+        })
+    }
+
     /// Whether everything but `tools` and the condition matches. See [`Self::selects_tool`].
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
         let tool = input.call.map_or("", |call| call.tool);
         self.overlaps_resources(input)
             && !self.except_tools.iter().any(|glob| glob.matches(tool))
-            && !self.exempts_scope_of_tool(input)
+            && !self.exempts_scope_of(input.call.and_then(|call| call.listed))
             && self.signed.is_none_or(|signed| signed == input.signed)
             && self.agents.matches(input.agent)
-            && self.groups_may_match(input)
+            && self.may_select_person(input.person)
             && match self.effect {
                 Effect::Allow(allow) => {
                     allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most)
@@ -168,8 +194,7 @@ impl CompiledRule {
 
     /// Whether the called tool is listed under one of the rule's `except_scopes`. The scopes that
     /// the caller claims to need play no part.
-    fn exempts_scope_of_tool(&self, input: &PolicyInput<'_>) -> bool {
-        let listed = input.call.and_then(|call| call.listed);
+    fn exempts_scope_of(&self, listed: Option<&Tool>) -> bool {
         listed.is_some_and(|tool| self.except_scopes.iter().any(|glob| glob.matches(&tool.scope)))
     }
 
@@ -182,16 +207,6 @@ impl CompiledRule {
     fn covers_resource(&self, input: &PolicyInput<'_>) -> bool {
         let Some(resources) = &self.resources else { return true };
         input.resource.is_some_and(|resource| resources.contains(&resource.id))
-    }
-
-    /// Whether the rule's groups may match. Unknown groups count as a match, and the caller then
-    /// treats the rule like one whose condition failed.
-    fn groups_may_match(&self, input: &PolicyInput<'_>) -> bool {
-        any(self.groups.as_ref(), |glob| match input.person.map(|person| &person.groups) {
-            Some(Ok(groups)) => groups.iter().any(|group| glob.matches(group)),
-            Some(Err(_)) => true,
-            None => false,
-        })
     }
 
     /// Returns why the rule's `groups` cannot be evaluated for `input`.

@@ -4,9 +4,11 @@
 //! never leaks to the other by accident. Requests are validated with [`rules`].
 //! Responses contain a secret only when it is created.
 
+pub mod activity;
 pub mod agent;
 pub mod approval;
 pub mod audit;
+pub mod budget;
 pub mod call;
 pub mod call_batch;
 pub mod call_details;
@@ -66,6 +68,8 @@ impl Deleted {
 // For error messages.
 const AN_ORGANIZATION_ID: &str = "an organization ID (org_ followed by 26 characters)";
 const AN_AGENT_ID: &str = "an agent ID (agent_ followed by 26 characters)";
+const A_PERSON_ID: &str = "a person ID (usr_ followed by 26 characters)";
+const A_POLICY_ID: &str = "a policy ID (pol_ followed by 26 characters)";
 const A_TOKEN_ID: &str = "a token ID (tok_ followed by 26 characters)";
 const NOT_A_TIME: &str = "must be an RFC 3339 time, such as 2026-07-01T14:00:00Z";
 

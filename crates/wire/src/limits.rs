@@ -28,8 +28,10 @@ pub const STATS_DEFAULT_GROUPS: u64 = 20;
 /// Timeout for a statistics query. Shorter than [`authrai_node::limits::REQUEST_TIMEOUT_S`].
 pub const STATS_MAX_MS: u64 = 20_000;
 
-/// Maximum counters in a policy's usage.
-pub const USAGE_COUNTERS_MAX: usize = 1_000;
+/// Default number of counters in a list of budgets.
+pub const BUDGETS_DEFAULT: u64 = 100;
+/// Maximum counters in a list of budgets.
+pub const BUDGETS_MAX: u64 = 1_000;
 
 /// Maximum tests in a configuration.
 pub const TESTS_MAX: usize = 100_000;

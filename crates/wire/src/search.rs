@@ -45,6 +45,7 @@ kinds! {
     ApiKey "api_key" Some(Permission::ApiKeysRead),
     Policy "policy" Some(Permission::PoliciesRead),
     Resource "resource" Some(Permission::ResourcesRead),
+    Tool "tool" Some(Permission::ResourcesRead),
     Grant "grant" Some(Permission::GrantsRead),
     Approval "approval" Some(Permission::ApprovalsRead),
     Webhook "webhook" Some(Permission::WebhooksRead),
@@ -105,7 +106,7 @@ fn pasted(value: Value) -> Checked<String> {
 pub struct SearchResult {
     /// The object's kind.
     pub kind: SearchKind,
-    /// The object's ID.
+    /// The object's ID. For a tool, this is its resource's.
     #[schema(examples("agent_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
     /// The object's name. Tokens and approvals use their agent's name, grants their client's, and
@@ -113,7 +114,7 @@ pub struct SearchResult {
     #[schema(examples("mailer"))]
     pub name: String,
     /// A detail that distinguishes it from others with the same name, such as an owner, email
-    /// address, URL or scopes. May be null.
+    /// address, URL or scopes, or a tool's title and resource. May be null.
     #[schema(required, examples("sales"))]
     pub detail: Option<String>,
     /// The object's status, or null if its kind has none. A token is `valid`, `paused`, `consumed`,

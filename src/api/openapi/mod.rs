@@ -71,7 +71,7 @@ write.";
         (name = "Agents", description = "Register and manage agents."),
         (name = "Tokens", description = "Issue, verify and revoke short-lived, scoped tokens."),
         (name = "OAuth", description = "Get, introspect and revoke tokens as an agent, using any OAuth client."),
-        (name = "Calls", description = "Decide whether a tool may run."),
+        (name = "Calls", description = "Decide whether a tool may run, and list past calls."),
         (name = "Policies", description = "Rules that decide which token requests are granted and which calls are admitted."),
         (name = "Configuration", description = "Keep an environment's objects in files."),
         (name = "Approvals", description = "Token requests and calls waiting for a reviewer."),

@@ -2,6 +2,7 @@
 
 pub mod agents;
 pub mod audit;
+pub mod budgets;
 mod checked;
 pub mod cluster;
 pub mod configuration;

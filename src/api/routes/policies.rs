@@ -15,7 +15,7 @@ use authrai_http::{
     app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
-    freshness::{catch_up::catch_up, serving::now_ms},
+    freshness::catch_up::catch_up,
     problem::{ApiResult, Problem, internal_error},
     request::client::Client,
     schema,
@@ -31,7 +31,6 @@ use authrai_wire::{
         of_agent::AgentRules,
         replay::{Replay, ReplayPolicies},
         simulation::{Simulate, Simulation},
-        usage::PolicyUsage,
         validation_cost,
     },
 };
@@ -50,7 +49,6 @@ pub(crate) fn router() -> OpenApiRouter<App> {
         .routes(routes!(simulate))
         .routes(routes!(replay))
         .routes(routes!(get, update, delete))
-        .routes(routes!(usage))
         .routes(routes!(of_agent))
 }
 
@@ -186,25 +184,6 @@ async fn of_agent(
 async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiResult<Json<Policy>> {
     let find = |state: &State| state.policies.find(caller.tenant(), id).cloned();
     Ok(Json(linted(&caller, caller.find(PolicyId::KIND, find).await?).await?))
-}
-
-/// Get a policy's usage
-///
-/// Returns what each agent, person, owner or organization has spent of the policy's throttles and
-/// budgets, and when each counter resets.
-#[utoipa::path(
-    get, path = "/v1/policies/{id}/usage", tag = "Policies", operation_id = "getPolicyUsage",
-    params(("id" = schema::PolicyId, Path, description = "The policy's ID.")),
-    responses((status = 200, description = "The policy's counters.", body = PolicyUsage)),
-    security(("api_key" = ["policies:read"])),
-)]
-async fn usage(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiResult<Response> {
-    let find = |state: &State| state.policies.find(caller.tenant(), id).cloned();
-    let policy = caller.find(PolicyId::KIND, find).await?;
-    let (view, reader) = (caller.view(), caller.reader());
-    let at = now_ms(&caller.app, &view.state);
-    let make = move || PolicyUsage::new(&view.state, &reader, &policy, at);
-    caller.app.pages.render(caller.org(), make).await
 }
 
 /// Update a policy

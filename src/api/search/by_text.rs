@@ -15,6 +15,7 @@ use authrai_core::{
     id::{Tenant, TokenId},
     limits::SEARCHED_MAX_ITEMS,
     person::PersonStatus,
+    protected_resource::{ProtectedResource, Tool},
     token::TokenSearch,
 };
 use authrai_http::objects::Object;
@@ -39,6 +40,7 @@ enum MatchQuality {
 #[derive(Clone, Copy)]
 enum Candidate<'a> {
     Object(Object<'a>),
+    Tool(&'a ProtectedResource, &'a Tool),
     Grant(&'a Grant),
     Approval(&'a Approval),
     Token(TokenId),
@@ -82,8 +84,10 @@ pub fn find(
         is_cut: false,
     };
     for one in SearchKind::ALL.into_iter().filter(|one| sight.can_list(*one)) {
-        // Tokens and approvals would crowd out everything else.
-        if kind.map_or(!matches!(one, SearchKind::Token | SearchKind::Approval), |it| it == one) {
+        // These would crowd out everything else.
+        let is_crowd = matches!(one, SearchKind::Token | SearchKind::Approval)
+            || one == SearchKind::Tool && text.is_empty();
+        if kind.map_or(!is_crowd, |wanted| wanted == one) {
             matches.examine_kind(one);
         }
     }
@@ -91,6 +95,7 @@ pub fn find(
     let Matches { found, is_cut: truncated, .. } = matches;
     let data = found.iter().filter_map(|(_, candidate)| match *candidate {
         Candidate::Object(it) => sight.object(it),
+        Candidate::Tool(resource, tool) => sight.tool(resource, tool),
         Candidate::Grant(it) => sight.grant(it),
         Candidate::Approval(it) => sight.approval(it),
         Candidate::Token(id) => sight.token(sight.token_record(id)?),
@@ -121,6 +126,12 @@ impl<'a> Matches<'a> {
             }
             SearchKind::Policy => self.objects(&state.policies, &[tenant], Object::Policy),
             SearchKind::Resource => self.objects(&state.resources, &[tenant], Object::Resource),
+            SearchKind::Tool => {
+                let newest = state.resources.list(&tenant).rev();
+                self.examine(newest.flat_map(|resource| {
+                    resource.tools.iter().flatten().map(|tool| Candidate::Tool(resource, tool))
+                }));
+            }
             SearchKind::Webhook => self.objects(&state.webhooks, &[tenant], Object::Webhook),
             SearchKind::Domain => self.objects(&state.domains, &[org], Object::Domain),
             SearchKind::IdentityProvider => {
@@ -193,6 +204,7 @@ impl<'a> Matches<'a> {
         let (id, has_ended) = match candidate {
             Candidate::Object(Object::Agent(it)) => (it.id.0, it.status == AgentStatus::Revoked),
             Candidate::Object(it) => (it.ulid(), false),
+            Candidate::Tool(resource, tool) => (resource.id.0, tool.hidden),
             Candidate::Grant(it) => (it.id.0, false),
             Candidate::Approval(it) => (it.id.0, false),
             Candidate::Token(id) => (id.0, false),
@@ -202,6 +214,7 @@ impl<'a> Matches<'a> {
                 return Some((MatchQuality::Whole, false, 0, Reverse(id)));
             }
             Candidate::Object(it) => (self.fit_of(it)?, it.label().map_or(0, |name| name.len())),
+            Candidate::Tool(resource, tool) => (self.fit_of_tool(resource, tool)?, tool.name.len()),
             Candidate::Grant(it) => (self.fit(&it.client.name)?, it.client.name.len()),
             Candidate::Approval(it) => {
                 (self.fit(&self.sight.state.agents.get(&it.agent)?.name)?, 0)
@@ -232,6 +245,16 @@ impl<'a> Matches<'a> {
             .min()
             .or_else(|| has_words().then_some(MatchQuality::AllWords))
             .or_else(|| is_in_id().then_some(MatchQuality::InId))
+    }
+
+    fn fit_of_tool(&self, resource: &ProtectedResource, tool: &Tool) -> Option<MatchQuality> {
+        let names = [Some(tool.name.as_str()), tool.title.as_deref()].into_iter().flatten();
+        let of_names = names.clone().filter_map(|name| self.fit(name)).min();
+
+        // The resource's name only narrows a search, or it would find all of its tools.
+        let has_words = self.terms.are_in(names.chain([resource.name.as_str()]))
+            && !self.terms.are_in([resource.name.as_str()]);
+        of_names.or(has_words.then_some(MatchQuality::AllWords))
     }
 
     fn fit(&self, text: &str) -> Option<MatchQuality> {

@@ -8,6 +8,7 @@ use authrai_core::{
     approval::Approval,
     grant::Grant,
     id::{AgentId, TokenId},
+    protected_resource::{ProtectedResource, Tool},
     token::{ANY_TARGET, EffectiveStatus, TokenRecord},
     without_secrets,
 };
@@ -62,6 +63,19 @@ impl<'a> CallerView<'a> {
         let id = object.id();
         let name = object.label().map_or_else(|| id.clone(), Cow::into_owned);
         Some(SearchResult { detail: detail(object), status, ..SearchResult::new(kind, id, name) })
+    }
+
+    /// Returns the result for one of a resource's tools.
+    pub fn tool(self, resource: &ProtectedResource, tool: &Tool) -> Option<SearchResult> {
+        let detail = match &tool.title {
+            Some(title) => format!("{title} at {}", resource.name),
+            None => resource.name.clone(),
+        };
+        self.reader.can_read(Object::Resource(resource)).then(|| SearchResult {
+            detail: Some(detail),
+            status: tool.hidden.then_some("hidden"),
+            ..SearchResult::new(SearchKind::Tool, resource.id, &tool.name)
+        })
     }
 
     fn key_status(self, key: &ApiKey) -> &'static str {

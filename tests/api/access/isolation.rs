@@ -34,7 +34,7 @@ fn kind(route: &Route) -> &str {
 fn visibility(route: &Route) -> Visibility {
     match kind(route) {
         "agents" | "tokens" | "policies" | "approvals" | "audit" | "webhooks" | "resources"
-        | "trusted-issuers" | "grants" => Visibility::Environment,
+        | "trusted-issuers" | "grants" | "activity" => Visibility::Environment,
         "api-keys" => Visibility::EnvironmentAndLive,
         "domains" | "billing" | "people" | "identity-providers" => Visibility::Organization,
         other => panic!("define who sees {other}"),
@@ -77,8 +77,16 @@ impl Resources {
         let scopes = json!([{"name": "a"}]);
         let resource = json!({"identifier": "https://hidden.example", "name": "r", "scopes": scopes, "allowed_people": "everyone"});
         let issuer = json!({"name": "i", "kind": "workload", "issuer": node.api.url});
+        let resource = made("/v1/resources", resource).await;
+        let call = json!({
+            "agent_id": agent, "scope": ["a"], "target_service": "https://hidden.example",
+            "authorization_details": [{"type": "hidden", "arguments": {}}],
+        });
+        owner.post("/v1/tokens", &call).await.expect(201);
+        let calls = owner.get("/v1/activity").await.expect(200);
         let mut ids = vec![
-            ("resources", made("/v1/resources", resource).await),
+            ("resources", resource),
+            ("activity", text(&calls["data"][0], "id")),
             (
                 "grants",
                 text(&any_grant(changer, owner, "https://hidden.example").await.claims, "grant_id"),

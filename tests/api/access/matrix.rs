@@ -30,6 +30,7 @@ fn path(route: &Route) -> String {
         Some("trusted-issuers") => "tis",
         Some("identity-providers") => "idp",
         Some("people") => "usr",
+        _ if route.path.contains("/activity/") => "evt",
         _ if route.path.contains("/grants/") => "grt",
         Some("me") => "ses",
         _ if route.path.contains("{kid}") => "sig",

@@ -10,7 +10,7 @@ use crate::{
     testkit::{
         harness::{assert_fields, until_true},
         mcp_host::open_resource,
-        tool_caller::{PAY, ToolCaller, approval_above, budget, decided},
+        tool_caller::{PAY, ToolCaller, approval_above, budget, budgets, decided},
     },
 };
 
@@ -38,7 +38,7 @@ async fn a_call_is_admitted_only_if_all_of_its_cost_fits() {
     shop.assert_both("throttled", "refund", &json!({"cents": 1})).await;
     shop.assert_both("allowed", "refund", &json!({"cents": 0})).await;
 
-    let usage = shop.api.get(&format!("{}/usage", shop.policy)).await.expect(200);
+    let usage = budgets(&shop.api, &shop.policy).await;
     let counter = json!({
         "rule": 0, "name": "daily-refunds", "per": "agent", "holder": shop.bot.id, "spent": 100, "limit": 100,
     });

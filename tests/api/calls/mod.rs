@@ -1,5 +1,6 @@
 //! Tool calls, at both entry points: `POST /v1/calls`, and a token request with details.
 
+mod activity;
 mod approvals;
 mod arguments;
 mod batches;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::{TestResponse, assert_fields, text},
-    tool_caller::{PAY, approval_above, budget, decided, in_tenant},
+    tool_caller::{budgets, PAY, approval_above, budget, decided, in_tenant},
 };
 
 fn refund() -> Value {
@@ -119,7 +119,7 @@ async fn approvals_budgets_and_denials_show_amounts_in_their_unit() {
     let throttled = decided("throttled", shop.caller.refund(14_901).await);
     let words = "costs 149.01 EUR, but the budget daily-refunds has 100.50 EUR left";
     assert_mentions(&throttled, "message", words);
-    let usage = shop.api.get(&format!("{}/usage", shop.policy)).await.expect(200);
+    let usage = budgets(&shop.api, &shop.policy).await;
     assert_fields(&usage["data"][0], json!({"spent": 9_950, "unit": "EUR/100"}));
     shop.stop().await;
 }

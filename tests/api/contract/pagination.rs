@@ -9,6 +9,7 @@ use crate::{
         harness::{Caller, TestNode, text, until_true},
         mcp_host::{self, Host},
         receiver::{Receiver, deliveries},
+        tool_caller::ToolCaller,
     },
 };
 
@@ -17,6 +18,8 @@ const ITEMS: usize = 3;
 
 fn id_of(item: &Value) -> String {
     let field = ["seq", "id", "token_id", "kid", "name"].into_iter().find(|it| !item[it].is_null());
+    // A call has a `seq` too, but is paged by its ID.
+    let field = if item["decision"].is_string() { Some("id") } else { field };
     let id = &item[field.expect("an id")];
     id.as_str().map_or_else(|| id.to_string(), str::to_owned)
 }
@@ -61,8 +64,7 @@ async fn fill(node: &TestNode, receiver: &Receiver) -> (String, String) {
         create(api, "webhooks", hook.clone()).await;
         create(api, "api-keys", json!({"name": "k", "environment": "live"})).await;
         create(api, "domains", json!({"domain": format!("d{n}.example.com")})).await;
-        let resource =
-            json!({"identifier": url, "name": format!("r{n}"), "scopes": [{"name": "a"}]});
+        let resource = json!({"identifier": url, "name": format!("r{n}"), "scopes": [{"name": "a"}], "allowed_people": "everyone"});
         create(api, "resources", resource).await;
         let issuer = json!({"issuer": url, "name": "i", "kind": "workload"});
         let issuer = create(api, "trusted-issuers", issuer).await;
@@ -83,7 +85,10 @@ async fn busy_person(api: &Caller) -> Caller {
     mcp_host::resource(api).await;
     let (person, host) = (Person::new(api, "Sam", &["member"]).await, Host::register(api).await);
     for _ in 0..ITEMS {
-        host.connect(&person.another_browser(api).await, &[]).await;
+        let tokens = host.connect(&person.another_browser(api).await, &[]).await;
+        let caller = ToolCaller::new(api, &text(&tokens, "access_token"));
+        let caller = ToolCaller { target: mcp_host::RESOURCE, scope: "files.read", ..caller };
+        caller.call("list", &json!({})).await;
     }
     person.browser.caller("live")
 }

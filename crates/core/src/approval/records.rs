@@ -132,6 +132,11 @@ impl Approval {
         self.ttl_s.is_some()
     }
 
+    /// Whether the request is for a call with the same tool, arguments and `call_id`.
+    pub(crate) fn has_call(&self, call: &Call) -> bool {
+        self.call.as_ref().is_some_and(|own| own.digest == call.digest)
+    }
+
     /// Returns the rejection for a request that cannot use the approval at `at`.
     pub(super) fn rejection(&self, at: Millis) -> Rejection {
         match self.status_at(at) {

@@ -245,9 +245,18 @@ impl Node {
     /// Returns each open window of policy 1: its rule, whom it counts and what they spent.
     fn usage(&self) -> Vec<(u16, Counted, u64)> {
         let state = &self.world.state;
-        let usage =
-            state.throttle_usage(&state.policies[&pol(1)], state.clock, calendar::periods_at);
-        usage.map(|it| (it.rule, it.counted.clone(), it.window.count)).collect()
+        let policy = &state.policies[&pol(1)];
+
+        let mut usage = Vec::new();
+        for rule in 0..policy.rules.len() as u16 {
+            let place = RuleRef { policy: policy.id, rule };
+            let windows =
+                state.open_windows(policy.tenant, place, state.clock, calendar::periods_at);
+            for (counted, window) in windows {
+                usage.push((rule, counted.clone(), window.count));
+            }
+        }
+        usage
     }
 
     fn spent(&self) -> Vec<u64> {

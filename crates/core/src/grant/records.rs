@@ -254,6 +254,13 @@ impl Grants {
         self.by_person.range(first..=last).filter_map(|(_, id)| self.get(id))
     }
 
+    /// Returns an agent's grants.
+    pub fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &Arc<Grant>> {
+        let first = (agent, 0, GrantId([0; 16]));
+        let last = (agent, u32::MAX, GrantId([u8::MAX; 16]));
+        self.by_agent.range(first..=last).filter_map(|(.., id)| self.get(id))
+    }
+
     /// Returns whether an agent has a grant from this token epoch.
     pub(crate) fn any_of_agent(&self, agent: AgentId, epoch: u32) -> bool {
         let [first, last] = [0, u8::MAX].map(|byte| (agent, epoch, GrantId([byte; 16])));

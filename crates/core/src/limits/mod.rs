@@ -182,6 +182,8 @@ pub const APPROVALS_EVICTED_MAX: usize =
 /// Maximum open approvals per environment that are rechecked after a revocation. Only approvals
 /// tied to a person or subject token need rechecking.
 pub const APPROVALS_RECHECKED_MAX: usize = 1_000;
+/// Maximum denied approvals searched for the one that a call repeats.
+pub const DENIED_APPROVALS_SEARCHED_MAX: usize = 200;
 /// Maximum number of times an approval's single-use token can be replaced.
 pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 /// Maximum secret holders (keys and people) for one credential, or for the requests behind one

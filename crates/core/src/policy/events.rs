@@ -64,7 +64,7 @@ fn status(policy: &Policy) -> Data {
 }
 
 /// Renders a rule in its API form.
-fn rule_data(rule: &Rule) -> Value {
+pub fn rule_data(rule: &Rule) -> Value {
     let resources: Option<Vec<String>> =
         rule.resources.as_ref().map(|ids| ids.iter().map(ToString::to_string).collect());
     let mut members = object(json!({

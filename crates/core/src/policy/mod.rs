@@ -26,7 +26,7 @@ pub use changes::{ApplyPolicies, PolicyChange, PolicyCommand};
 pub use commands::{CreatePolicy, DeletePolicy, UpdatePolicy};
 pub use evaluation::{Charge, Evaluation, PolicyDecision, PolicyResult};
 pub use evaluation_error::{EvaluationError, EvaluationErrorKind};
-pub use events::PolicyEvent;
+pub use events::{PolicyEvent, rule_data};
 pub use numbering::{path_in_words, rule_number};
 pub use records::{Policies, Policy};
 pub use rules::{
@@ -34,6 +34,5 @@ pub use rules::{
     Throttle,
 };
 pub use schedule::{Calendar, Period, Periods, Schedule};
-pub use throttles::ThrottleUsage;
 pub(crate) use throttles::{ThrottleCheck, check as check_throttles};
 pub use windows::{Counted, ThrottleKey, Window};

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Calendar, Charge, Counted, Per, Periods, Policy, PolicyResult, RuleRef, Throttle, ThrottleKey,
-    Window, schedule::Bounds,
+    Calendar, Charge, Counted, Per, Periods, PolicyResult, RuleRef, Schedule, ThrottleKey, Window,
+    schedule::Bounds,
 };
 use crate::{
     Hash, Millis, Rejection, State,
@@ -25,16 +25,6 @@ pub(crate) enum ThrottleCheck {
     Passed(Vec<(ThrottleKey, Window)>),
     /// This throttle is exceeded.
     Exceeded(Throttled),
-}
-
-/// One open window of a throttle.
-#[derive(Debug, Clone, Copy)]
-pub struct ThrottleUsage<'a> {
-    /// The rule's index in its policy.
-    pub rule: u16,
-    pub throttle: &'a Throttle,
-    pub counted: &'a Counted,
-    pub window: Window,
 }
 
 /// Checks a request in `tenant` against the throttles of `result`, in order.
@@ -121,31 +111,31 @@ fn key(
     ThrottleKey { policy: place.policy, rule, counted }
 }
 
+/// Returns the bounds under which windows are displayed. Without periods, they are shown as stored.
+pub(super) fn shown_bounds(schedule: &Schedule, at: Millis, periods: Option<Periods>) -> Bounds {
+    schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX))
+}
+
 impl State {
-    /// Returns the windows of `policy`'s throttles that are open at `at`, in rule order.
-    /// `periods_at` looks up a calendar's periods, because the core has no time zone data.
-    pub fn throttle_usage<'a>(
-        &'a self,
-        policy: &'a Policy,
+    /// Returns the windows of the budget at `place` that are open at `at`. `periods_at` looks up a
+    /// calendar's periods, because the core has no time zone data.
+    pub fn open_windows(
+        &self,
+        tenant: Tenant,
+        place: RuleRef,
         at: Millis,
         periods_at: fn(&Calendar, Millis) -> Option<Periods>,
-    ) -> impl Iterator<Item = ThrottleUsage<'a>> {
-        let throttles = (0..=u16::MAX).zip(policy.rules.iter()).filter_map(|(index, rule)| {
-            let place = RuleRef { policy: policy.id, rule: index };
-            Some((index, rule.throttle()?, self.policies.rule(policy.tenant, place)?.1))
-        });
-        throttles.flat_map(move |(rule, throttle, digest)| {
-            let periods =
-                throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
-            // Without periods, show the windows as they were stored.
-            let bounds = throttle.schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX));
+    ) -> Vec<(&Counted, Window)> {
+        let Some((rule, digest)) = self.policies.rule(tenant, place) else { return Vec::new() };
+        let Some(throttle) = rule.throttle() else { return Vec::new() };
 
-            let windows = self.policies.windows.between(policy.id, digest, digest);
-            windows.filter_map(move |(key, window)| {
-                let window = window.under(bounds, at)?;
-                Some(ThrottleUsage { rule, throttle, counted: &key.counted, window })
-            })
-        })
+        let periods = throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
+        let bounds = shown_bounds(&throttle.schedule, at, periods);
+
+        let windows = self.policies.windows.between(place.policy, digest, digest);
+        windows
+            .filter_map(|(key, window)| Some((&key.counted, window.under(bounds, at)?)))
+            .collect()
     }
 
     /// Returns the throttle in `result` that is currently blocking `agent`, if any. The charges

@@ -14,7 +14,7 @@ use crate::Seconds;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RequestAttributes {
-    /// The approval whose token the request collects.
+    /// The approval whose token the request collects, or that a denied call could not use.
     #[serde(skip_serializing_if = "is_default")]
     pub approval_id: Option<String>,
     /// Whether an exchange replaces the subject token's specific target with another one.

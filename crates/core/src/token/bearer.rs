@@ -11,9 +11,10 @@ use super::{
 use crate::{
     Millis, Rejection, State,
     agent::Agent,
-    approval::{Approval, ApprovalSource},
+    approval::{Approval, ApprovalSource, ApprovalStatus},
     call::CallRequest,
-    id::{ApprovalId, TokenId},
+    id::{ApprovalId, Tenant, TokenId},
+    limits,
     policy::Evaluation,
 };
 
@@ -99,5 +100,19 @@ impl State {
                 && it.target_service == *held.access.target_service
                 && held.check_scope(&it.scope).is_ok()
         })
+    }
+
+    /// Returns whether approval `id` is for this very call and caller.
+    pub(crate) fn is_approval_of(&self, request: &CallRequest, id: ApprovalId) -> bool {
+        let approval = self.approval_for(request.bearer, id);
+        approval.is_some_and(|approval| approval.has_call(&request.call))
+    }
+
+    /// Finds the approval of this call among those that reviewers of `tenant` denied most recently.
+    pub fn denied_approval_of(&self, tenant: Tenant, request: &CallRequest) -> Option<ApprovalId> {
+        let denied = self.approvals.list(&(tenant, ApprovalStatus::Denied)).rev();
+        let newest = denied.take(limits::DENIED_APPROVALS_SEARCHED_MAX);
+        let equal = newest.filter(|approval| approval.has_call(&request.call));
+        equal.map(|approval| approval.id).find(|id| self.is_approval_of(request, *id))
     }
 }

@@ -43,7 +43,14 @@ impl Decide for RecordRejection {
         }
 
         let provenance = match request {
-            RequestRef::Call(request) => request.check(state, at, agent, None)?.provenance,
+            RequestRef::Call(request) => {
+                let mut provenance = request.check(state, at, agent, None)?.provenance;
+                // The event names only the call's own approval, whose history explains the denial.
+                let own = request.approval.filter(|id| state.is_approval_of(request, *id));
+                Arc::make_mut(&mut provenance).attributes.approval_id =
+                    own.map(|id| id.to_string());
+                provenance
+            }
             RequestRef::Token(request) => {
                 check_requested_scope(request)?;
                 check_ttl(request.ttl_s)?;

@@ -19,7 +19,7 @@ use super::{
 };
 
 /// The only reason for which an approval rule denies a request. The rule's `message` would mislead.
-const NO_SUBJECT: &str = "A policy requires confirmation by the person the agent is acting for, \
+pub const NO_SUBJECT: &str = "A policy requires confirmation by the person the agent is acting for, \
                           but the agent is not acting for a person.";
 
 /// Returns the error for a request denied by `rule`, or by the baseline if there is no rule.

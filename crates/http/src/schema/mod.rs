@@ -13,6 +13,7 @@ use authrai_core::{limits, upstream, verify};
 use authrai_node::{
     audit::{
         Order,
+        activity::Decision,
         stats::{Dimension, Ranking},
     },
     host,
@@ -272,6 +273,8 @@ schemas! {
     /// Identifies one of several calls with equal arguments.
     CallId = text(call::CALL_ID_MAX_BYTES, "toolu_01A09q90qw90lq917835lq9").min_length(Some(1));
     Allowed = words(["allowed"]);
+    /// What became of a call.
+    ActivityDecision(Word) = words(Decision::ALL.map(Decision::as_str));
     Denied = words(["denied"]);
     Throttled = words(["throttled"]);
     Pending = words(["pending"]);

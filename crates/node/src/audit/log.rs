@@ -9,10 +9,11 @@ use std::{path::Path, sync::Arc};
 use authrai_audit::{format::Format, record::Entry};
 use authrai_cluster::ClusterId;
 use authrai_core::{
+    State,
     audit::origin,
     collections::Span,
     id::{OrgId, Tenant},
-    verify::Views,
+    verify::{View, Views},
     without_secrets,
 };
 use authrai_sys::fair::{FairQueue, Full, Limiter, Permit};
@@ -46,7 +47,7 @@ pub struct AuditLog {
     urgent_waiting: Limiter<OrgId>,
     exports: Limiter<OrgId>,
     streams: Limiter<OrgId>,
-    /// Limits concurrent statistics queries, which hold groups in memory.
+    /// Limits concurrent scans of the summaries, which hold groups or calls in memory.
     pub(super) counting: FairQueue<OrgId>,
     pub(super) summaries: Summaries,
 }
@@ -91,7 +92,16 @@ impl AuditLog {
 
     /// Returns `tenant`'s chain as of the latest view.
     pub(super) fn chain(&self, tenant: Tenant) -> Chain {
-        let state = &self.views.load().state;
+        self.chain_in(&self.views.load().state, tenant)
+    }
+
+    /// Returns the latest view.
+    pub(super) fn view(&self) -> Arc<View> {
+        Arc::clone(&self.views.load())
+    }
+
+    /// Returns `tenant`'s chain as of `state`.
+    pub(super) fn chain_in(&self, state: &State, tenant: Tenant) -> Chain {
         let mut chain = Chain::new(self.records.clone(), state, tenant);
         let url = state.audit.archive_url.as_deref().map(without_secrets);
         chain.archive = url.map(|url| ArchivePlace { url, origin: origin(&self.cluster, tenant) });
@@ -256,6 +266,14 @@ impl AuditLog {
         (is_removed || chain.state.first_seq() > earlier.state.first_seq()).then_some(chain)
     }
 
+    /// Cleans up after reading summaries of `earlier`. If the chain was pruned meanwhile, that may
+    /// have recreated a summary that the summarizer had just removed.
+    pub(super) fn remove_recreated_summaries(&self, earlier: &Chain) {
+        if let Some(chain) = self.pruned_since(earlier) {
+            self.summaries.remove_pruned(&chain);
+        }
+    }
+
     /// Runs `work` on a blocking thread once the fair queue admits the organization. The queue slot
     /// is held until `work` finishes, even if the caller is dropped.
     pub async fn run<T: Send + 'static>(
@@ -279,8 +297,6 @@ impl AuditLog {
 
 #[cfg(test)]
 mod tests {
-    use authrai_core::verify::View;
-
     use super::*;
     use crate::audit::tests::sample::{self, Memory};
 

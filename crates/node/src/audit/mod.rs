@@ -3,6 +3,7 @@
 //! [`authrai_core::audit::chain`] appends and verifies without I/O. Queries and exports read the
 //! journal.
 
+pub mod activity;
 mod check;
 mod expiry;
 mod export;

@@ -17,7 +17,7 @@ use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::{
-    AN_AGENT_ID,
+    A_POLICY_ID, AN_AGENT_ID,
     audit::{filter::one_tool, time_in_query},
     limits::{
         STATS_DEFAULT_GROUPS, STATS_DEFAULT_MAX_BUCKETS, STATS_MAX_BUCKETS, STATS_PERIOD_DEFAULT_S,
@@ -76,8 +76,7 @@ impl FromQuery for StatsParameters {
             group_by: parameters.one_of("group_by", Dimension::ALL, Dimension::as_str),
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
             target_service: parameters.text("target_service", 1..=TARGET_SERVICE_MAX_CHARS),
-            policy_id: parameters
-                .parsed("policy_id", "a policy ID (pol_ followed by 26 characters)"),
+            policy_id: parameters.parsed("policy_id", A_POLICY_ID),
             tool: parameters.read_with("tool", one_tool),
             limit: parameters.integer("limit", 1..=STATS_MAX_GROUPS),
             order_by: parameters.one_of("order_by", Ranking::ALL, Ranking::as_str),

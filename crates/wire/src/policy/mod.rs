@@ -8,7 +8,6 @@ pub mod of_agent;
 pub mod references;
 pub mod replay;
 pub mod simulation;
-pub mod usage;
 pub mod warning;
 
 use authrai_core::{

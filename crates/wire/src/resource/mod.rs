@@ -1,6 +1,7 @@
 //! DTOs for protected resources.
 
 pub mod allowed_people;
+pub mod own;
 mod tool;
 pub mod upstream;
 

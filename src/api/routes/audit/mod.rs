@@ -5,6 +5,7 @@
 //! bodies are streamed. An error closes the connection, so a truncated document never looks
 //! complete.
 
+pub mod activity;
 pub mod checkpoints;
 pub mod event_stream;
 pub mod proofs;

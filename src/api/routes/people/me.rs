@@ -1,11 +1,11 @@
 //! Routes that any person can use without a permission, to view and revoke their own sessions and
-//! grants.
+//! grants, and to see what they can connect to.
 
 use authrai_core::{
     State,
     collections::Span,
     grant,
-    id::{GrantId, SessionId},
+    id::{GrantId, ResourceId, SessionId},
     session,
 };
 use authrai_http::{
@@ -20,6 +20,7 @@ use authrai_wire::{
     Deleted,
     grant::{Grant, page},
     person::{Person, session::Session},
+    resource::own::MyResource,
 };
 use axum::response::Response;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -27,6 +28,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(get))
+        .routes(routes!(resources))
         .routes(routes!(sessions))
         .routes(routes!(end_session))
         .routes(routes!(grants))
@@ -43,6 +45,33 @@ pub(crate) fn router() -> OpenApiRouter<App> {
 )]
 async fn get(caller: Caller<perm::AnyPerson>) -> Json<Person> {
     Json(Person::new(&caller.view().state, &caller.signed_in().person))
+}
+
+/// List the resources that you can use
+///
+/// Returns this environment's resources whose `allowed_people` includes you, newest first. Policies
+/// may still deny some of their scopes.
+#[utoipa::path(
+    get, path = "/v1/me/resources", tag = "Sessions", operation_id = "listMyResources",
+    params(Page),
+    responses((status = 200, description = "A page of resources.", body = List<MyResource>)),
+    security(("session" = [])),
+)]
+async fn resources(
+    caller: Caller<perm::AnyPerson>,
+    Query(span): Query<Span<ResourceId>>,
+) -> ApiResult<Response> {
+    let tenant = caller.tenant();
+    let person = caller.signed_in().person.clone();
+    caller
+        .list(move |state| {
+            let person = state.facts_of(&person);
+            let all = state.resources.list(&tenant);
+            let open = all.filter(|resource| resource.allowed_people.excludes(&person).is_none());
+            let found = span.sort(open.map(|resource| (resource.id, resource)));
+            List::of(&span, found, |resource| MyResource::new(resource))
+        })
+        .await
 }
 
 /// List your sessions

@@ -203,6 +203,7 @@ async fn rejected<'a>(
     request: &CallRequest,
     why: Rejection,
 ) -> ApiResult<CallDecision<'a>> {
+    let is_reviewers_denial = matches!(why, Rejection::ApprovalDenied(_));
     let message = match why {
         Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)
             if let Some(id) = request.approval =>
@@ -218,9 +219,15 @@ async fn rejected<'a>(
         other => approval_denial(&other).ok_or(other)?,
     };
 
+    // Naming the approval lets the list of calls give the reviewer's reason.
+    let mut request = request.clone();
+    if is_reviewers_denial && request.approval.is_none() {
+        request.approval = token.view(app).state.denied_approval_of(token.tenant, &request);
+    }
+
     let reason = DenialReason::NotAllowed(Rejected::Approval);
     let agents = app.requests.agents();
-    agents.record_rejection(token.context(), RequestRef::Call(request), reason).await;
+    agents.record_rejection(token.context(), RequestRef::Call(&request), reason).await;
     Ok(CallDecision::denied(message, None))
 }
 
@@ -255,7 +262,7 @@ pub(super) fn approval_denial(why: &Rejection) -> Option<String> {
 /// that could use the approval: one of the same caller, for the same resource. Fails with 404
 /// `not_found` otherwise.
 #[utoipa::path(
-    get, path = "/v1/calls/{approval_id}", tag = "Calls", operation_id = "getCall",
+    get, path = "/v1/calls/{approval_id}", tag = "Calls", operation_id = "getHeldCall",
     params(("approval_id" = schema::ApprovalId, Path, description = "The approval's ID.")),
     responses((status = 200, description = "The call.", body = HeldCall)),
     security(("access_token" = [])),

@@ -47,8 +47,11 @@ impl Node {
 
     fn resets_at(&self) -> Option<Millis> {
         let state = &self.world.state;
-        let mut usage = state.throttle_usage(&state.policies[&pol(1)], state.clock, periods_at);
-        usage.next().map(|usage| usage.window.ends_at)
+        let policy = &state.policies[&pol(1)];
+        let place = RuleRef { policy: policy.id, rule: 0 };
+
+        let windows = state.open_windows(policy.tenant, place, state.clock, periods_at);
+        windows.first().map(|(_, window)| window.ends_at)
     }
 }
 

@@ -142,7 +142,7 @@ impl Counter {
         for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
             // Sum rows by key index first, so that each key is looked up only once.
             let mut sums = vec![Tally::EMPTY; summary.keys(*dimension).count()];
-            for row in rows.iter() {
+            for row in rows.iter().filter(|row| dimension.counts(counts[counts_of(row)])) {
                 sums[key_of(row, *dimension)].add(tally(row));
             }
             let keys = summary.keys(*dimension).zip(sums);
@@ -158,7 +158,7 @@ impl Counter {
         for entry in chain.unwritten(self.query.from..self.query.to) {
             let event = Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
             let Some(event) = event else { continue };
-            let key = |dimension: Dimension| event.keys()[dimension as usize];
+            let key = |dimension: Dimension| event.key(dimension);
             if self.filters.iter().any(|(dimension, wanted)| key(*dimension) != wanted) {
                 continue;
             }
@@ -178,9 +178,12 @@ impl Counter {
     fn matching<'a>(&self, summary: &'a Summary) -> Option<Cow<'a, [Row]>> {
         let period = self.query.from..self.query.to;
         let mut rows = Cow::from(summary.rows_in(period, self.chain.state.head.seq));
+        let counts = summary.counts();
         for (dimension, wanted) in &self.filters {
             let number = summary.keys(*dimension).position(|key| key == wanted)?;
-            rows = rows.iter().filter(|row| key_of(row, *dimension) == number).copied().collect();
+            let with_key = rows.iter().filter(|row| key_of(row, *dimension) == number);
+            rows =
+                with_key.filter(|row| dimension.counts(counts[counts_of(row)])).copied().collect();
         }
         Some(rows)
     }

@@ -25,7 +25,7 @@ pub use summarizer::Summarizer;
 
 /// The cost of counting one summary in the readers' fair queue, roughly that of reading 2,000
 /// events.
-const STEP_COST: u64 = 8;
+pub(super) const STEP_COST: u64 = 8;
 
 impl AuditLog {
     /// Counts `tenant`'s events. Dropping the future cancels the work.
@@ -46,11 +46,7 @@ impl AuditLog {
             let log = self.clone();
             let step = move || {
                 let result = counter.advance(&log.summaries);
-                // If the chain was pruned meanwhile, this step may have recreated a summary that
-                // the summarizer had just removed.
-                if let Some(chain) = log.pruned_since(&counter.chain) {
-                    log.summaries.remove_pruned(&chain);
-                }
+                log.remove_recreated_summaries(&counter.chain);
                 (result, counter)
             };
             counter = match self.run(tenant, STEP_COST, step).await? {

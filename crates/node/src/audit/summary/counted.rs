@@ -1,8 +1,12 @@
-//! Extracts the counts and dimensions that statistics need from an event.
+//! Extracts the counts and keys that statistics and the list of calls need from an event.
 
 use std::{borrow::Cow, ops::AddAssign};
 
-use authrai_core::{Millis, id::AgentId, rfc3339};
+use authrai_core::{
+    Millis,
+    id::{AgentId, ApprovalId, PersonId},
+    rfc3339,
+};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::from_str;
 
@@ -103,14 +107,14 @@ pub enum Dimension {
     Scope,
     /// The key is the `target_service`.
     Target,
-    /// The key is the id of the policy that denied the request or held the call, as a string.
+    /// The key is the id of the policy that denied the request or decided the call, as a string.
     Policy,
     /// The key is the name of the called tool.
     Tool,
 }
 
 impl Dimension {
-    /// All dimensions, in the order of `Counted::keys`.
+    /// All dimensions, in the order of their columns.
     pub const ALL: [Self; 5] = [Self::Agent, Self::Scope, Self::Target, Self::Policy, Self::Tool];
 
     /// Returns the dimension's query parameter value.
@@ -129,6 +133,12 @@ impl Dimension {
         key.split(move |byte| self == Self::Scope && *byte == b' ').filter(|it| !it.is_empty())
     }
 
+    /// Returns whether statistics count an event under its key. A policy's statistics are about what
+    /// it stopped: an approved call names its policy, but an approved token does not.
+    pub fn counts(self, event: Counts) -> bool {
+        self != Self::Policy || event.calls_allowed == 0
+    }
+
     /// Formats a group key for the API.
     pub fn text(self, key: &[u8]) -> String {
         match key.try_into() {
@@ -138,13 +148,48 @@ impl Dimension {
     }
 }
 
-/// An event that contributes to statistics.
+/// A property of events that summaries store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Column {
+    Dimension(Dimension),
+    /// The key is the 16-byte id of the person for whom a call was made.
+    Person,
+    /// The key is the 16-byte id of the approval that a call opened or consumed, or that a reviewer
+    /// denied.
+    Approval,
+}
+
+impl Column {
+    /// The number of columns.
+    pub const COUNT: usize = Dimension::ALL.len() + 2;
+
+    /// Returns the column's index in [`Counted::keys`].
+    pub const fn index(self) -> usize {
+        match self {
+            Self::Dimension(dimension) => dimension as usize,
+            Self::Person => Dimension::ALL.len(),
+            Self::Approval => Dimension::ALL.len() + 1,
+        }
+    }
+}
+
+impl From<Dimension> for Column {
+    fn from(dimension: Dimension) -> Self {
+        Self::Dimension(dimension)
+    }
+}
+
+/// An event that contributes to statistics, or a reviewer's denial of a call.
+#[derive(Default)]
 pub struct Counted<'a> {
     /// The event's timestamp.
     pub at: Millis,
-    /// Its contribution, which is never all zero.
+    /// Its contribution. A reviewer's denial has none, and no key but its approval.
     pub counts: Counts,
-    agent: AgentId,
+    /// The person for whom a call was made.
+    pub person: Option<PersonId>,
+    approval: Option<ApprovalId>,
+    agent: Option<AgentId>,
     scopes: String,
     target: Cow<'a, str>,
     policy: &'a str,
@@ -170,6 +215,8 @@ struct Data<'a> {
     target_service: Cow<'a, str>,
     /// Tool names need no JSON escapes.
     tool: &'a str,
+    subject: &'a str,
+    approval_id: &'a str,
     reason: Option<String>,
     evaluation_error: Option<IgnoredAny>,
     tokens_invalidated: u64,
@@ -187,25 +234,50 @@ impl<'a> Counted<'a> {
             Err(error) => return Err(format!("it is not an event: {error}")),
         };
         let counts = counts_of(event, &data);
-        if counts == Counts::default() {
+        let is_reviewers_denial = event == "approval.denied" && !data.tool.is_empty();
+        if counts == Counts::default() && !is_reviewers_denial {
             return Ok(None);
         }
+
+        let at = rfc3339::parse_ms(at).ok_or("it has no timestamp")?;
+        if is_reviewers_denial {
+            return Ok(Some(Self {
+                at,
+                approval: data.approval_id.parse().ok(),
+                ..Self::default()
+            }));
+        }
+
+        let is_call = counts.calls() > 0;
         Ok(Some(Self {
-            at: rfc3339::parse_ms(at).ok_or("it has no timestamp")?,
+            at,
             counts,
-            agent: agent_id.parse().map_err(|_| "it has no agent")?,
+            person: is_call.then(|| data.subject.parse().ok()).flatten(),
+            approval: is_call.then(|| data.approval_id.parse().ok()).flatten(),
+            agent: Some(agent_id.parse().map_err(|_| "it has no agent")?),
             scopes: joined(data.scope),
             target: data.target_service,
-            // An approved call names its policy, but an approved token does not.
-            policy: if counts.calls_allowed == 0 { policy_id } else { "" },
+            policy: policy_id,
             tool: data.tool,
         }))
     }
 
-    /// Returns the key for each [`Dimension`].
-    pub fn keys(&self) -> [&[u8]; Dimension::ALL.len()] {
-        let Self { agent, scopes, target, policy, tool, .. } = self;
-        [&agent.0, scopes.as_bytes(), target.as_bytes(), policy.as_bytes(), tool.as_bytes()]
+    /// Returns the key in each [`Column`].
+    pub fn keys(&self) -> [&[u8]; Column::COUNT] {
+        [
+            self.agent.as_ref().map_or(&[], |id| id.0.as_slice()),
+            self.scopes.as_bytes(),
+            self.target.as_bytes(),
+            self.policy.as_bytes(),
+            self.tool.as_bytes(),
+            self.person.as_ref().map_or(&[], |id| id.0.as_slice()),
+            self.approval.as_ref().map_or(&[], |id| id.0.as_slice()),
+        ]
+    }
+
+    /// Returns the key in one column.
+    pub fn key(&self, column: impl Into<Column>) -> &[u8] {
+        self.keys()[column.into().index()]
     }
 }
 

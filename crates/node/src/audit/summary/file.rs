@@ -1,7 +1,7 @@
 //! Summaries: compact rollups of consecutive events, optimized for counting.
 //!
-//! Each counted event is an 18-byte row holding its time, its position, and a dictionary index per
-//! column. The columns are the dimensions and the counts, so any filter, grouping and period can be
+//! Each counted event is a 22-byte row holding its time, its position, and a dictionary index per
+//! column. The columns are the keys and the counts, so any filter, grouping and period can be
 //! counted exactly. The file format is:
 //!
 //! ```text
@@ -16,7 +16,7 @@ use std::{array, collections::HashMap, iter, ops::Range};
 use authrai_core::{Hash, Millis, codec};
 use serde::{Deserialize, Serialize};
 
-use super::counted::{Counted, Counts, Dimension};
+use super::counted::{Column, Counted, Counts};
 use crate::{
     audit::source::{AuditError, Chain, EventReader},
     limits::{SUMMARY_EVENTS_MAX_BYTES, SUMMARY_KEYS_MAX_BYTES, SUMMARY_STRETCH_RECORDS},
@@ -24,9 +24,9 @@ use crate::{
 
 /// Included in the checksum. Bump it whenever the format or what is counted changes, so that nodes
 /// rebuild their summaries.
-const VERSION: u32 = 5;
-/// The index of the counts column, which follows the dimension columns.
-const COUNTS: usize = Dimension::ALL.len();
+const VERSION: u32 = 6;
+/// The index of the counts column, which follows the key columns.
+const COUNTS: usize = Column::COUNT;
 const COLUMNS: usize = COUNTS + 1;
 /// The index of a row's last field: its event's offset from the summary's first event.
 const POSITION: usize = COLUMNS;
@@ -59,8 +59,8 @@ pub struct Bounds {
 pub type Row = [u8; 4 + 2 * (COLUMNS + 1)];
 
 /// Returns the index of the row's key in [`Summary::keys`].
-pub fn key_of(row: &Row, dimension: Dimension) -> usize {
-    number(row, dimension as usize)
+pub fn key_of(row: &Row, column: impl Into<Column>) -> usize {
+    number(row, column.into().index())
 }
 
 /// Returns the index of the row's counts in [`Summary::counts`].
@@ -97,7 +97,7 @@ impl Summary {
 
     /// Returns the rows of the events in `period`, up to position `last`.
     pub fn rows_in(&self, period: Range<Millis>, last: u64) -> &[Row] {
-        let is_known = |row: &Row| self.bounds.first + number(row, POSITION) as u64 <= last;
+        let is_known = |row: &Row| self.position(row) <= last;
         let end = self.rows().partition_point(|row| self.time(row) < period.end && is_known(row));
         let rows = &self.rows()[..end];
         &rows[rows.partition_point(|row| self.time(row) < period.start)..]
@@ -108,9 +108,14 @@ impl Summary {
         self.bounds.start + u64::from(u32::from_le_bytes([row[0], row[1], row[2], row[3]]))
     }
 
-    /// Returns the distinct keys in one dimension.
-    pub fn keys(&self, dimension: Dimension) -> impl Iterator<Item = &[u8]> {
-        frames(&self.keys[dimension as usize])
+    /// Returns the position of a row's event.
+    pub fn position(&self, row: &Row) -> u64 {
+        self.bounds.first + number(row, POSITION) as u64
+    }
+
+    /// Returns the distinct keys in one column.
+    pub fn keys(&self, column: impl Into<Column>) -> impl Iterator<Item = &[u8]> {
+        frames(&self.keys[column.into().index()])
     }
 
     /// Returns the distinct counts.

@@ -1,0 +1,96 @@
+//! Activity: the tool calls in the audit log, whichever entry point they used.
+//!
+//! A `scan` of the statistics' summaries selects a page and computes the totals in one pass, so the
+//! two always agree. Only the page's events are read from the journal. The `reader` completes each
+//! with what happened to its `approval`, and with the `rules` as they were when it was decided.
+
+mod approval;
+mod event;
+mod reader;
+mod rules;
+mod scan;
+
+use authrai_core::{
+    Millis,
+    collections::Span,
+    id::{EventId, Tenant},
+};
+
+use super::{log::AuditLog, query::QueryError, source::AuditError, stats::STEP_COST};
+use crate::limits::{ACTIVITY_OFFSET_MAX, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS};
+use reader::CallReader;
+use scan::{Progress, Scan};
+
+pub use approval::{ApprovalEnd, ApprovalOutcome};
+pub use event::{CallData, CallEvent, Decision};
+pub use reader::RecordedCall;
+pub use rules::{DecidingRule, RuleText};
+pub use scan::{Activity, ActivityError, CallFilter, Totals};
+
+/// The cost of reading calls in the readers' fair queue: that of an audit page with several filters.
+const READ_COST: u64 = 1 + AUDIT_SCAN_MAX_RECORDS / AUDIT_CHUNK_MAX_RECORDS as u64;
+
+impl AuditLog {
+    /// Lists `tenant`'s calls as of `now`. Dropping the future cancels the work.
+    pub async fn activity(
+        &self,
+        tenant: Tenant,
+        filter: &CallFilter,
+        span: Span<EventId>,
+        now: Millis,
+    ) -> Result<Activity, ActivityError> {
+        if span.offset > ACTIVITY_OFFSET_MAX {
+            return Err(QueryError::OffsetTooDeep.into());
+        }
+        let _permit = self.waiting_permit(tenant)?;
+        let _memory = self.counting.take(tenant.org, 1).await;
+
+        loop {
+            let reader = CallReader::new(self, tenant, now);
+            let chain = reader.chain().clone();
+            match self.scan(reader, filter.clone(), span).await {
+                // Pruning can overtake a query.
+                Err(_) if self.pruned_since(&chain).is_some() => {}
+                result => return result,
+            }
+        }
+    }
+
+    async fn scan(
+        &self,
+        reader: CallReader,
+        filter: CallFilter,
+        span: Span<EventId>,
+    ) -> Result<Activity, ActivityError> {
+        let tenant = reader.chain().tenant;
+        let start = move || Scan::new(reader, filter, span);
+        let mut scan = self.run(tenant, STEP_COST, start).await??;
+
+        loop {
+            let log = self.clone();
+            let step = move || {
+                let progress = scan.advance(&log.summaries);
+                log.remove_recreated_summaries(scan.chain());
+                progress.map(|progress| (progress, scan))
+            };
+            let (progress, rest) = self.run(tenant, STEP_COST, step).await??;
+            if progress == Progress::Done {
+                return Ok(self.run(tenant, READ_COST, move || rest.finish()).await??);
+            }
+            scan = rest;
+        }
+    }
+
+    /// Returns the call with this ID as of `now`. A held call that has since been allowed has a new
+    /// ID, but is still found by its old one.
+    pub async fn call(
+        &self,
+        tenant: Tenant,
+        id: EventId,
+        now: Millis,
+    ) -> Result<Option<RecordedCall>, AuditError> {
+        let _permit = self.waiting_permit(tenant)?;
+        let log = self.clone();
+        self.read(tenant, READ_COST, move |_| CallReader::new(&log, tenant, now).find(id)).await
+    }
+}

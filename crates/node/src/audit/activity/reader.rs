@@ -1,0 +1,191 @@
+//! Reads calls from the journal, and completes them with their approvals and rules.
+
+use authrai_audit::record::Entry;
+use authrai_core::{
+    Millis,
+    approval::{ApprovalStatus, Approvals},
+    audit::tags::name_tag,
+    id::{ApprovalId, EventId, Tenant},
+    limits::DENIAL_DELAY_S,
+};
+
+use super::{
+    approval::{ApprovalEnd, ApprovalOutcome, end_of},
+    event::{CallEvent, Decision},
+    rules::{DecidingRule, RuleHistory},
+};
+use crate::{
+    audit::{
+        log::AuditLog,
+        query::first_seq_at,
+        selection::{Key, Selection, Step},
+        source::{AuditError, Chain, EventReader},
+    },
+    limits::AUDIT_SCAN_MAX_RECORDS,
+};
+
+/// How soon a tick writes coalesced repeats, with a minute to spare.
+const REPEATS_WRITTEN_WITHIN_MS: u64 = (*DENIAL_DELAY_S.end() + 60) * 1000;
+
+/// A call, and what is known about its decision.
+#[derive(Debug)]
+pub struct RecordedCall {
+    pub event: CallEvent,
+    /// What has become of the call. For a held call, that differs from the event's decision.
+    pub decision: Decision,
+    /// `None` without an approval, or if it is not known why a repeated call could not use it.
+    pub approval: Option<ApprovalOutcome>,
+    pub rule: Option<DecidingRule>,
+}
+
+/// Reads one tenant's calls as of one view. All methods block.
+pub(super) struct CallReader {
+    events: EventReader,
+    approvals: Approvals,
+    rules: RuleHistory,
+    now: Millis,
+}
+
+impl CallReader {
+    pub fn new(log: &AuditLog, tenant: Tenant, now: Millis) -> Self {
+        let view = log.view();
+        let chain = log.chain_in(&view.state, tenant);
+        Self {
+            events: EventReader::new(chain.clone()),
+            approvals: view.state.approvals.clone(),
+            rules: RuleHistory::new(chain, view.state.policies.clone()),
+            now,
+        }
+    }
+
+    pub const fn chain(&self) -> &Chain {
+        &self.events.chain
+    }
+
+    /// Returns an approval's status, unless the state has forgotten it.
+    pub fn status_of(&self, id: ApprovalId) -> Option<ApprovalStatus> {
+        self.approvals.get(&id).map(|approval| approval.status_at(self.now))
+    }
+
+    /// Returns the call that event `seq` records.
+    pub fn call_at(&mut self, seq: u64) -> Result<RecordedCall, AuditError> {
+        let entry = self.events.entry(seq)?;
+        self.call_in(&entry)
+    }
+
+    /// Returns the call that an event or its preview records.
+    pub fn call_in(&mut self, entry: &Entry) -> Result<RecordedCall, AuditError> {
+        let event = CallEvent::read(self.chain(), entry)?;
+        self.complete(event.ok_or_else(|| self.chain().damaged(entry.seq, "it is not a call"))?)
+    }
+
+    /// Returns the call that has or had this ID.
+    pub fn find(&mut self, id: EventId) -> Result<Option<RecordedCall>, AuditError> {
+        let event = match self.written(id)? {
+            None => self.repeats(id)?,
+            found => found,
+        };
+        let Some(event) = event else { return Ok(None) };
+
+        let call = self.complete(event)?;
+        match call.approval {
+            Some(ApprovalOutcome::Ended(ApprovalEnd::Consumed(seq)))
+                if call.event.decision == Decision::Pending =>
+            {
+                self.call_at(seq).map(Some)
+            }
+            Some(_) | None => Ok(Some(call)),
+        }
+    }
+
+    /// Returns the event with this ID, which encodes its time, if it records a call.
+    pub fn written(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
+        let at = id.minted_at_ms();
+        let first = first_seq_at(self.chain(), at)?;
+        let end = first_seq_at(self.chain(), at + 1)?.min(first + AUDIT_SCAN_MAX_RECORDS);
+
+        let text = id.to_string();
+        for seq in first..end {
+            let entry = self.events.entry(seq)?;
+            if entry.text.contains(&text)
+                && let Some(event) = CallEvent::read(self.chain(), &entry)?
+                && event.id == id
+            {
+                return Ok(Some(event));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the coalesced repeats with this provisional ID, even if they were written since.
+    fn repeats(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
+        let chain = self.chain().clone();
+        let at = id.minted_at_ms();
+        for entry in chain.unwritten(at..Millis::MAX) {
+            let event = CallEvent::read(&chain, &entry)?;
+            if event.as_ref().is_some_and(|event| event.had_id(id)) {
+                return Ok(event);
+            }
+        }
+
+        let names = ["call.denied", "token.denied"].map(|name| Key::Tag(name_tag(name)));
+        let after = first_seq_at(&chain, at)? - 1;
+        let last = first_seq_at(&chain, at + REPEATS_WRITTEN_WITHIN_MS)? - 1;
+        let mut denials = Selection::new(chain.clone(), vec![names.into()], after, last)?;
+
+        let mut budget = AUDIT_SCAN_MAX_RECORDS;
+        while budget > 0
+            && let Step::At(seq) = denials.next(&mut budget)?
+        {
+            let before = self.events.records_read;
+            let event = CallEvent::read(&chain, &self.events.entry(seq)?)?;
+            if event.as_ref().is_some_and(|event| event.had_id(id)) {
+                return Ok(event);
+            }
+            budget = budget.saturating_sub(self.events.records_read - before);
+        }
+        Ok(None)
+    }
+
+    fn complete(&mut self, event: CallEvent) -> Result<RecordedCall, AuditError> {
+        let approval = match event.approval() {
+            Some(id) => self.outcome(&event, id)?,
+            None => None,
+        };
+        let decision = match (event.decision, &approval) {
+            (Decision::Pending, Some(ApprovalOutcome::Ended(_)))
+            | (Decision::Allowed, Some(ApprovalOutcome::Ended(ApprovalEnd::Denied { .. }))) => {
+                Decision::Denied
+            }
+            (decision, _) => decision,
+        };
+        Ok(RecordedCall { rule: self.rules.rule_of(&event)?, event, decision, approval })
+    }
+
+    fn outcome(
+        &mut self,
+        event: &CallEvent,
+        id: ApprovalId,
+    ) -> Result<Option<ApprovalOutcome>, AuditError> {
+        let first = self.chain().state.first_seq();
+        let end = self.chain().state.head.seq + 1;
+
+        let ended = match (event.decision, self.status_of(id)) {
+            (
+                Decision::Pending,
+                Some(status @ (ApprovalStatus::Pending | ApprovalStatus::Approved)),
+            ) => return Ok(Some(ApprovalOutcome::Open(status))),
+            (Decision::Pending | Decision::Allowed, _) => {
+                end_of(&mut self.events, id, event.seq..end)?
+            }
+            // Only what happened before the call explains it. Without an event, the approval may
+            // have been void rather than expired.
+            (Decision::Denied | Decision::Throttled, _) => {
+                let before = event.data.repeat_of.unwrap_or(event.seq).max(first);
+                let ended = end_of(&mut self.events, id, first..before)?;
+                ended.filter(|ended| !matches!(ended, ApprovalEnd::Expired { .. }))
+            }
+        };
+        Ok(ended.map(ApprovalOutcome::Ended))
+    }
+}

@@ -1,0 +1,396 @@
+//! Selects a page of calls and counts all of them, one summary at a time, oldest first.
+//!
+//! A held call has several events, but is listed once: where it was allowed, or else where it was
+//! held. So it stays unsettled until the scan meets its outcome, which may be after the period.
+
+use std::collections::BTreeMap;
+
+use authrai_audit::record::Entry;
+use authrai_core::{
+    Millis,
+    approval::ApprovalStatus,
+    audit::tags::resource_tag,
+    collections::Span,
+    id::{AgentId, ApprovalId, EventId, PersonId, PolicyId},
+    limits::{APPROVAL_TTL_MAX_S, CALL_TOKEN_TTL_MAX_S},
+};
+
+use super::{
+    event::{CallEvent, Decision},
+    reader::{CallReader, RecordedCall},
+};
+use crate::{
+    audit::{
+        query::{QueryError, first_seq_at, last_seq_before, time_of},
+        resource,
+        source::{AuditError, Chain, EventReader},
+        summary::{
+            counted::{Column, Counted, Dimension},
+            file::{Row, Summary, counts_of, key_of, stretch_of},
+            store::Summaries,
+        },
+    },
+    limits::{ACTIVITY_SCAN_MAX_EVENTS, ACTIVITY_UNSETTLED_MAX},
+};
+
+/// Which calls to list. A call must meet all conditions.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CallFilter {
+    pub agent: Option<AgentId>,
+    /// The person for whom the agent acted.
+    pub person: Option<PersonId>,
+    /// A resource's id or identifier.
+    pub resource: Option<String>,
+    pub tool: Option<String>,
+    /// The policy with the deciding rule.
+    pub policy: Option<PolicyId>,
+    /// Does not apply to [`Totals`].
+    pub decision: Option<Decision>,
+    pub from: Option<Millis>,
+    /// Exclusive.
+    pub to: Option<Millis>,
+}
+
+/// The number of calls with each decision, including repeats.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Totals {
+    pub allowed: u64,
+    pub denied: u64,
+    pub throttled: u64,
+    pub pending: u64,
+}
+
+/// One page of calls.
+#[derive(Debug)]
+pub struct Activity {
+    /// Newest first.
+    pub calls: Vec<RecordedCall>,
+    pub has_more: bool,
+    /// The number of entries on all pages. Coalesced repeats are one entry.
+    pub total: u64,
+    pub totals: Totals,
+    /// Set if the period has earlier events, which were pruned or are too many to scan.
+    pub complete_from: Option<Millis>,
+}
+
+/// Why calls could not be listed.
+#[derive(Debug, thiserror::Error)]
+pub enum ActivityError {
+    #[error(transparent)]
+    Query(#[from] QueryError),
+    #[error("the period has too many held calls")]
+    TooManyHeldCalls,
+}
+
+impl From<AuditError> for ActivityError {
+    fn from(error: AuditError) -> Self {
+        Self::Query(error.into())
+    }
+}
+
+/// Whether a scan has summaries left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    Unfinished,
+    Done,
+}
+
+/// A call's place in the list, which is ordered by time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    at: Millis,
+    source: Source,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    /// The event at this position.
+    Event(u64),
+    /// Repeats that are not in the chain yet, with their provisional id.
+    Unwritten(EventId),
+}
+
+/// A call with an approval, whose decision a later event may change.
+struct Unsettled {
+    place: Place,
+    /// The decision if no such event follows.
+    decision: Decision,
+    /// The time after which none can.
+    until: Millis,
+}
+
+/// The calls that are settled.
+struct Listing {
+    decision: Option<Decision>,
+    /// The page has only calls before this place.
+    cursor: Option<Place>,
+    /// The newest calls before the cursor, in no order, and up to twice as many as `wanted`.
+    newest: Vec<Place>,
+    wanted: usize,
+    total: u64,
+    totals: Totals,
+}
+
+impl Listing {
+    fn add(&mut self, place: Place, decision: Decision, count: u64) {
+        *match decision {
+            Decision::Allowed => &mut self.totals.allowed,
+            Decision::Denied => &mut self.totals.denied,
+            Decision::Throttled => &mut self.totals.throttled,
+            Decision::Pending => &mut self.totals.pending,
+        } += count;
+        if self.decision.is_some_and(|wanted| wanted != decision) {
+            return;
+        }
+
+        self.total += 1;
+        if self.cursor.is_none_or(|cursor| place < cursor) {
+            self.newest.push(place);
+        }
+        if self.newest.len() >= 2 * self.wanted {
+            self.keep_newest();
+        }
+    }
+
+    /// Sorts the calls, newest first, and drops those that are not wanted.
+    fn keep_newest(&mut self) {
+        // The calls arrive almost in order, which this sort exploits.
+        self.newest.sort();
+        self.newest.reverse();
+        self.newest.truncate(self.wanted);
+    }
+}
+
+/// A query in progress. It covers only the events that existed when it started. All methods block.
+pub(super) struct Scan {
+    reader: CallReader,
+    /// The keys that a call must have.
+    keys: Vec<(Column, Vec<u8>)>,
+    /// The tags, one of which the call's target must have.
+    resource: Option<Vec<Vec<u8>>>,
+    from: Millis,
+    to: Millis,
+    span: Span<EventId>,
+    complete_from: Option<Millis>,
+    /// Where the next summary begins.
+    next: u64,
+    unsettled: BTreeMap<ApprovalId, Unsettled>,
+    listing: Listing,
+}
+
+impl Scan {
+    /// Finds the start of the period, and the cursor.
+    pub fn new(
+        mut reader: CallReader,
+        filter: CallFilter,
+        span: Span<EventId>,
+    ) -> Result<Self, AuditError> {
+        let chain = reader.chain().clone();
+        let to = filter.to.unwrap_or(Millis::MAX);
+        let (first, complete_from) = start_of(&chain, &filter)?;
+
+        let keys = [
+            filter.agent.map(|id| (Dimension::Agent.into(), id.0.to_vec())),
+            filter.person.map(|id| (Column::Person, id.0.to_vec())),
+            filter.policy.map(|id| (Dimension::Policy.into(), id.to_string().into_bytes())),
+            filter.tool.map(|tool| (Dimension::Tool.into(), tool.into_bytes())),
+        ];
+        let resource = filter.resource.map(|resource| resource::tags(&chain, &resource));
+        let cursor = span.after.map(|id| place_of(&mut reader, id));
+
+        Ok(Self {
+            reader,
+            keys: keys.into_iter().flatten().collect(),
+            resource: resource.transpose()?,
+            from: complete_from.max(filter.from).unwrap_or(0),
+            to,
+            span,
+            complete_from,
+            next: stretch_of(first).max(chain.state.first_seq()),
+            unsettled: BTreeMap::new(),
+            listing: Listing {
+                decision: filter.decision,
+                cursor: cursor.transpose()?,
+                newest: Vec::new(),
+                // One more tells whether another page follows.
+                wanted: span.offset + span.limit + 1,
+                total: 0,
+                totals: Totals::default(),
+            },
+        })
+    }
+
+    pub const fn chain(&self) -> &Chain {
+        self.reader.chain()
+    }
+
+    /// Scans the next summary.
+    pub fn advance(&mut self, summaries: &Summaries) -> Result<Progress, ActivityError> {
+        let head = self.chain().state.head.seq;
+        let summary = summaries.get(self.chain(), self.next)?;
+        let rows = summary.rows_in(self.from..Millis::MAX, head);
+        self.scan(&summary, rows);
+
+        let reached = rows.last().map_or(0, |row| summary.time(row));
+        for (_, call) in self.unsettled.extract_if(.., |_, call| call.until < reached) {
+            self.listing.add(call.place, call.decision, 1);
+        }
+        if self.unsettled.len() > ACTIVITY_UNSETTLED_MAX {
+            return Err(ActivityError::TooManyHeldCalls);
+        }
+
+        self.next = summary.bounds.last + 1;
+        let is_past = reached >= self.to && self.unsettled.is_empty();
+        Ok(if is_past || self.next > head { Progress::Done } else { Progress::Unfinished })
+    }
+
+    fn scan(&mut self, summary: &Summary, rows: &[Row]) {
+        let conditions = self.conditions(summary);
+        let counts = summary.counts();
+        let approvals: Vec<_> =
+            summary.keys(Column::Approval).map(|key| key.try_into().ok().map(ApprovalId)).collect();
+
+        for row in rows {
+            let counts = counts[counts_of(row)];
+            let approval = approvals[key_of(row, Column::Approval)];
+            let Some(decision) = Decision::of(counts) else {
+                // Such a row records a reviewer's denial.
+                if let Some(call) = approval.and_then(|id| self.unsettled.remove(&id)) {
+                    self.listing.add(call.place, Decision::Denied, 1);
+                }
+                continue;
+            };
+            if let Some(id) = approval {
+                // This event supersedes the one that held the call, or issued an earlier token.
+                self.unsettled.remove(&id);
+            }
+
+            let at = summary.time(row);
+            if at >= self.to
+                || !conditions.iter().all(|(column, accepted)| accepted[key_of(row, *column)])
+            {
+                continue;
+            }
+
+            let place = Place { at, source: Source::Event(summary.position(row)) };
+            match approval {
+                Some(id) if decision == Decision::Pending => self.add_held(id, place),
+                // A reviewer can withdraw the approval until its token is consumed.
+                Some(id) if counts.issued > 0 => {
+                    let until = at + CALL_TOKEN_TTL_MAX_S * 1000;
+                    self.unsettled.insert(id, Unsettled { place, decision, until });
+                }
+                Some(_) | None => self.listing.add(place, decision, counts.calls()),
+            }
+        }
+    }
+
+    fn add_held(&mut self, id: ApprovalId, place: Place) {
+        match self.reader.status_of(id) {
+            Some(ApprovalStatus::Pending | ApprovalStatus::Approved) => {
+                self.listing.add(place, Decision::Pending, 1);
+            }
+            Some(ApprovalStatus::Expired | ApprovalStatus::Canceled) => {
+                self.listing.add(place, Decision::Denied, 1);
+            }
+            Some(ApprovalStatus::Consumed) => {}
+            Some(ApprovalStatus::Denied) | None => {
+                let until = place.at + APPROVAL_TTL_MAX_S * 1000;
+                self.unsettled.insert(id, Unsettled { place, decision: Decision::Denied, until });
+            }
+        }
+    }
+
+    /// Returns each filtered column, and which of its keys in `summary` the filter accepts.
+    fn conditions(&self, summary: &Summary) -> Vec<(Column, Vec<bool>)> {
+        let mut conditions = Vec::new();
+        for (column, wanted) in &self.keys {
+            conditions.push((*column, summary.keys(*column).map(|key| key == wanted).collect()));
+        }
+        if self.resource.is_some() {
+            let accepted = summary.keys(Dimension::Target).map(|key| self.accepts_target(key));
+            conditions.push((Dimension::Target.into(), accepted.collect()));
+        }
+        conditions
+    }
+
+    fn accepts_target(&self, target: &[u8]) -> bool {
+        let Some(tags) = &self.resource else { return true };
+        tags.contains(&resource_tag(&String::from_utf8_lossy(target)))
+    }
+
+    /// Reads the page's calls.
+    pub fn finish(mut self) -> Result<Activity, AuditError> {
+        for call in std::mem::take(&mut self.unsettled).into_values() {
+            self.listing.add(call.place, call.decision, 1);
+        }
+        let unwritten = self.add_unwritten()?;
+        self.listing.keep_newest();
+
+        let mut places = self.listing.newest.iter().skip(self.span.offset);
+        let mut calls = Vec::new();
+        for place in places.by_ref().take(self.span.limit) {
+            calls.push(match place.source {
+                Source::Event(seq) => self.reader.call_at(seq)?,
+                Source::Unwritten(id) => self.reader.call_in(&unwritten[&id])?,
+            });
+        }
+
+        Ok(Activity {
+            calls,
+            has_more: places.next().is_some(),
+            total: self.listing.total,
+            totals: self.listing.totals,
+            complete_from: self.complete_from,
+        })
+    }
+
+    /// Lists the repeats that are not in the chain yet, and returns the previews of their events.
+    fn add_unwritten(&mut self) -> Result<BTreeMap<EventId, Entry>, AuditError> {
+        let chain = self.chain().clone();
+        let mut previews = BTreeMap::new();
+
+        for entry in chain.unwritten(self.from..self.to) {
+            let counted =
+                Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
+            let is_accepted = counted.is_some_and(|counted| {
+                self.keys.iter().all(|(column, wanted)| counted.key(*column) == wanted)
+                    && self.accepts_target(counted.key(Dimension::Target))
+            });
+            if is_accepted && let Some(event) = CallEvent::read(&chain, &entry)? {
+                let place = Place { at: event.at, source: Source::Unwritten(event.id) };
+                self.listing.add(place, event.decision, event.count);
+                previews.insert(event.id, entry);
+            }
+        }
+        Ok(previews)
+    }
+}
+
+/// Returns the first position to scan, and its time if that is later than the period's start.
+fn start_of(chain: &Chain, filter: &CallFilter) -> Result<(u64, Option<Millis>), AuditError> {
+    let wanted = match filter.from {
+        Some(from) => first_seq_at(chain, from)?,
+        None => chain.state.first_seq(),
+    };
+    let last = match filter.to {
+        Some(to) => last_seq_before(chain, to)?,
+        None => chain.state.head.seq,
+    };
+    let first = wanted.max(last.saturating_sub(ACTIVITY_SCAN_MAX_EVENTS));
+    chain.check_intact(first - 1, last)?;
+
+    // Pruning appends an event, so a pruned chain is never empty.
+    let is_cut = first > wanted || first > 1 && first == chain.state.first_seq();
+    let at = is_cut.then(|| time_of(&mut EventReader::new(chain.clone()), first));
+    Ok((first, at.transpose()?))
+}
+
+/// Returns a cursor's place. One that is not an event's ID is taken to be provisional.
+fn place_of(reader: &mut CallReader, id: EventId) -> Result<Place, AuditError> {
+    let source = match reader.written(id)? {
+        Some(event) => Source::Event(event.seq),
+        None => Source::Unwritten(id),
+    };
+    Ok(Place { at: id.minted_at_ms(), source })
+}

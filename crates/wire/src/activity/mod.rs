@@ -1,0 +1,309 @@
+//! DTOs for activity: the tool calls in the audit log.
+
+pub mod filter;
+mod reason;
+
+use std::{collections::BTreeSet, slice};
+
+use authrai_core::{
+    Millis, State,
+    collections::Span,
+    id::{EventId, Tenant},
+    protected_resource::Tool,
+    rfc3339,
+};
+use authrai_http::{
+    extract::pagination::written_bytes,
+    objects::{Reader, names::Names},
+};
+use authrai_node::{
+    audit::activity::{self, Activity, ApprovalEnd, ApprovalOutcome, CallData, RecordedCall},
+    call_summary::string_argument,
+    limits::PAGE_MAX_BYTES,
+};
+use authrai_sys::untrusted::{line, word};
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use self::reason::Explanation;
+use crate::schema;
+
+pub use self::reason::Audience;
+
+/// A tool call and what became of it, or several identical denied calls.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Call {
+    /// The ID of the call's audit event. Recent repeats have a provisional ID until their event is
+    /// written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+    pub id: schema::EventId,
+    /// The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
+    /// and if there is no such event yet.
+    #[schema(required, minimum = 1)]
+    pub seq: Option<u64>,
+    /// When the call was recorded, with millisecond precision.
+    pub at: schema::Timestamp,
+    /// What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
+    /// `denied` because a reviewer denied it or its approval expired or was canceled.
+    pub decision: schema::ActivityDecision,
+    /// The number of identical calls. Only the repeats of a denied or throttled call are coalesced.
+    #[schema(minimum = 1)]
+    pub count: u64,
+    /// When the first of the coalesced repeats was made. Null for other calls.
+    #[schema(required)]
+    pub first_at: Option<schema::Timestamp>,
+    /// When the last of the coalesced repeats was made. Null for other calls.
+    #[schema(required)]
+    pub last_at: Option<schema::Timestamp>,
+    /// The ID of the agent that made the call.
+    pub agent_id: schema::AgentId,
+    /// The ID of the person for whom the agent acted, or null.
+    #[schema(required)]
+    pub person_id: Option<schema::PersonId>,
+    /// The name of the client that the person connected, or null.
+    #[schema(required)]
+    pub client_name: Option<String>,
+    /// Whether that client registered itself, and so could choose any name.
+    pub is_client_unverified: bool,
+    /// The identifier of the resource that runs the tool. Empty if `tool` is.
+    pub target_service: String,
+    /// The ID of the resource that has this identifier now, or null.
+    #[schema(required)]
+    pub resource_id: Option<schema::ResourceId>,
+    /// The name of the tool. Empty if the agent was denied so often that the calls were only counted.
+    pub tool: String,
+    /// The tool's current title, or null.
+    #[schema(required)]
+    pub tool_title: Option<String>,
+    /// The arguments that the tool lists in `audit_arguments`. No others are recorded.
+    pub arguments: Vec<AuditedArgument>,
+    /// Why the call was denied, throttled or held, on one line. A rule is quoted as it was at the
+    /// time. Null if the call was allowed.
+    #[schema(required)]
+    pub reason: Option<String>,
+    /// The ID of the policy with the rule that decided or held the call, or null. Always null in your
+    /// own calls.
+    #[schema(required)]
+    pub policy_id: Option<schema::PolicyId>,
+    /// The zero-based index of that rule at the time, or null.
+    #[schema(required, maximum = 99)]
+    pub rule: Option<u16>,
+    /// That rule's condition at the time, or null.
+    #[schema(required)]
+    pub condition: Option<String>,
+    /// Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it.
+    pub rule_changed: bool,
+    /// The ID of the approval that the call opened, used or repeated, or null.
+    #[schema(required)]
+    pub approval_id: Option<schema::ApprovalId>,
+    /// That approval's status, or null.
+    #[schema(required)]
+    pub approval_status: Option<schema::ApprovalStatus>,
+    /// The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
+    /// in your own calls.
+    pub reviewed_by: Vec<String>,
+    /// Display names of the objects referenced in the call. Only present outside a list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub names: Option<Names>,
+}
+
+/// An argument that the audit log records.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AuditedArgument {
+    /// The argument's path, with invisible characters escaped.
+    #[schema(examples("payee.iban"))]
+    pub path: String,
+    /// The value on one line, with invisible characters escaped. A long one ends in `…`.
+    #[schema(examples("14900"))]
+    pub text: String,
+    /// The value in the argument's current unit, or null if it has none.
+    #[schema(required, examples("149.00 EUR"))]
+    pub amount: Option<String>,
+}
+
+/// The number of calls with each decision, including coalesced repeats.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct CallTotals {
+    /// The number of allowed calls, with or without an approval.
+    pub allowed: u64,
+    /// The number of denied calls, including held ones that never ran.
+    pub denied: u64,
+    /// The number of calls that exceeded a budget.
+    pub throttled: u64,
+    /// The number of held calls whose approval is still open.
+    pub pending: u64,
+}
+
+/// A page of calls.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct CallList {
+    /// The calls, newest first.
+    pub data: Vec<Call>,
+    /// Display names of the objects referenced in the calls, including deleted policies.
+    pub names: Names,
+    /// The calls on all pages, regardless of the `decision` filter.
+    pub totals: CallTotals,
+    /// The number of entries across all pages. Coalesced repeats are one entry.
+    pub total: u64,
+    /// The `limit` that was applied. Smaller than requested if the page reached 1 MiB.
+    pub limit: u64,
+    /// The `offset` that was applied.
+    pub offset: u64,
+    /// Whether there are more calls after this page.
+    pub has_more: bool,
+    /// Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    /// Null on the last page.
+    #[schema(required, nullable)]
+    pub next_starting_after: Option<String>,
+    /// Calls before this time are neither listed nor counted: they were pruned, or the period has more
+    /// than 10 million events. Null if the whole period is covered.
+    #[schema(required)]
+    pub complete_from: Option<schema::Timestamp>,
+}
+
+impl CallList {
+    /// Returns the result of a query for `span`.
+    pub fn new(
+        state: &State,
+        reader: &Reader,
+        audience: Audience,
+        span: Span<EventId>,
+        found: &Activity,
+    ) -> Self {
+        let mut data = Vec::new();
+        let mut bytes = 0;
+        for recorded in &found.calls {
+            let call = Call::new(state, reader.tenant, audience, recorded);
+            bytes += written_bytes(&call);
+            if bytes > PAGE_MAX_BYTES && !data.is_empty() {
+                break;
+            }
+            data.push(call);
+        }
+
+        let is_full = data.len() < found.calls.len();
+        let has_more = found.has_more || is_full;
+        let activity::Totals { allowed, denied, throttled, pending } = found.totals;
+        Self {
+            names: names(state, reader, audience, &data, &found.calls),
+            totals: CallTotals { allowed, denied, throttled, pending },
+            total: found.total,
+            limit: if is_full { data.len() } else { span.limit } as u64,
+            offset: span.offset as u64,
+            has_more,
+            next_starting_after: data.last().filter(|_| has_more).map(|call| call.id.0.clone()),
+            complete_from: found.complete_from.map(timestamp),
+            data,
+        }
+    }
+}
+
+impl Call {
+    /// Describes a single call, with its names.
+    pub fn named(state: &State, reader: &Reader, audience: Audience, found: &RecordedCall) -> Self {
+        let call = Self::new(state, reader.tenant, audience, found);
+        let names = names(state, reader, audience, slice::from_ref(&call), slice::from_ref(found));
+        Self { names: Some(names), ..call }
+    }
+
+    fn new(state: &State, tenant: Tenant, audience: Audience, call: &RecordedCall) -> Self {
+        let RecordedCall { event, decision, approval, rule } = call;
+        let data = &event.data;
+        let resource = state.resources.at(tenant, &data.target_service).map(AsRef::as_ref);
+        let tool = resource.and_then(|resource| resource.tool(&data.tool));
+        let explanation = Explanation { call, resource, tool, audience };
+
+        let is_auditor = audience == Audience::Auditor;
+        let reviewed_by = match approval {
+            _ if !is_auditor => Vec::new(),
+            Some(ApprovalOutcome::Ended(ApprovalEnd::Denied { by, .. })) => vec![by.clone()],
+            Some(_) | None => data.approved_by.clone(),
+        };
+        let arguments = data.arguments.iter();
+
+        Self {
+            id: schema::EventId(event.id.to_string()),
+            seq: (is_auditor && event.seq > 0).then_some(event.seq),
+            at: timestamp(event.at),
+            decision: schema::ActivityDecision(decision.as_str()),
+            count: event.count,
+            first_at: data.first_at.map(timestamp),
+            last_at: data.last_at.map(timestamp),
+            agent_id: schema::AgentId(event.agent.to_string()),
+            person_id: event.person.map(|id| schema::PersonId(id.to_string())),
+            client_name: data.client_name.clone(),
+            is_client_unverified: data.is_client_unverified,
+            target_service: data.target_service.clone(),
+            resource_id: resource.map(|resource| schema::ResourceId(resource.id.to_string())),
+            tool: data.tool.clone(),
+            tool_title: tool.and_then(|tool| tool.title.clone()),
+            arguments: arguments
+                .map(|(path, value)| AuditedArgument::new(data, tool, path, value))
+                .collect(),
+            reason: explanation.reason().map(|reason| one_line(&reason)),
+            policy_id: event
+                .policy
+                .filter(|_| is_auditor)
+                .map(|id| schema::PolicyId(id.to_string())),
+            rule: data.rule.filter(|_| is_auditor),
+            condition: explanation.condition().map(str::to_owned),
+            rule_changed: is_auditor && rule.as_ref().is_some_and(|rule| !rule.is_current),
+            approval_id: event.approval().map(|id| schema::ApprovalId(id.to_string())),
+            approval_status: approval
+                .as_ref()
+                .map(|outcome| schema::ApprovalStatus(outcome.status().as_str())),
+            reviewed_by,
+            names: None,
+        }
+    }
+}
+
+impl AuditedArgument {
+    fn new(data: &CallData, tool: Option<&Tool>, path: &String, value: &Value) -> Self {
+        let is_encoded = data.encoded_arguments.contains(path);
+        let text = match value {
+            Value::String(json) if is_encoded => line(json),
+            Value::String(text) => string_argument(text),
+            literal => literal.to_string(),
+        };
+
+        // The text of any other value is quoted, or is not a number.
+        let is_number = (is_encoded || value.is_number()) && text.parse::<f64>().is_ok();
+        let unit = tool.and_then(|tool| tool.units.get(path)).filter(|_| is_number);
+        Self { path: word(path), amount: unit.map(|unit| line(&unit.format(&text))), text }
+    }
+}
+
+/// Returns the names in `calls`. A person needs no permission to see whom their own calls involved.
+fn names(
+    state: &State,
+    reader: &Reader,
+    audience: Audience,
+    calls: &[Call],
+    recorded: &[RecordedCall],
+) -> Names {
+    if audience == Audience::Caller {
+        let mut keys = BTreeSet::new();
+        for call in calls {
+            keys.extend([call.agent_id.0.clone(), call.target_service.clone()]);
+            keys.extend(call.person_id.as_ref().map(|id| id.0.clone()));
+            keys.extend(call.resource_id.as_ref().map(|id| id.0.clone()));
+        }
+        return Names::revealed(state, reader.tenant, keys);
+    }
+
+    let deleted_policies = recorded.iter().filter_map(|call| {
+        Some((call.event.policy?.to_string(), call.rule.as_ref()?.deleted_policy.clone()?))
+    });
+    Names::of(state, reader, &calls).and(deleted_policies)
+}
+
+/// Joins the lines of a condition or a reviewer's reason, and escapes invisible characters.
+fn one_line(text: &str) -> String {
+    line(&text.lines().map(str::trim).collect::<Vec<_>>().join(" "))
+}
+
+fn timestamp(at: Millis) -> schema::Timestamp {
+    schema::Timestamp(rfc3339::millis(at))
+}

@@ -1,0 +1,166 @@
+//! Routes that list tool calls: everyone's for an auditor, and their own for any person.
+
+use std::time::Duration;
+
+use authrai_core::{
+    collections::Span,
+    id::{EventId, PersonId},
+};
+use authrai_http::{
+    app::App,
+    auth::{Caller, perm},
+    extract::{Page, Query},
+    freshness::{catch_up::catch_up, serving::now_ms},
+    problem::{ApiResult, Code, Problem},
+    schema,
+};
+use authrai_node::audit::activity::{ActivityError, CallFilter};
+use authrai_wire::{
+    activity::{
+        Audience, Call, CallList,
+        filter::{ActivityFilter, AuditorFilter},
+    },
+    limits::STATS_MAX_MS,
+};
+use axum::{
+    extract::{Path, rejection::PathRejection},
+    response::Response,
+};
+use tokio::time::timeout;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::limits::AUDIT_RETRY_AFTER_S;
+
+pub(crate) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(list))
+        .routes(routes!(get))
+        .routes(routes!(list_own))
+        .routes(routes!(get_own))
+}
+
+/// List calls
+///
+/// Returns the tool calls that match all filters, newest first, with exact totals. That includes
+/// token requests with `authorization_details`. A held call is listed once: where it was allowed, or
+/// else where it was held.
+#[utoipa::path(
+    get, path = "/v1/activity", tag = "Calls", operation_id = "listActivity",
+    params(ActivityFilter, AuditorFilter, Page),
+    responses((status = 200, description = "A page of calls.", body = CallList)),
+    security(("api_key" = ["audit:read"])),
+)]
+async fn list(
+    caller: Caller<perm::AuditRead>,
+    Query((span, filters)): Query<(Span<EventId>, (ActivityFilter, AuditorFilter))>,
+) -> ApiResult<Response> {
+    let (filter, more) = filters;
+    let filter = CallFilter { person: more.person_id, policy: more.policy_id, ..filter.into() };
+    page(&caller, Audience::Auditor, &filter, span).await
+}
+
+/// Get a call
+///
+/// Returns a tool call, with the reason for its decision.
+#[utoipa::path(
+    get, path = "/v1/activity/{id}", tag = "Calls", operation_id = "getActivity",
+    params(("id" = schema::EventId, Path, description = "The call's ID.")),
+    responses((status = 200, description = "The call.", body = Call)),
+    security(("api_key" = ["audit:read"])),
+)]
+async fn get(
+    caller: Caller<perm::AuditRead>,
+    id: Result<Path<String>, PathRejection>,
+) -> ApiResult<Response> {
+    one(&caller, event_id(id)?, None).await
+}
+
+/// List your calls
+///
+/// Returns the tool calls that agents made for you in this environment, newest first. They say no
+/// more about policies than the agent was told.
+#[utoipa::path(
+    get, path = "/v1/me/activity", tag = "Sessions", operation_id = "listMyActivity",
+    params(ActivityFilter, Page),
+    responses((status = 200, description = "A page of calls.", body = CallList)),
+    security(("session" = [])),
+)]
+async fn list_own(
+    caller: Caller<perm::AnyPerson>,
+    Query((span, filter)): Query<(Span<EventId>, ActivityFilter)>,
+) -> ApiResult<Response> {
+    let filter = CallFilter { person: Some(caller.signed_in().person.id), ..filter.into() };
+    page(&caller, Audience::Caller, &filter, span).await
+}
+
+/// Get one of your calls
+///
+/// Returns a tool call that an agent made for you.
+#[utoipa::path(
+    get, path = "/v1/me/activity/{id}", tag = "Sessions", operation_id = "getMyActivity",
+    params(("id" = schema::EventId, Path, description = "The call's ID.")),
+    responses((status = 200, description = "The call.", body = Call)),
+    security(("session" = [])),
+)]
+async fn get_own(
+    caller: Caller<perm::AnyPerson>,
+    id: Result<Path<String>, PathRejection>,
+) -> ApiResult<Response> {
+    one(&caller, event_id(id)?, Some(caller.signed_in().person.id)).await
+}
+
+async fn page<P>(
+    caller: &Caller<P>,
+    audience: Audience,
+    filter: &CallFilter,
+    span: Span<EventId>,
+) -> ApiResult<Response> {
+    let app = &caller.app;
+    catch_up(app, caller.client()).await?;
+
+    let now = now_ms(app, &caller.view().state);
+    let listing = app.audit.activity(caller.tenant(), filter, span, now);
+    let found = match timeout(Duration::from_millis(STATS_MAX_MS), listing).await {
+        Ok(Ok(found)) => found,
+        Ok(Err(ActivityError::Query(error))) => return Err(error.into()),
+        Ok(Err(ActivityError::TooManyHeldCalls)) | Err(_) => return Err(too_long()),
+    };
+
+    let view = caller.view();
+    let reader = caller.reader();
+    let make = move || CallList::new(&view.state, &reader, audience, span, &found);
+    app.pages.render(caller.org(), make).await
+}
+
+/// Renders a call. With `person`, it must have been made for them.
+async fn one<P>(caller: &Caller<P>, id: EventId, person: Option<PersonId>) -> ApiResult<Response> {
+    let app = &caller.app;
+    catch_up(app, caller.client()).await?;
+
+    let now = now_ms(app, &caller.view().state);
+    let found = app.audit.call(caller.tenant(), id, now).await?;
+    let found = found.filter(|call| person.is_none() || call.event.person == person);
+    let found = found.ok_or_else(no_such_call)?;
+
+    let audience = if person.is_some() { Audience::Caller } else { Audience::Auditor };
+    let view = caller.view();
+    let reader = caller.reader();
+    app.pages
+        .render(caller.org(), move || Call::named(&view.state, &reader, audience, &found))
+        .await
+}
+
+fn event_id(path: Result<Path<String>, PathRejection>) -> ApiResult<EventId> {
+    let id = path.ok().and_then(|Path(text)| text.parse().ok());
+    id.ok_or_else(|| Code::NOT_FOUND.problem("A call's ID is evt_ followed by 26 characters."))
+}
+
+fn no_such_call() -> Problem {
+    Code::NOT_FOUND.problem("There is no call with this ID in this environment.")
+}
+
+fn too_long() -> Problem {
+    let detail = "This node could not count the calls in this period: there are too many, or it is \
+                  still summarizing its audit log. Choose a shorter period, or retry.";
+    Code::OVERLOADED.problem(detail).retry_after(AUDIT_RETRY_AFTER_S)
+}
