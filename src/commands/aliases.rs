@@ -14,6 +14,8 @@ type Table = &'static [(&'static [&'static str], &'static [&'static str])];
 const NOUNS: Table = &[
     (&["agent"], &["agents"]),
     (&["approval"], &["approvals"]),
+    (&["budget"], &["budgets"]),
+    (&["call"], &["calls", "activity"]),
     (&["completions"], &["completion"]),
     (&["context"], &["contexts"]),
     (&["domain"], &["domains"]),
@@ -51,6 +53,8 @@ const VERBS: Table = &[
 /// Flag aliases. An alias is skipped if the command already has a flag with that name.
 const FLAGS: Table = &[
     (&["agent-id"], &["agent"]),
+    (&["person-id"], &["person"]),
+    (&["policy-id"], &["policy"]),
     (&["token-id"], &["token"]),
     (&["organization-id"], &["org", "organization"]),
     (&["environment"], &["env"]),

@@ -14,10 +14,10 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Getting started", &["dev", "login", "logout", "whoami", "context"]),
     (
         "Agents and tokens",
-        &["agent", "token", "delegate", "call", "policy", "approval", "resource", "gateway"],
+        &["agent", "token", "delegate", "policy", "approval", "resource", "gateway"],
     ),
     ("People and credentials", &["person", "grant", "key", "provider", "issuer"]),
-    ("Activity", &["audit", "stats", "search", "webhook"]),
+    ("Activity", &["call", "budget", "audit", "stats", "search", "webhook"]),
     ("Organization", &["settings", "domain", "billing"]),
     ("Configuration as code", &["check", "plan", "apply", "export", "schema"]),
     ("Operations", &["serve", "cluster", "org", "backup", "config", "health", "doctor"]),

@@ -142,7 +142,9 @@ pub fn run() -> ExitCode {
             return report(block_on(agent::token(flags)));
         }
         Some(("delegate", flags)) => return report(block_on(agent::delegate(flags))),
-        Some(("call", flags)) => return report(block_on(agent::call::run(flags))),
+        Some(("call", group)) if let Some(("decide", flags)) = group.subcommand() => {
+            return report(block_on(agent::call::run(flags)));
+        }
         Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
             return report(block_on(gateway::tools::run(flags)));
         }
@@ -196,13 +198,17 @@ fn parser_for(word: &str) -> clap::Command {
 fn command_with(only: Option<&str>) -> clap::Command {
     let program = remote::extend(Cli::command(), only)
         .subcommand(agent::delegate_command())
-        .subcommand(agent::call::command())
         .subcommand(configuration::check::command())
         .mut_subcommand("token", agent::with_flags)
         .mut_subcommand("gateway", gateway::with_flags)
         .mut_subcommand("audit", |group| audit::with_flags(stopped_export::with_flag(group)));
     let program = if program.find_subcommand("resource").is_some() {
         program.mut_subcommand("resource", |group| group.subcommand(gateway::tools::command()))
+    } else {
+        program
+    };
+    let program = if program.find_subcommand("call").is_some() {
+        program.mut_subcommand("call", |group| group.subcommand(agent::call::command()))
     } else {
         program
     };

@@ -52,9 +52,9 @@ impl Shop {
         Self { node, admin, token }
     }
 
-    /// Runs `authrai call`, and returns its exit code and everything that it printed.
+    /// Runs `authrai call decide`, and returns its exit code and everything that it printed.
     async fn call(&self, tool: &str, arguments: &str, more: &[&str]) -> (i32, String) {
-        let words = [&["call", tool, "--arguments", arguments, "--resource", PAY], more].concat();
+        let words = [&["call", "decide", tool, "--arguments", arguments, "--resource", PAY], more].concat();
         let mut command = self.admin.command(&words);
         command.env("AUTHRAI_URL", &self.node.api.url).env("AUTHRAI_TOKEN", &self.token);
         let output = output_of(command).await;
@@ -128,7 +128,7 @@ async fn a_test_token_or_another_organizations_never_vouches_for_itself() {
     }
 
     for (token, is_ours) in &tokens {
-        let call = ["call", "refund", "--resource", PAY, "--scope", "refunds.create"];
+        let call = ["call", "decide", "refund", "--resource", PAY, "--scope", "refunds.create"];
         let words = [&call[..], &["--arguments", r#"{"cents": 1}"#, "--token", token]].concat();
 
         let mut by_variable = authrai(&words);

@@ -136,8 +136,17 @@ impl Repository {
     async fn call(&self, tool: &str, arguments: &str) -> Outcome {
         let name = text(&self.resource().await, "name");
         let token = self.token().await;
-        let words =
-            ["call", tool, "--arguments", arguments, "--resource", &name, "--token", &token];
+        let words = [
+            "call",
+            "decide",
+            tool,
+            "--arguments",
+            arguments,
+            "--resource",
+            &name,
+            "--token",
+            &token,
+        ];
         self.run_words(&words).await
     }
 

@@ -69,7 +69,7 @@ authrai token issue crawler --scope a --resource Fiels -q | 64 | Did you mean "F
 authrai audit list --resource Fiels | 64 | use --target-service
 authrai token list --target-service plain | 0 | not a registered resource
 authrai grant list --resource Files -o json | 0 | "data": []
-authrai call t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
+authrai call decide t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
 authrai token issue crawler --scope a,z --resource Files -q | 0 | Files does not define the scope 'z'
 authrai audit list --resource https://file.example.com | 0 | Did you mean "https://files.example.com"?
 authrai token issue crawler --scope a,b..c | 1 | got 'b..c'

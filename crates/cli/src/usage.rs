@@ -24,7 +24,7 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
     }
     // clap's own tips repeat the raw argument, to suggest passing it after `--`.
     error.remove(ContextKind::Suggested);
-    if let Some(tip) = tip(&error) {
+    if let Some(tip) = tip(&error, arguments) {
         error.remove(ContextKind::SuggestedArg);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
@@ -33,8 +33,14 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
     Failure::new(Exit::Usage, message.trim_start_matches("error: ").trim_end())
 }
 
-/// Returns a tip if the user passed a flag that is deliberately unsupported.
-fn tip(error: &Error) -> Option<&'static str> {
+/// Returns a tip if the user passed a flag that is deliberately unsupported, or a tool as a verb.
+fn tip(error: &Error, arguments: &[String]) -> Option<&'static str> {
+    if error.kind() == ErrorKind::InvalidSubcommand
+        && arguments.first().is_some_and(|noun| noun == "call")
+    {
+        return Some("to ask whether a tool may run, use `authrai call decide`");
+    }
+
     match (error.kind(), error.get(ContextKind::InvalidArg)?.to_string().as_str()) {
         (ErrorKind::UnknownArgument, "--key" | "--api-key") => {
             Some("set AUTHRAI_KEY or run `authrai login`; the process list would expose a flag")

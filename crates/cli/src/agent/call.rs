@@ -1,4 +1,4 @@
-//! `authrai call`: asks whether a tool may run, and reports the decision as the exit code.
+//! `authrai call decide`: asks whether a tool may run, and reports the decision as the exit code.
 
 use authrai_client::{Request, Transport};
 use authrai_core::id::Environment;
@@ -28,7 +28,7 @@ AUTHRAI_ORGANIZATION, the issuer or your API key, and never from the token.
 Exits with 0 if the call is allowed, 77 if it is denied, 79 if it would exceed a budget, and 75 if \
 it needs approval.";
 
-/// `authrai call`
+/// `authrai call decide`
 pub fn command() -> Command {
     let token = "The caller's access token; use - to read it from standard input";
     let arguments = "The tool's arguments as a JSON object, or @FILE";
@@ -37,7 +37,7 @@ pub fn command() -> Command {
     let format = flag::with_value("format", "FORMAT", "Output format");
     let environment =
         flag::with_value("environment", "NAME", "Environment that the token must be from");
-    Command::new("call")
+    Command::new("decide")
         .about("Ask whether a tool call may run, with an agent's token")
         .after_help(NOTES)
         .arg(Arg::new("tool").value_name("TOOL").help("Name of the tool").required(true))
@@ -62,7 +62,7 @@ pub fn command() -> Command {
         .args(connection())
 }
 
-/// Runs `authrai call`.
+/// Runs `authrai call decide`.
 ///
 /// # Errors
 ///

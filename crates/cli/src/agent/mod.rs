@@ -1,5 +1,5 @@
 //! Commands that agents run: `authrai token` gets a token, `authrai delegate` exchanges one, and
-//! `authrai call` makes a call with one.
+//! `authrai call decide` makes a call with one.
 //!
 //! They need no API key. The agent authenticates to its organization's authorization server, and
 //! both are configured through environment variables. The `authrai_client` crate does the work.

@@ -228,11 +228,21 @@ impl Client {
     pub async fn all(&self, request: Request) -> Result<Value, Failure> {
         let mut request = Some(request.or_query("limit", &PAGE_MAX.to_string()));
         let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
+        let mut merged = serde_json::Map::new();
         while let Some(page) = self.next_page(&mut request).await? {
             data.extend_from_slice(render::items(&page["data"]));
             names.extend(page["names"].as_object().cloned().unwrap_or_default());
+            // Later pages may count items that were added after the first.
+            for field in ["totals", "complete_from"] {
+                if let Some(value) = page.get(field) {
+                    merged.entry(field).or_insert_with(|| value.clone());
+                }
+            }
         }
-        Ok(serde_json::json!({"data": data, "names": names}))
+
+        merged.insert("data".into(), data.into());
+        merged.insert("names".into(), names.into());
+        Ok(merged.into())
     }
 }
 

@@ -36,9 +36,10 @@ impl Preset {
 }
 
 impl Operation {
-    /// Returns whether the response is paginated. A search returns only the best results.
+    /// Returns whether the response is paginated. A search and the list of budgets return only the top
+    /// results.
     pub fn has_pages(&self) -> bool {
-        !self.columns.is_empty() && self.id != "search"
+        !self.columns.is_empty() && !["search", "listBudgets"].contains(&self.id)
     }
 }
 
@@ -82,10 +83,12 @@ pub fn with_id(id: &str) -> &'static Operation {
 }
 
 /// Help text for each noun.
-pub const ABOUT: [(&str, &str); 14] = [
+pub const ABOUT: [(&str, &str); 16] = [
     ("agent", "Register, pause and revoke agents"),
     ("token", "Issue, verify and revoke tokens"),
     ("policy", "Control which tokens agents get and which calls they make"),
+    ("call", "See which tool calls were allowed or denied, and why"),
+    ("budget", "See what has been spent of each budget"),
     ("settings", "Show and change environment settings"),
     ("approval", "Approve or deny pending token requests and calls"),
     ("webhook", "Send events to your endpoints and chats"),
@@ -124,8 +127,10 @@ pub const OPERATIONS: &[Operation] = operations! {
     policy "create" createPolicy ("name") [];
     policy "update" updatePolicy [];
     policy "delete" deletePolicy [];
-    policy "usage" getPolicyUsage [];
     policy "simulate" simulatePolicies ("agent_id") [];
+    call "list" listActivity [at decision agent_id tool id];
+    call "get" getActivity [];
+    budget "list" listBudgets [name holder spent limit];
     settings "show" getSettings [];
     settings "update" updateSettings [];
     approval "list" listApprovals [status agent_id request id | created_at target_service intent];

@@ -19,7 +19,7 @@ pub const FIELD: &str = "\n  ";
 
 /// API sentences and their CLI equivalents.
 const TRANSLATED: [(&str, &str); 8] = [
-    ("POST /v1/calls", "`authrai call`"),
+    ("POST /v1/calls", "`authrai call decide`"),
     ("GET /v1/cluster lists", "`authrai cluster status` lists"),
     ("`GET /v1/cluster`", "`authrai cluster status`"),
     ("PATCH it with {\"enabled\": true}", "`authrai webhook enable WEBHOOK`"),

@@ -4,6 +4,8 @@
 //! [`value`] formats a single value, [`list`] and [`object`] arrange values, and [`table`] fits
 //! them to the terminal. Scripts should read JSON, so this output may change.
 
+mod budgets;
+mod calls;
 pub mod changes;
 mod confirmation;
 pub mod events;
@@ -20,15 +22,15 @@ mod simulation;
 mod stats;
 pub mod table;
 mod tool_changes;
-mod usage;
 pub mod value;
 
 pub use authrai_sys::units;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use self::value::Reader;
 use crate::{
-    Failure,
+    Exit, Failure,
     invocation::quoted,
     remote::api::{client::Client, operations::Operation, render::text, request::Request},
     styled::{self, Look, Text},
@@ -50,12 +52,24 @@ pub async fn answer(
         "getBilling" | "changePlan" => plans::lines(answer, room),
         "previewOffboarding" | "offboardPerson" | "previewContainment" | "containApiKey"
         | "containActor" => footprint::lines(request, answer, room),
-        "getPolicyUsage" => usage::lines(answer, room),
+        "listActivity" => calls::list(request, &typed(answer)?, room),
+        "getActivity" => calls::detail(&typed(answer)?, room),
+        "listBudgets" => budgets::lines(request, &typed(answer)?, room),
         "simulatePolicies" => simulation::lines(request, answer, room),
         _ if !operation.columns.is_empty() => list::page(operation, request, answer, room),
         // The command's error message says it all.
         _ if answer["valid"] == false => Vec::new(),
         _ => single(client, operation, request, answer, room).await,
+    })
+}
+
+fn typed<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
+    T::deserialize(answer).map_err(|error| {
+        let message = format!(
+            "cannot read the node's response: {error}. Run `authrai version` to compare versions, \
+             or add -o json"
+        );
+        Failure::new(Exit::Data, message)
     })
 }
 
@@ -123,6 +137,13 @@ async fn next_step(
         "agent" if operation.id == "createAgent" && answer["secret_key"].is_string() => (
             "Run the agent with these variables, and its key as AUTHRAI_CLIENT_SECRET:",
             variables(client, &id).await,
+        ),
+        "agent" if operation.id == "getAgent" && answer["last_token_at"].is_string() => (
+            "To see its calls, and what it has spent:",
+            vec![
+                format!("authrai call list --agent {id} --since today"),
+                format!("authrai budget list --agent {id}"),
+            ],
         ),
         "webhook" if answer["failing_since"].is_string() => (
             "Deliveries to this webhook are failing. To inspect them and try again:",

@@ -70,6 +70,16 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Like [`Self::value`], for a string.
+    pub fn text(&self, field: &str, text: &str) -> Text {
+        self.word(field, text)
+    }
+
+    /// Like [`Self::detailed`], for a string.
+    pub fn detailed_text(&self, field: &str, text: &str) -> Text {
+        self.detailed(field, &text.into())
+    }
+
     /// Returns whether a date such as `2026-07-01` is today in UTC.
     pub fn is_today(&self, day: &str) -> bool {
         rfc3339::millis(self.now_ms).starts_with(day)

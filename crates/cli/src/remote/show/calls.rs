@@ -1,0 +1,353 @@
+//! Output of `authrai call list` and `authrai call get`: who called what, and what became of it.
+
+use authrai_sys::untrusted::word;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{
+    table::{Column, Fit, table},
+    units::{minute, number},
+    value::Reader,
+};
+use crate::{
+    output::counted,
+    remote::api::request::Request,
+    styled::{Look, Text, UNLIMITED, footnote},
+};
+
+/// In a narrower terminal, IDs go below the rows, so that the calls stay readable.
+const ID_COLUMN_MIN_COLUMNS: usize = 120;
+/// Indentation of the lines below a row.
+const INDENT_COLUMNS: usize = 2;
+/// The width of the labels in `call get`.
+const LABEL_COLUMNS: usize = 13;
+
+/// The response of `GET /v1/activity`.
+#[derive(Deserialize)]
+pub struct CallList {
+    data: Vec<Call>,
+    names: Value,
+    totals: Totals,
+    /// Absent with `--all`.
+    #[serde(default)]
+    total: u64,
+    next_starting_after: Option<String>,
+    complete_from: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Totals {
+    allowed: u64,
+    denied: u64,
+    throttled: u64,
+    pending: u64,
+}
+
+/// The response of `GET /v1/activity/{id}`, or an item of the list.
+#[derive(Deserialize)]
+pub struct Call {
+    id: String,
+    at: String,
+    decision: Decision,
+    count: u64,
+    first_at: Option<String>,
+    last_at: Option<String>,
+    agent_id: String,
+    person_id: Option<String>,
+    client_name: Option<String>,
+    is_client_unverified: bool,
+    target_service: String,
+    tool: String,
+    tool_title: Option<String>,
+    arguments: Vec<Argument>,
+    reason: Option<String>,
+    policy_id: Option<String>,
+    rule: Option<u16>,
+    condition: Option<String>,
+    rule_changed: bool,
+    approval_id: Option<String>,
+    approval_status: Option<String>,
+    reviewed_by: Vec<String>,
+    #[serde(default)]
+    names: Value,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Decision {
+    Allowed,
+    Denied,
+    Throttled,
+    Pending,
+}
+
+/// An audited argument. The node has escaped its strings.
+#[derive(Deserialize)]
+struct Argument {
+    path: String,
+    text: String,
+    amount: Option<String>,
+}
+
+impl Decision {
+    fn styled(self) -> Text {
+        match self {
+            Self::Allowed => Look::Good.of("allowed"),
+            Self::Denied => Look::Bad.of("denied"),
+            Self::Throttled => Look::Bad.of("throttled"),
+            Self::Pending => Look::Waiting.of("pending"),
+        }
+    }
+}
+
+/// Renders the page returned for `request` in at most `room` columns.
+pub fn list(request: &Request, page: &CallList, room: usize) -> Vec<Text> {
+    let mut lines = if page.data.is_empty() { empty(request, room) } else { rows(page, room) };
+
+    if let Some(totals) = totals(request, &page.totals) {
+        lines.push(Text::default());
+        lines.extend(totals.wrapped(room));
+    }
+    if let Some(from) = &page.complete_from {
+        let note = format!(
+            "Calls before {} are not counted: they were pruned, or the period is too long",
+            minute(from)
+        );
+        lines.extend(footnote(&note, room));
+    }
+    if let Some(next) = &page.next_starting_after {
+        let more = format!(
+            "Showing {} of {}. For more, add --all or --starting-after={next}",
+            counted(page.data.len(), "row"),
+            number(page.total)
+        );
+        lines.extend(footnote(&more, room));
+    }
+    lines
+}
+
+fn empty(request: &Request, room: usize) -> Vec<Text> {
+    let message = if request.query.iter().any(|(name, _)| name != "limit") {
+        "No calls match."
+    } else {
+        "There are no calls. They appear when a guard, an MCP adapter, the gateway or \
+         `authrai call decide` asks whether a tool may run."
+    };
+    Text::from(message).wrapped(room)
+}
+
+/// Returns the table. A pipe gets one line per call, and a terminal gets each reason below its row.
+fn rows(page: &CallList, room: usize) -> Vec<Text> {
+    let reader = Reader::new(&page.names);
+    let calls = page.data.iter();
+    let has_id_column = room >= ID_COLUMN_MIN_COLUMNS;
+
+    let mut columns = vec![
+        Column::new("when", Fit::Whole, calls.clone().map(|call| reader.text("at", &call.at))),
+        Column::new("decision", Fit::Whole, calls.clone().map(Call::outcome)),
+        Column::new("who", Fit::Cut, calls.clone().map(|call| call.who(&reader))),
+        Column::new("call", Fit::Cut, calls.clone().map(Call::action)),
+        Column::new("resource", Fit::Cut, calls.clone().map(|call| call.resource(&reader)))
+            .optional(),
+    ];
+    if has_id_column {
+        columns.push(Column::new("id", Fit::Whole, calls.clone().map(Call::styled_id)));
+    }
+    if room == UNLIMITED {
+        let reasons = calls.map(|call| call.reason.as_deref().unwrap_or_default().into());
+        columns.push(Column::new("reason", Fit::Wrap, reasons).optional());
+        return table(columns, room);
+    }
+
+    let mut table = table(columns, room).into_iter();
+    let mut lines: Vec<_> = table.next().into_iter().collect();
+    for (row, call) in table.zip(calls) {
+        lines.push(row);
+
+        let id = (!has_id_column).then(|| call.styled_id());
+        let below = Text::join(id.into_iter().chain(call.reason.as_ref().map(Text::from)), "  ");
+        if !below.is_empty() {
+            lines.extend(below.behind(Text::blank(INDENT_COLUMNS), room));
+        }
+    }
+    lines
+}
+
+/// Returns a sentence with the totals, unless there are no calls.
+fn totals(request: &Request, totals: &Totals) -> Option<Text> {
+    let counts = [
+        (totals.allowed, Decision::Allowed),
+        (totals.denied, Decision::Denied),
+        (totals.throttled, Decision::Throttled),
+        (totals.pending, Decision::Pending),
+    ];
+    let all: u64 = counts.iter().map(|(count, _)| count).sum();
+    if all == 0 {
+        return None;
+    }
+
+    let period = match (request.parameter("from"), request.parameter("to")) {
+        (Some(from), Some(to)) => format!(" from {} to {}", minute(from), minute(to)),
+        (Some(from), None) => format!(" since {}", minute(from)),
+        (None, Some(to)) => format!(" before {}", minute(to)),
+        (None, None) => String::new(),
+    };
+    let parts = counts.map(|(count, decision)| Text::from(number(count)) + " " + decision.styled());
+    Some(Look::Strong.of(counted(number(all), "call")) + period + ": " + Text::join(parts, ", "))
+}
+
+/// Renders one call in at most `room` columns.
+pub fn detail(call: &Call, room: usize) -> Vec<Text> {
+    let reader = Reader::new(&call.names);
+    let mut lines = (call.outcome() + "  " + call.headline(&reader)).wrapped(room);
+    if let Some(reason) = &call.reason {
+        lines.extend(Text::from(reason).wrapped(room));
+    }
+
+    lines.push(Text::default());
+    for (label, value) in call.fields(&reader) {
+        lines.extend(value.behind(Look::Faint.of(label).padded(LABEL_COLUMNS), room));
+    }
+
+    lines.push(Text::default());
+    lines.extend(arguments(&call.arguments, room));
+
+    if let Some((step, command)) = call.next_step() {
+        lines.extend([Text::default(), step.into(), Text::default()]);
+        lines.push(Text::blank(INDENT_COLUMNS) + Look::Code.of(command));
+    }
+    lines
+}
+
+fn arguments(arguments: &[Argument], room: usize) -> Vec<Text> {
+    if arguments.is_empty() {
+        let note = "No arguments were recorded. A tool lists those to record in audit_arguments.";
+        return Look::Faint.of(note).wrapped(room);
+    }
+
+    let widest = arguments.iter().map(|argument| Text::from(&argument.path).width()).max();
+    let mut lines = vec![Look::Faint.of("audited arguments")];
+    for argument in arguments {
+        let path = Text::from(&argument.path).padded(widest.unwrap_or_default());
+        let value = match &argument.amount {
+            Some(amount) => Text::from(amount) + Look::Faint.of(format!(" ({})", argument.text)),
+            None => Text::from(&argument.text),
+        };
+        lines.extend(value.behind(Text::blank(INDENT_COLUMNS) + path + "  ", room));
+    }
+    lines
+}
+
+impl Call {
+    fn styled_id(&self) -> Text {
+        Look::Faint.of(&self.id)
+    }
+
+    fn outcome(&self) -> Text {
+        match self.count {
+            1 => self.decision.styled(),
+            count => self.decision.styled() + format!(" ×{}", number(count)),
+        }
+    }
+
+    /// Names the caller. The person comes first, since an MCP host is one agent for all its users.
+    fn who(&self, reader: &Reader<'_>) -> Text {
+        let agent = reader.text("agent_id", &self.agent_id);
+        match &self.person_id {
+            Some(person) => reader.text("person_id", person) + Look::Faint.of(" via ") + agent,
+            None => agent,
+        }
+    }
+
+    /// Returns the tool with its arguments. Amounts come first, so that they are cut last.
+    fn action(&self) -> Text {
+        if self.tool.is_empty() {
+            return Look::Faint.of("various tools");
+        }
+
+        let amounts = self.arguments.iter().filter_map(|argument| argument.amount.as_ref());
+        let others = self.arguments.iter().filter(|argument| argument.amount.is_none());
+        let others =
+            others.map(|argument| Look::Faint.of(format!("{}=", argument.path)) + &argument.text);
+
+        let tool = Look::Code.of(&self.tool);
+        Text::join([tool].into_iter().chain(amounts.map(Text::from)).chain(others), " ")
+    }
+
+    fn resource(&self, reader: &Reader<'_>) -> Text {
+        reader.text("target_service", &self.target_service)
+    }
+
+    fn headline(&self, reader: &Reader<'_>) -> Text {
+        let tool = match &self.tool_title {
+            _ if self.tool.is_empty() => return self.action(),
+            Some(title) => Look::Strong.of(title) + " (" + Look::Code.of(&self.tool) + ")",
+            None => Look::Code.of(&self.tool),
+        };
+        tool + " at " + self.resource(reader)
+    }
+
+    /// Returns the labels and values of the fields that the call has.
+    fn fields(&self, reader: &Reader<'_>) -> Vec<(&'static str, Text)> {
+        let mut fields = vec![("id", self.styled_id())];
+        match (&self.first_at, &self.last_at) {
+            (Some(first_at), Some(last_at)) if self.count > 1 => {
+                fields.push(("first", reader.detailed_text("at", first_at)));
+                fields.push(("last", reader.detailed_text("at", last_at)));
+            }
+            (first_at, _) => {
+                let at = first_at.as_ref().unwrap_or(&self.at);
+                fields.push(("when", reader.detailed_text("at", at)));
+            }
+        }
+
+        fields.push(("agent", reader.detailed_text("agent_id", &self.agent_id)));
+        if let Some(person) = &self.person_id {
+            fields.push(("on behalf of", reader.detailed_text("person_id", person)));
+        }
+        if let Some(name) = &self.client_name {
+            let warning = if self.is_client_unverified { "unverified: " } else { "" };
+            fields.push(("client", Look::Waiting.of(warning) + word(name)));
+        }
+        if !self.target_service.is_empty() {
+            fields.push(("resource", reader.detailed_text("target_service", &self.target_service)));
+        }
+
+        if let (Some(policy), Some(rule)) = (&self.policy_id, self.rule) {
+            let note = if self.rule_changed { " at the time; it has changed since" } else { "" };
+            fields.push(("policy", reader.detailed_text("policy_id", policy)));
+            fields.push(("rule", Text::from((rule + 1).to_string()) + Look::Waiting.of(note)));
+        }
+        if let Some(condition) = &self.condition {
+            let lines = condition.lines().map(|line| Look::Code.of(line.trim()));
+            fields.push(("condition", Text::join(lines, " ")));
+        }
+
+        if let (Some(id), Some(status)) = (&self.approval_id, &self.approval_status) {
+            let status = if status == "consumed" { "used" } else { status };
+            fields.push(("approval", Text::from(status) + Look::Faint.of(format!(" ({id})"))));
+        }
+        if !self.reviewed_by.is_empty() {
+            let label =
+                if self.decision == Decision::Allowed { "approved by" } else { "denied by" };
+            let names = self.reviewed_by.iter().map(|id| reader.text("reviewed_by", id));
+            fields.push((label, Text::join(names, ", ")));
+        }
+        fields
+    }
+
+    /// Returns what the reader may want to do next, and the command for it.
+    fn next_step(&self) -> Option<(&'static str, String)> {
+        match self.decision {
+            Decision::Pending => {
+                let id = self.approval_id.as_ref()?;
+                Some(("To see all of its arguments:", format!("authrai approval get {id}")))
+            }
+            Decision::Throttled => {
+                let agent = &self.agent_id;
+                Some(("To see what is left:", format!("authrai budget list --agent {agent}")))
+            }
+            Decision::Allowed | Decision::Denied => None,
+        }
+    }
+}
