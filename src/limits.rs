@@ -78,10 +78,6 @@ pub const ATTEMPTS_MAX: usize = 8;
 
 /// Maximum characters of untrusted text shown on a page.
 pub const UNTRUSTED_MAX_CHARS: usize = 200;
-/// Maximum characters of a string argument that the approval page shows next to its name.
-pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
-/// Maximum levels of nested arguments that the approval page indents.
-pub const ARGUMENT_INDENTS_MAX: usize = 4;
 /// Maximum characters of an error shown on a page.
 pub const PROBLEM_MAX_CHARS: usize = 1_500;
 /// Maximum fields per form.

@@ -54,7 +54,8 @@ impl Shop {
 
     /// Runs `authrai call decide`, and returns its exit code and everything that it printed.
     async fn call(&self, tool: &str, arguments: &str, more: &[&str]) -> (i32, String) {
-        let words = [&["call", "decide", tool, "--arguments", arguments, "--resource", PAY], more].concat();
+        let words =
+            [&["call", "decide", tool, "--arguments", arguments, "--resource", PAY], more].concat();
         let mut command = self.admin.command(&words);
         command.env("AUTHRAI_URL", &self.node.api.url).env("AUTHRAI_TOKEN", &self.token);
         let output = output_of(command).await;
@@ -96,8 +97,8 @@ async fn the_exit_code_of_a_call_tells_its_decision() {
     let (exit, printed) = shop.call("refund", r#"{"cents": 100}"#, &["--format", "json"]).await;
     let decision: Value = serde_json::from_str(&printed).expect("JSON");
     assert_eq!((exit, &decision["decision"]), (0, &json!("allowed")));
-    let usage = shop.admin.get(&["policy", "usage", "refunds"]).await;
-    assert_has(&usage, "daily-refunds support-bot 5,000 50,000 45,000 in ");
+    let budgets = shop.admin.get(&["budget", "list", "--policy", "refunds"]).await;
+    assert_has(&budgets, "daily-refunds support-bot 5,000 50,000 45,000 in ");
     assert_has(&shop.admin.get(&["stats", "--group-by", "tool"]).await, "refund 2 1 1 1");
     shop.node.stop().await;
 }
@@ -173,7 +174,10 @@ async fn a_reviewer_sees_the_headline_and_the_log_tells_who_approved_the_call() 
     assert_has(&reviewer.get(&["approval", "list"]).await, headline);
     for shown in [reviewer.get(&["approval", "get", &id]).await, watch(&reviewer, "").await] {
         assert_has(&shown, headline);
-        assert_has(&shown, r#""order":8,"note":"late""#);
+        assert_has(&shown, "note late");
+        assert_has(&shown, "refunds, rule ");
+        assert_has(&shown, "if cents is above 10000");
+        assert_has(&shown, "daily-refunds: Costs 14,900. 0 of 50,000 is spent.");
     }
     assert_has(&reviewer.get(&["approval", "approve", &id]).await, headline);
     for exit in [0, 77] {
@@ -198,6 +202,8 @@ async fn arguments_cannot_forge_a_line_or_hide_from_the_reviewer() {
         (reviewer.get(&["approval", "get", &id]).await, watch(&reviewer, "").await);
     assert!(whole.contains("xEND"), "{whole}");
     assert!(prompt.contains("This may not fit on the screen"), "{prompt}");
+    assert!(whole.find("14900") < whole.find("xEND"), "{whole}");
+    assert!(prompt.lines().rev().take(12).any(|line| line.contains("| cents")), "{prompt}");
     let lists =
         [reviewer.get(&["approval", "list"]).await, shop.admin.get(&["audit", "list"]).await];
     for shown in lists.iter().chain([&whole, &prompt]) {
@@ -220,7 +226,7 @@ async fn tools_and_call_rules_are_shown_in_words() {
     );
     assert_has(
         &policy,
-        "a total call.arguments.cents of 50,000 in 1 day per agent (daily-refunds)",
+        "call.arguments.cents totals at most 50,000 in 1 day per agent (daily-refunds)",
     );
     let tool = "- refund, scope refunds.create: Refund {cents} cents of order {order} (audits ";
     assert_has(&admin.get(&["resource", "get", "Payments"]).await, tool);
@@ -251,7 +257,7 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
             ["policy", "simulate", "support-bot", "--resource", "Payments", "--call", &call];
         assert_has(&shop.admin.get(&words).await, said);
     }
-    assert_has(&shop.admin.get(&["policy", "usage", "refunds"]).await, "Nothing is charged");
+    assert_has(&shop.admin.get(&["budget", "list"]).await, " 0 50,000 50,000");
 
     assert_eq!(shop.call("refund", r#"{"cents": 4900, "note": "a"}"#, &[]).await.0, 0);
     for (condition, said) in [

@@ -68,7 +68,7 @@ async fn userinfo_in_a_url_cannot_pass_for_the_resource() {
         )
         .await;
     let shown = watch(&approver(&node).await, "").await;
-    assert!(shown.contains(r#""to":"\u202e9\n""#), "{shown}");
+    assert!(shown.contains(r#"| to  "\u202e9\n""#), "{shown}");
     assert!(shown.contains(r#" "https://bank.example/pay?secret""#), "{shown}");
     let event = node.api.newest("approval.requested").await;
     assert_eq!(event["data"]["target_service"], "https://bank.example/pay");

@@ -111,6 +111,22 @@ impl Text {
         lines
     }
 
+    /// Breaks the text wherever a line of `columns` is full, and starts each further line with
+    /// `mark`. Unlike [`Text::wrapped`], this keeps every space.
+    pub fn folded(&self, mark: &str, columns: usize) -> Vec<Self> {
+        let mut lines = Vec::new();
+        let mut head = Self::default();
+        let mut rest = &self.0[..];
+        while !rest.is_empty() {
+            let most = fitting(rest, columns.saturating_sub(head.width())).max(1);
+            let (line, after) = rest.split_at(most);
+            lines.push(head + Self(line.to_vec()));
+            head = Look::Faint.of(mark);
+            rest = after;
+        }
+        lines
+    }
+
     /// Appends the text to `head` and wraps it to `columns` with a hanging indent.
     pub fn behind(&self, head: Self, columns: usize) -> Vec<Self> {
         let lines = self.wrapped(columns.saturating_sub(head.width()));

@@ -14,7 +14,7 @@ use authrai_token::{target::normalized, verbatim::Verbatim};
 use serde::de::IgnoredAny;
 
 use crate::{
-    call_details::{CallDetails, parse_arguments},
+    call_details::{Defaults, parse_arguments},
     limits::CALL_SUMMARY_VALUE_MAX_CHARS,
 };
 
@@ -81,7 +81,7 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
     if let Some(tool) = tool
         && let Some(template) = tool.summary_parts()
     {
-        let details = CallDetails::new(tool, call);
+        let defaults = Defaults::new(tool, call);
         for part in template {
             parts.push(match part {
                 TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
@@ -90,7 +90,7 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
                         shown.push(path);
                         SummaryPartKind::Value.with(argument(tool, path, sent))
                     }
-                    None => missing(tool, path, &details),
+                    None => missing(tool, path, &defaults),
                 },
             });
         }
@@ -116,9 +116,9 @@ fn argument(tool: &Tool, path: &str, argument: &Verbatim<'_>) -> String {
     }
 }
 
-fn missing(tool: &Tool, path: &str, details: &CallDetails) -> SummaryPart {
-    SummaryPartKind::Missing.with(match details.assumed_at(path) {
-        Some(default) => format!("({}, assumed)", argument(tool, path, &default)),
+fn missing(tool: &Tool, path: &str, defaults: &Defaults<'_>) -> SummaryPart {
+    SummaryPartKind::Missing.with(match defaults.at(path) {
+        Some(default) => format!("({}, assumed)", argument(tool, path, default)),
         None => format!("(no {})", line(path)),
     })
 }

@@ -4,6 +4,7 @@
 pub mod actors;
 pub mod audit;
 pub mod call_details;
+pub mod call_layout;
 pub mod call_summary;
 pub mod config;
 pub mod delivery;

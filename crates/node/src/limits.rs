@@ -333,6 +333,22 @@ pub const CHAT_RETRY_AFTER_DEFAULT_S: u64 = 30;
 pub const CHAT_RETRY_AFTER_MAX_S: u64 = 3_600;
 /// Maximum characters of one value in a call's headline.
 pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
+/// Maximum characters of a short argument's path or value, once escaped.
+pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
+/// Maximum length of a path whose members or items get rows of their own.
+pub const ARGUMENT_PATH_MAX_BYTES: usize = 160;
+/// Maximum values in a list whose items rank with scalars.
+pub const ARGUMENT_LIST_SHORT_MAX: usize = 10;
+/// Maximum rows for a call's values. A call with more is shown as an excerpt, and as JSON.
+pub const ARGUMENT_ROWS_MAX: usize = 500;
+/// Maximum rows of such an excerpt.
+pub const ARGUMENT_EXCERPT_ROWS: usize = 50;
+/// Maximum size of such an excerpt.
+pub const ARGUMENT_EXCERPT_MAX_BYTES: usize = 64 * 1024;
+/// Maximum lines of arguments, or scopes, of a request that can be approved in a batch.
+pub const BATCHED_LINES_MAX: usize = 20;
+/// Maximum steps that each stage of rules may take to forecast an approval in a list.
+pub const LISTED_FORECAST_STEPS_MAX: u64 = 20_000;
 
 // The core stores every URL that the outbound guard accepts.
 const _: () =

@@ -1,34 +1,30 @@
 //! DTOs for approvals.
 
+mod argument;
+mod filter;
+mod outlook;
+mod requirement;
+mod viewer;
+
 use std::{collections::BTreeSet, sync::Arc};
 
-use authrai_core::{
-    Millis, Party, SearchTerms, State,
-    agent::Agent,
-    approval::{ApprovalStatus, Progress, waiting_for},
-    grant::Grant,
-    id::{AgentId, Tenant},
-    limits,
+use authrai_core::{Party, State, agent::Agent, approval::waiting_for, grant::Grant};
+use authrai_http::objects::names::Names;
+use authrai_node::{
+    actors::Forecast, call_layout::Layout, call_summary, limits::BATCHED_LINES_MAX,
 };
-use authrai_http::{
-    extract::{FromQuery, Parameters},
-    objects::names::Names,
-};
-use authrai_node::{audit::Order, call_details::CallDetails, call_summary};
-use authrai_token::target::normalized;
 use serde::Serialize;
 use url::Url;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
-use super::{
-    AN_AGENT_ID,
-    audit::filter::one_tool,
-    call_details::{Amount, AssumedArgument},
-    evaluation_error::EvaluationError,
-    policy::approvers::Approvers,
-    schema, target_of, time,
-    token::details::shown,
+pub use self::{
+    argument::Argument,
+    filter::ApprovalFilter,
+    outlook::ApprovalBudget,
+    requirement::{ApprovalRequirement, ApprovalRule},
+    viewer::Viewer,
 };
+use super::{evaluation_error::EvaluationError, schema, time, token::details::shown};
 
 /// A token request that is waiting for approval. Retry it until you get the token.
 #[derive(Debug, Serialize, ToSchema)]
@@ -172,47 +168,6 @@ pub struct Review {
     pub comment: Option<String>,
 }
 
-/// A rule that requires an approval.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct ApprovalRule {
-    /// The ID of the rule's policy.
-    pub policy_id: schema::PolicyId,
-    /// The zero-based index that the rule had in that policy when the request was made.
-    #[schema(maximum = 99)]
-    pub rule: u16,
-}
-
-/// One requirement of an approval. Rules with equal `approvers` share one.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct ApprovalRequirement {
-    /// Who must approve.
-    pub approvers: Approvers,
-    /// The rules that ask for it.
-    pub rules: Vec<ApprovalRule>,
-    /// The IDs of the API keys and people whose approval counts for it, oldest first.
-    pub approved_by: Vec<schema::PartyId>,
-    /// How many more approvals it needs. 0 means that it is met.
-    #[schema(maximum = 3)]
-    pub missing: u64,
-}
-
-impl From<&Progress<'_>> for ApprovalRequirement {
-    fn from(progress: &Progress<'_>) -> Self {
-        let rules = progress.requirement.rules.iter().map(|rule| ApprovalRule {
-            policy_id: schema::PolicyId(rule.policy.to_string()),
-            rule: rule.rule,
-        });
-        let approved_by = progress.approved_by.iter();
-
-        Self {
-            approvers: Approvers::from(&progress.requirement.approvers),
-            rules: rules.collect(),
-            approved_by: approved_by.map(|party| schema::PartyId(party.to_string())).collect(),
-            missing: progress.missing() as u64,
-        }
-    }
-}
-
 /// The current details of the agent that asks.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApprovalAgent {
@@ -297,17 +252,20 @@ pub struct Approval {
     /// The name of the tool, or null if the request has no call.
     #[schema(required, examples("refund"))]
     pub tool: Option<String>,
+    /// The tool's `title`, or null if it has none.
+    #[schema(required, examples("Refund an order"))]
+    pub tool_title: Option<String>,
     /// The call's headline, or null if the request has no call. Join the parts without a separator.
     /// They fill in the tool's current `summary`, name the resource, and count the other arguments.
     #[schema(required)]
     pub summary: Option<Vec<SummaryPart>>,
-    /// The call's numeric arguments that have a unit. Omitted if there are none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub amounts: Vec<Amount>,
-    /// The declared defaults of the arguments that the call omits. Rules assume them, but the call
-    /// is not changed. Omitted if there are none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub assumed_arguments: Vec<AssumedArgument>,
+    /// The call's values, in the order in which to show them: short before long, and declared before
+    /// undeclared. Empty if the request has no call.
+    pub arguments: Vec<Argument>,
+    /// How many values the call has, at any depth.
+    pub argument_count: u64,
+    /// Whether the request is short enough to show in full among others. If not, open it alone.
+    pub fits_batch: bool,
     /// The token request or call.
     pub request: ApprovalRequest,
     /// The client that the person connected. Null if the request has no grant, or it was revoked.
@@ -317,9 +275,9 @@ pub struct Approval {
     #[schema(required)]
     pub agent: Option<ApprovalAgent>,
     /// Whether the agent has changed since the token was requested, in these or any other fields
-    /// that policies can use, or the called tool has another `input_schema` or other `units`, or an
-    /// approved request has lost a review that it needs. A stale
-    /// approval is void: make the request again.
+    /// that policies can use, or the called tool has another `input_schema` or other `units`, or the
+    /// access behind an open request has ended, or an approved one has lost a review that it needs. A
+    /// stale approval is void: make the request again.
     pub stale: bool,
     /// The ID of the first policy that requires the approval. `requirements` lists all.
     pub policy_id: schema::PolicyId,
@@ -337,6 +295,17 @@ pub struct Approval {
     /// The open requirements in words, or null if all are met.
     #[schema(required, examples("1 reviewer in dba"))]
     pub waiting_for: Option<String>,
+    /// Why your review would not count, or null if it would.
+    #[schema(required, examples("You have already approved this request."))]
+    pub cannot_approve: Option<String>,
+    /// The budgets that the request would be charged to if it ran now. Empty unless the approval is
+    /// `pending` or `approved`, and its rules are unchanged.
+    pub budgets: Vec<ApprovalBudget>,
+    /// Why the request would not succeed now even with all its reviews, or that this is unknown.
+    /// Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
+    /// spends less time on this check than a request for one approval.
+    #[schema(required, examples("A policy now denies this request, even with approval."))]
+    pub obstacle: Option<String>,
     /// The reviews that count, oldest first.
     pub reviews: Vec<Review>,
     /// The IDs of the API keys and people behind the request. None of them can be a reviewer.
@@ -360,17 +329,23 @@ pub struct Approval {
 }
 
 impl Approval {
-    /// Returns the approval with its status at `at` and the current data of its agent.
-    pub fn new(state: &State, approval: &authrai_core::approval::Approval, at: Millis) -> Self {
+    /// Returns the approval as `viewer` sees it now, with the current data of its agent and tool.
+    pub fn new(
+        viewer: &Viewer<'_>,
+        approval: &authrai_core::approval::Approval,
+        forecast: &Forecast,
+    ) -> Self {
+        let Viewer { state, at, .. } = *viewer;
         let agent = state.agents.get(&approval.agent);
-        let details = CallDetails::of(state, approval);
+        let resource = state.resources.at(approval.tenant, &approval.target_service);
+        let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
+        let layout = Layout::of(state, approval);
         let id = |party: Party| schema::PartyId(party.to_string());
         let asked_by: BTreeSet<_> = approval.requesters.parties(approval.allows_local()).collect();
 
         let status = approval.status_at(at);
         let progress = state.approval_progress(approval, at);
         let waiting_for = waiting_for(&progress);
-        let has_lost_review = status == ApprovalStatus::Approved && waiting_for.is_some();
         let reviews = approval.reviews.iter().filter(|review| {
             progress.iter().any(|progress| progress.approved_by.contains(&review.by))
         });
@@ -384,20 +359,25 @@ impl Approval {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(status.as_str()),
             tool: approval.call.as_ref().map(|call| call.tool.clone()),
+            tool_title: tool.and_then(|tool| tool.title.clone()),
             summary: call_summary::summary(state, approval)
                 .map(|all| all.into_iter().map(Into::into).collect()),
-            amounts: details.amounts.into_iter().map(Into::into).collect(),
-            assumed_arguments: details.assumed.into_iter().map(Into::into).collect(),
+            argument_count: layout.count as u64,
+            fits_batch: layout.fits_batch() && approval.scope.len() <= BATCHED_LINES_MAX,
+            arguments: layout.arguments.into_iter().map(Into::into).collect(),
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),
-            stale: has_lost_review || !state.is_approval_context_same(approval),
+            stale: state.is_approval_stale(approval, at),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
             approval_url: approval.url.clone(),
-            requirements: progress.iter().map(Into::into).collect(),
+            requirements: requirement::all(viewer, approval, &progress, forecast),
             evaluation_error: approval.error.as_deref().map(Into::into),
             waiting_for,
+            cannot_approve: viewer.cannot_approve(approval),
+            budgets: outlook::budgets(viewer, approval, forecast),
+            obstacle: outlook::obstacle(viewer, approval, forecast),
             reviews: reviews.collect(),
             asked_by: asked_by.into_iter().map(id).collect(),
             answered_by: approval.answered_by.map(id),
@@ -406,81 +386,6 @@ impl Approval {
             token_id: approval.token.map(|token| schema::TokenId(token.to_string())),
             created_at: time(approval.created_at),
             expires_at: time(approval.expires_at),
-        }
-    }
-}
-
-/// Filters for listing approvals.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ApprovalFilter {
-    /// Only return approvals with this status.
-    #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
-    pub status: Option<ApprovalStatus>,
-    /// Only return this agent's requests.
-    #[param(value_type = Option<schema::AgentId>, nullable = false)]
-    pub agent_id: Option<AgentId>,
-    /// Only return requests for this resource: its ID, its URL, or any other `target_service`.
-    #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub resource: Option<String>,
-    /// Only return calls to this tool.
-    #[param(value_type = Option<schema::ToolName>, nullable = false)]
-    pub tool: Option<String>,
-    /// Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
-    /// the scopes, or the resource's name or URL.
-    #[param(value_type = Option<schema::Name>, nullable = false)]
-    pub q: Option<String>,
-    /// `asc` for oldest first. Defaults to `desc`, newest first.
-    #[param(value_type = Option<schema::OrderName>, nullable = false)]
-    pub order: Order,
-}
-
-impl ApprovalFilter {
-    /// Returns a predicate for all filters except `status`, or `None` if there are none. With
-    /// `limited_to`, it also requires that an approval names that person.
-    pub fn matcher(
-        &self,
-        state: &State,
-        tenant: Tenant,
-        limited_to: Option<Party>,
-    ) -> Option<impl Fn(&authrai_core::approval::Approval) -> bool> {
-        let target = self.resource.as_deref().map(|it| target_of(state, tenant, it));
-        let terms = self.q.as_deref().map(SearchTerms::new);
-        let is_set = self.agent_id.is_some()
-            || target.is_some()
-            || self.tool.is_some()
-            || terms.is_some()
-            || limited_to.is_some();
-        is_set.then_some(move |it: &authrai_core::approval::Approval| {
-            let tool = it.call.as_ref().map(|call| &call.tool);
-            let has_terms = |terms: &SearchTerms| {
-                let agent =
-                    state.agents.get(&it.agent).into_iter().flat_map(|it| [&it.name, &it.owner]);
-                let resource = state.resources.at(tenant, &it.target_service).map(|it| &it.name);
-                terms.are_in(
-                    agent.chain(tool).chain(&it.scope).chain(resource).chain([&it.target_service]),
-                )
-            };
-            limited_to.is_none_or(|person| state.is_named_in(it, person))
-                && self.agent_id.is_none_or(|id| id == it.agent)
-                && target.iter().all(|target| *target == normalized(&it.target_service))
-                && self.tool.iter().all(|wanted| tool == Some(wanted))
-                && terms.iter().all(has_terms)
-        })
-    }
-}
-
-impl FromQuery for ApprovalFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
-            tool: parameters.read_with("tool", one_tool),
-            q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
-            order: parameters
-                .one_of("order", Order::ALL, Order::as_str)
-                .unwrap_or(Order::Descending),
         }
     }
 }

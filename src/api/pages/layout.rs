@@ -41,7 +41,8 @@ pub struct Page {
     body: Markup,
     place: Option<Markup>,
     aside: Option<String>,
-    script: Option<&'static str>,
+    banner: Option<Markup>,
+    scripts: Vec<&'static str>,
     status: StatusCode,
 }
 
@@ -49,7 +50,7 @@ impl Page {
     /// Creates a page. The title is also the heading above `body`.
     pub fn new(title: impl Into<String>, body: Markup) -> Self {
         let (title, status) = (title.into(), StatusCode::OK);
-        Self { title, body, place: None, aside: None, script: None, status }
+        Self { title, body, place: None, aside: None, banner: None, scripts: Vec::new(), status }
     }
 
     /// Creates an error page for `problem`.
@@ -91,9 +92,15 @@ impl Page {
         Self { status, ..self }
     }
 
-    /// Sets the only script that the page may run.
-    pub(super) fn script(self, script: &'static str) -> Self {
-        Self { script: Some(script), ..self }
+    /// Shows something that is not part of the page's subject above its heading.
+    pub(super) fn banner(self, banner: Markup) -> Self {
+        Self { banner: Some(banner), ..self }
+    }
+
+    /// Adds a script. The page can run no others.
+    pub(super) fn script(mut self, script: &'static str) -> Self {
+        self.scripts.push(script);
+        self
     }
 
     /// Adds the script that sends the session proof with forms, if this browser needs one.
@@ -122,8 +129,9 @@ impl Page {
                         span.place { @match &self.place { Some(place) => (place), None => "AuthRAI" } }
                         @if let Some(aside) = &self.aside { span.aside { (aside) } }
                     }
+                    @if let Some(banner) = &self.banner { (banner) }
                     main { h1 { (line(&self.title)) } (self.body) }
-                    @if let Some(script) = self.script { script { (PreEscaped(script)) } }
+                    @for script in &self.scripts { script { (PreEscaped(script)) } }
                 }
             }
         }
@@ -132,7 +140,8 @@ impl Page {
 
 impl IntoResponse for Page {
     fn into_response(self) -> Response {
-        let script = self.script.map_or_else(|| "'none'".into(), hash_source);
+        let hashes: Vec<_> = self.scripts.iter().copied().map(hash_source).collect();
+        let script = if hashes.is_empty() { "'none'".into() } else { hashes.join(" ") };
         // `form-action` is omitted because Chromium also applies it to redirects after a form
         // submission.
         let policy = format!(

@@ -10,6 +10,7 @@ mod entry_points;
 mod evaluation;
 mod events;
 mod grants;
+mod outlook;
 mod references;
 mod replay;
 mod rules;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::{TestResponse, assert_fields, text},
-    tool_caller::{budgets, PAY, approval_above, budget, decided, in_tenant},
+    tool_caller::{PAY, approval_above, budget, budgets, decided, in_tenant},
 };
 
 fn refund() -> Value {
@@ -112,8 +112,14 @@ async fn approvals_budgets_and_denials_show_amounts_in_their_unit() {
     let path = format!("/v1/approvals/{}", text(&pending, "approval_id"));
     let approval = shop.api.get(&path).await.expect(200);
     assert_eq!(approval["summary"][0], json!({"kind": "text", "text": "Refund an order"}));
-    assert_eq!(approval["amounts"], json!([{"path": "cents", "text": "149.00 EUR"}]));
-    assert_eq!(approval["assumed_arguments"], json!([{"path": "notify", "value": "true"}]));
+    let sent = json!({"path": "cents", "text": "14900", "amount": "149.00 EUR", "assumed": false});
+    assert_fields(&approval["arguments"][0], sent);
+    assert_fields(&approval["arguments"][1], json!({"path": "notify", "assumed": true}));
+    assert_fields(&approval, json!({"tool_title": "Refund an order", "argument_count": 1}));
+    assert_eq!(
+        approval["budgets"][0]["text"],
+        "Costs 149.00 EUR. 0.00 EUR of 200.00 EUR is spent."
+    );
 
     decided("allowed", shop.caller.refund(9_950).await);
     let throttled = decided("throttled", shop.caller.refund(14_901).await);

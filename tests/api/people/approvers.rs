@@ -214,7 +214,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     }
 
     let page = ann.browser.get(&path).await;
-    assert!(!page.text.contains("<script") && !page.text.contains('\u{202e}'));
+    assert!(!page.text.contains("<b>") && !page.text.contains('\u{202e}'));
     let facts = [
         "Asked by support-bot",
         "(unverified)",
@@ -242,16 +242,15 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
 
     assert_shows(
         &press(&ann.browser, &path, &[]).await,
-        &["1 of 2", "Given by Ann.", "still waiting for 1 more reviewer"],
+        &["Reviewed: ", "still waiting for 1 more reviewer", "“second”"],
     );
+    assert_shows(&shown(&ann.browser.get(&path).await), &["1 of 2", "Given by Ann."]);
     assert_eq!(
         approve(&ann.browser.caller("live"), &pending).await.expect(200)["status"],
         "pending"
     );
-    assert_shows(
-        &press(&bob.browser, &path, &[]).await,
-        &["can now do this", "Approved by Ann, Bob."],
-    );
+    assert_shows(&press(&bob.browser, &path, &[]).await, &["Approved: ", "can now do this"]);
+    assert_shows(&shown(&bob.browser.get(&path).await), &["Approved by Ann, Bob."]);
     let approval = root.get(&format!("/v1{path}")).await.expect(200);
     assert_fields(
         &approval["request"],

@@ -71,9 +71,15 @@ async fn a_reviewer_sees_the_action_its_caller_and_all_arguments() {
     let approval = root.get(&format!("/v1{path}")).await.expect(200);
     assert_fields(&approval, json!({"tool": "share", "summary": summary, "client": client}));
 
+    let sam = Person::new(root, "Sam", &["member"]).await;
+    for (person, total) in [(&dana.id, 1), (&sam.id, 0)] {
+        let list = root.get(&format!("/v1/approvals?person_id={person}")).await.expect(200);
+        assert_eq!(list["total"], total);
+    }
+
     let page = shown(&dana.browser.get(&path).await);
     let headline = r#"Share "&lt;b&gt;\u202e" with (no to) at Files with 1 more argument"#;
-    assert_shows(&page, &[headline, "Test Host unverified, for Dana", &note]);
+    assert_shows(&page, &[headline, "Test Host unverified, for Dana", note.trim_end()]);
     assert!(!page.contains("Get access") && !page.contains("Valid for"));
 
     let deny = format!("{path}/deny");

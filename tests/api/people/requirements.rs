@@ -169,6 +169,85 @@ async fn the_page_shows_every_requirement_and_says_approved_only_at_the_end() {
 }
 
 #[tokio::test]
+async fn the_inbox_holds_exactly_the_requests_for_which_a_review_would_count() {
+    let database = Database::guarded().await;
+    let delete = database.execute("DELETE FROM a").await;
+    let update = database.execute("UPDATE a SET b = 1").await;
+    let inbox = async |person: &Browser| {
+        let page = person.caller("live").get("/v1/approvals?decidable=true").await.expect(200);
+        let approvals = page["data"].as_array().expect("approvals");
+        assert!(approvals.iter().all(|approval| approval["cannot_approve"].is_null()), "{page}");
+        approvals.iter().map(|approval| text(approval, "id")).collect::<Vec<_>>()
+    };
+    let [delete_id, update_id] = [&delete, &update].map(|pending| text(pending, "approval_id"));
+    assert_eq!(inbox(&database.dana).await, [&*update_id, &*delete_id]);
+    assert_eq!(inbox(&database.bob).await, [&*delete_id]);
+
+    let rejected =
+        database.node.api.post(&format!("/v1{}/approve", page_of(&update)), &json!({})).await;
+    assert_eq!(database.approval(&update).await["cannot_approve"], rejected.expect(403)["detail"]);
+
+    // The page moves on, and tells the truth about the request that it left.
+    let next = press(&database.dana, &page_of(&delete), &[]).await;
+    assert_shows(&next, &["Reviewed: ", "still waiting for 1 reviewer in dba", "UPDATE a"]);
+    assert_eq!(inbox(&database.dana).await, [&*update_id]);
+
+    // `after` reveals no request that its reader cannot see.
+    decide(&database.dana, &update, "deny").await.expect(200);
+    let probe = format!("{}?after={update_id}", page_of(&delete));
+    assert!(shown(&database.dana.get(&probe).await).contains("Denied: "));
+    assert!(!shown(&database.bob.get(&probe).await).contains("Denied: "));
+
+    let agent = text(&database.approval(&delete).await["request"], "agent_id");
+    let renamed = json!({"description": "Another agent"});
+    database.node.api.patch(&format!("/v1/agents/{agent}"), &renamed).await.expect(200);
+    assert!(inbox(&database.bob).await.is_empty());
+    database.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_subject_is_warned_of_a_shared_budget_but_sees_neither_it_nor_others_conditions() {
+    let database = Database::guarded().await;
+    let rules = [("own", "person", 9), ("shared", "organization", 1)].map(|(name, per, limit)| {
+        json!({
+            "effect": "throttle", "name": name, "per": per, "limit": limit,
+            "resources": ["Files"], "tools": ["execute"], "window_seconds": 86_400,
+        })
+    });
+    let policy = json!({"name": "Budgets", "rules": rules});
+    database.node.api.post("/v1/policies", &policy).await.expect(201);
+
+    // Dana is in `dba`, so here the subject is somebody who is not.
+    let eve = sign_in(&database.node.api, &database.provider, "Eve", &[]).await;
+    let token = Host::register(&database.node.api).await.connect(&eve, &[]).await;
+    let host = database.node.api.with_key(Some(&text(&token, "access_token")));
+    let delete = call(&database.node.api, &host, "DELETE FROM a", &Value::Null).await;
+    let update = database.execute("UPDATE a SET b = 1").await;
+    decide(&database.dana, &update, "approve").await.expect(200);
+    assert_eq!(database.execute("UPDATE a SET b = 1").await["decision"], "allowed");
+
+    let path = page_of(&delete);
+    for (person, spent, sees_condition) in
+        [(&database.bob, json!(1), true), (&eve, Value::Null, false)]
+    {
+        let approval = person.caller("live").get(&format!("/v1{path}")).await.expect(200);
+        assert_fields(
+            &approval["budgets"][0],
+            json!({"name": "shared", "spent": spent, "exceeded": true}),
+        );
+        assert_fields(&approval["budgets"][1], json!({"name": "own", "spent": 0, "limit": 9}));
+        assert_eq!(approval.to_string().contains("startsWith"), sees_condition);
+        assert_eq!(person.get(&path).await.text.contains("startsWith"), sees_condition);
+    }
+
+    decide(&database.bob, &delete, "approve").await.expect(200);
+    let approved = press(&eve, &path, &[]).await;
+    assert_shows(&approved, &["exceeds the budget shared, so it would be throttled"]);
+    assert!(!approved.contains("can now"), "{approved}");
+    database.node.stop().await;
+}
+
+#[tokio::test]
 async fn a_group_gives_access_to_the_approvals_that_name_it_and_to_nothing_else() {
     let database = Database::guarded().await;
     let delete = database.execute("DELETE FROM a").await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Approval, ApprovalEvent, ApprovalStatus, reviews::with_review_by};
+use super::{Approval, ApprovalEvent, ApprovalStatus, Review, reviews::with_review_by};
 use crate::{
     Decide, Decided, Decision, Event, Millis, Party, Permission, Rejection, ResourceKind, State,
     authority::caller::Caller, id::ApprovalId, text, token::TokenEvent,
@@ -33,26 +33,9 @@ impl Decide for Approve {
         let comment = self.comment.as_deref();
         text::comment(comment)?;
 
-        match old.status_at(at) {
-            ApprovalStatus::Pending => {}
-            ApprovalStatus::Approved if state.are_requirements_met(old, at) => {
-                return Ok(Decision::unchanged(Arc::clone(old)));
-            }
-            ApprovalStatus::Approved => return Err(Rejection::ApprovalStale(())),
-            other @ (ApprovalStatus::Denied
-            | ApprovalStatus::Expired
-            | ApprovalStatus::Canceled
-            | ApprovalStatus::Consumed) => {
-                return Err(Rejection::ApprovalWrongStatus(other));
-            }
-        }
-
-        let Some(reviews) = with_review_by(state, at, old, caller, by, comment)? else {
+        let Some(reviews) = review(state, at, old, caller, by, comment)? else {
             return Ok(Decision::unchanged(Arc::clone(old)));
         };
-        if !state.is_approval_context_same(old) || !state.source_holds(old, at) {
-            return Err(Rejection::ApprovalStale(()));
-        }
 
         let mut new = Approval { reviews, ..Approval::clone(old) };
         if !new.is_met_by(&new.reviews) {
@@ -64,6 +47,34 @@ impl Decide for Approve {
         new.answered_at = Some(at);
         Ok(Decision::storing(new.tenant, new, ApprovalEvent::Approved))
     }
+}
+
+/// Returns the approval's reviews with the caller's added, or `None` if that would change nothing.
+pub(super) fn review(
+    state: &State,
+    at: Millis,
+    approval: &Approval,
+    caller: Caller<'_>,
+    by: Party,
+    comment: Option<&str>,
+) -> Result<Option<Vec<Review>>, Rejection> {
+    match approval.status_at(at) {
+        ApprovalStatus::Pending => {}
+        ApprovalStatus::Approved if state.are_requirements_met(approval, at) => return Ok(None),
+        ApprovalStatus::Approved => return Err(Rejection::ApprovalStale(())),
+        other @ (ApprovalStatus::Denied
+        | ApprovalStatus::Expired
+        | ApprovalStatus::Canceled
+        | ApprovalStatus::Consumed) => {
+            return Err(Rejection::ApprovalWrongStatus(other));
+        }
+    }
+
+    let reviews = with_review_by(state, at, approval, caller, by, comment)?;
+    if reviews.is_some() && state.is_approval_stale(approval, at) {
+        return Err(Rejection::ApprovalStale(()));
+    }
+    Ok(reviews)
 }
 
 /// Denies a request, or withdraws an approval that has not been used or whose single-use token has
@@ -108,7 +119,7 @@ impl Decide for DenyApproval {
 }
 
 /// Returns the approval and the caller, who must be named in it or have permission to review it.
-fn find<'a>(
+pub(super) fn find<'a>(
     state: &'a State,
     caller: Caller<'_>,
     id: ApprovalId,

@@ -171,6 +171,15 @@ impl State {
         Sha256::digest(codec::encode(&(digest, identities, declaration)))
     }
 
+    /// Whether the approval is void: its agent or tool has changed or, while it is open, the access
+    /// behind it has ended or it has lost a review that it needs.
+    pub fn is_approval_stale(&self, approval: &Approval, at: Millis) -> bool {
+        let status = approval.status_at(at);
+        !self.is_approval_context_same(approval)
+            || status.is_open() && !self.source_holds(approval, at)
+            || status == ApprovalStatus::Approved && !self.are_requirements_met(approval, at)
+    }
+
     /// Whether the agent and the called tool are unchanged since the approval was requested.
     pub fn is_approval_context_same(&self, approval: &Approval) -> bool {
         let Some(agent) = self.agents.get(&approval.agent) else { return false };

@@ -55,6 +55,25 @@ impl Terms {
     }
 }
 
+impl State {
+    /// Returns the requirements of `rules`, if those are the rules that required `approval`, wherever
+    /// they are now.
+    pub fn requirements_under(
+        &self,
+        approval: &Approval,
+        rules: &ApprovalRules,
+    ) -> Option<Vec<Requirement>> {
+        let terms = Terms::of(self, approval.tenant, rules).ok()?;
+        (terms.digest == approval.rules_digest).then_some(terms.requirements)
+    }
+
+    /// Returns the approval's requirements if the positions that it stores still hold its rules.
+    pub fn unmoved_requirements(&self, approval: &Approval) -> Option<Vec<Requirement>> {
+        let places = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
+        self.requirements_under(approval, &ApprovalRules::of(places.copied())?)
+    }
+}
+
 /// A requirement, and the reviewers who count for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Progress<'a> {

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Why a caller does not qualify as one of a rule's reviewers.
-enum Ineligible {
+pub(super) enum Ineligible {
     LacksPermission,
     NotInGroups,
     /// The person is in one of the groups and lacks the permission, but their provider does not have
@@ -204,7 +204,7 @@ impl State {
     }
 
     /// Checks a person, or an API key if there is none, against `rule`.
-    fn eligibility(
+    pub(super) fn eligibility(
         &self,
         rule: &Reviewers,
         person: Option<&Person>,

@@ -21,7 +21,7 @@ stored_tags! {
 
 impl ApprovalStatus {
     /// Returns whether the request can still be granted.
-    pub(crate) const fn is_open(self) -> bool {
+    pub const fn is_open(self) -> bool {
         matches!(self, Self::Pending | Self::Approved)
     }
 }

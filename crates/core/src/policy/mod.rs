@@ -8,6 +8,7 @@
 
 mod approval_rules;
 mod changes;
+mod charged;
 mod commands;
 mod evaluation;
 mod evaluation_error;
@@ -23,6 +24,7 @@ mod windows;
 
 pub use approval_rules::ApprovalRules;
 pub use changes::{ApplyPolicies, PolicyChange, PolicyCommand};
+pub use charged::BudgetCharge;
 pub use commands::{CreatePolicy, DeletePolicy, UpdatePolicy};
 pub use evaluation::{Charge, Evaluation, PolicyDecision, PolicyResult};
 pub use evaluation_error::{EvaluationError, EvaluationErrorKind};

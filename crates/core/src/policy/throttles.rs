@@ -95,7 +95,7 @@ fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Rejectio
     shares::check(opened, &own, &all)
 }
 
-fn key(
+pub(super) fn key(
     place: RuleRef,
     rule: Hash,
     per: Per,

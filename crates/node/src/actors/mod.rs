@@ -52,7 +52,12 @@ pub use fetch_cache::{CacheError, FetchCache, FetchResult, OnFailure};
 pub use key_store::{KeyStore, KeyStoreError};
 pub use keys::Keys;
 pub use node::{ArchiveConfig, NodeContext};
-pub use policies::{CheckError, Explained, Policies, replay, turns::Writer};
+pub use policies::{
+    CheckError, Explained, Policies,
+    forecast::{Forecast, Forecaster},
+    replay,
+    turns::Writer,
+};
 pub use proposals::Proposals;
 pub use sandbox::{Sandbox, SandboxDecision};
 pub use supervisor::{Actors, Supervisor};

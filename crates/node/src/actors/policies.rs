@@ -9,6 +9,7 @@
 
 mod drafts;
 pub(super) mod fixed;
+pub(super) mod forecast;
 mod lanes;
 pub mod replay;
 mod scheduling;

@@ -3,17 +3,23 @@
 //! The link is shared through chat tools, so it grants no access by itself. The page is visible
 //! only to people who can read approvals and to the people whom this one names. To anyone else, the
 //! approval does not exist. The core decides who can approve.
+//!
+//! After a decision, the person is sent to the next request that they can approve. That page reports
+//! on the previous request from the current state, so a forged `after` can claim nothing untrue.
 
 mod arguments;
-mod details;
 mod earlier;
+mod headline;
+mod outcome;
+mod queue;
 mod requirements;
 mod view;
+mod viewed;
 
 use std::sync::Arc;
 
 use authrai_core::{
-    Action, Command, Decide, Party, Permission, State,
+    Action, Command, Decide, Millis, Party, Permission, Permissions, State,
     approval::{Approval, Approve, DenyApproval},
     id::ApprovalId,
 };
@@ -30,7 +36,7 @@ use authrai_http::{
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::Form;
-use authrai_wire::description;
+use authrai_wire::{approval::Viewer, description};
 use axum::{
     Router,
     extract::{Path, Request, State as Node},
@@ -39,6 +45,10 @@ use axum::{
     routing::{get, post},
 };
 
+use self::{
+    queue::Queue,
+    viewed::{Viewed, path_of},
+};
 use super::layout::{read_form, see_other, sign_in_first};
 
 /// The purposes that the two forms' CSRF tokens are bound to.
@@ -58,8 +68,8 @@ struct ApprovalViewer<'a> {
     parts: &'a Parts,
     signed_in: SignedIn,
     approval: Arc<Approval>,
-    /// Whether the person can also read other approvals.
-    can_read: bool,
+    /// The person's permissions in the approval's environment.
+    permissions: Permissions,
 }
 
 /// The result of opening the link.
@@ -92,14 +102,62 @@ impl<'a> ApprovalViewer<'a> {
         };
         // Someone may have decided through another node.
         catch_up(app, Client::Organization(tenant.org)).await?;
-        let (state, person) = (&app.views.without_lease().state, &signed_in.person);
-        let can_read =
-            state.permissions_of(person, tenant.environment).contains(Permission::ApprovalsRead);
-        let approval = state.approvals.find(tenant, id);
-        let approval = approval
-            .filter(|approval| can_read || state.is_named_in(approval, Party::Person(person.id)));
-        let approval = Arc::clone(approval.ok_or_else(not_shown)?);
-        Ok(PageAccess::ApprovalViewer(Self { app, parts, signed_in, approval, can_read }))
+        let state = &app.views.without_lease().state;
+        let permissions = state.permissions_of(&signed_in.person, tenant.environment);
+        let approval = state.approvals.find(tenant, id).ok_or_else(not_shown)?;
+
+        let visit = Self { app, parts, signed_in, approval: Arc::clone(approval), permissions };
+        if !visit.can_see(state, approval) {
+            return Err(not_shown());
+        }
+        Ok(PageAccess::ApprovalViewer(visit))
+    }
+
+    fn party(&self) -> Party {
+        Party::Person(self.signed_in.person.id)
+    }
+
+    fn can_read(&self) -> bool {
+        self.permissions.contains(Permission::ApprovalsRead)
+    }
+
+    fn can_see(&self, state: &State, approval: &Approval) -> bool {
+        self.can_read() || state.is_named_in(approval, self.party())
+    }
+
+    /// Returns the approval that the query's `after` names, if the person can see it.
+    fn previous(&self) -> Option<Arc<Approval>> {
+        let id = self.parts.uri.query()?.strip_prefix("after=")?.parse().ok()?;
+        let state = &self.view().state;
+        let approval = state.approvals.find(self.approval.tenant, id)?;
+        self.can_see(state, approval).then(|| Arc::clone(approval))
+    }
+
+    /// Describes an approval as the API would to this person.
+    async fn describe(&self, approval: Arc<Approval>, at: Millis) -> Viewed {
+        let forecast = self.app.policies.forecast(&approval, at).await;
+        let state = &self.view().state;
+        let viewer = Viewer::new(state, at, &self.context(), self.permissions);
+
+        let progress = state.approval_progress(&approval, at);
+        let has_reviewed = progress.iter().any(|one| one.approved_by.contains(&self.party()));
+        let shown = authrai_wire::approval::Approval::new(&viewer, &approval, &forecast);
+        Viewed { status: approval.status_at(at), approval, shown, has_reviewed }
+    }
+
+    /// Finds the person's other requests. That reads every pending one, so it is queued like a list.
+    async fn queue(&self) -> ApiResult<Queue> {
+        let view = self.view();
+        let at = now_ms(self.app, &view.state);
+        let context = self.context();
+        let permissions = self.permissions;
+        let party = self.party();
+        let current = Arc::clone(&self.approval);
+
+        let scan = move || {
+            Queue::after(&Viewer::new(&view.state, at, &context, permissions), party, &current)
+        };
+        self.app.pages.run(self.approval.tenant.org, scan).await
     }
 
     /// Loads the latest view, which is at least as new as the one that authenticated the person.
@@ -129,22 +187,17 @@ impl<'a> ApprovalViewer<'a> {
         Ok(changes.map_err(CommandError::Refused)?)
     }
 
-    /// Returns a form token if the person could submit the form now.
-    fn offer(
-        &self,
-        state: &State,
-        purpose: &str,
-        action: impl Into<Action>,
-    ) -> ApiResult<Option<String>> {
-        let token = || self.signed_in.form_token(self.app, purpose, &self.approval.id.0);
-        self.rehearse(state, action)?.then(token).transpose()
+    fn form_token(&self, purpose: &str) -> ApiResult<String> {
+        self.signed_in.form_token(self.app, purpose, &self.approval.id.0)
     }
 
+    /// Returns a form token if the person could deny the request now.
     fn offer_denial(&self, state: &State) -> ApiResult<Option<String>> {
-        self.offer(state, DENY, DenyApproval { id: self.approval.id, reason: None })
+        let changes = self.rehearse(state, DenyApproval { id: self.approval.id, reason: None })?;
+        changes.then(|| self.form_token(DENY)).transpose()
     }
 
-    /// Applies a submitted form and redirects to the result.
+    /// Applies a submitted form and redirects to the next request or, if there is none, the result.
     async fn answer<C>(&self, purpose: &str, form: &Form, command: C) -> ApiResult<Response>
     where
         C: Decide + Into<Action> + Clone,
@@ -154,12 +207,13 @@ impl<'a> ApprovalViewer<'a> {
         if self.rehearse(&self.view().state, command.clone())? {
             app.requests.propose(self.context(), command).await?;
         }
-        Ok(see_other(&path_of(id)))
-    }
-}
 
-fn path_of(id: ApprovalId) -> String {
-    format!("/approvals/{id}")
+        // The decision has been made, so a busy node must not turn it into an error page.
+        Ok(match self.queue().await.ok().and_then(|queue| queue.next) {
+            Some(next) => see_other(&format!("{}?after={id}", path_of(next))),
+            None => see_other(&path_of(id)),
+        })
+    }
 }
 
 /// `GET /approvals/{id}`
@@ -168,14 +222,23 @@ async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Api
         PageAccess::ApprovalViewer(visit) => visit,
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
-    let (state, approval) = (&visit.view().state, &visit.approval);
-    let choices = view::AvailableActions {
-        approve: visit.offer(state, APPROVE, Approve::new(approval.id)),
-        can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
-        can_read: visit.can_read,
-        path: path_of(approval.id),
+    let at = now_ms(&app, &visit.view().state);
+    let queue = visit.queue().await.ok();
+    let viewed = visit.describe(Arc::clone(&visit.approval), at).await;
+    let previous = match visit.previous() {
+        Some(approval) => Some(visit.describe(approval, at).await),
+        None => None,
     };
-    let page = view::request(state, now_ms(&app, state), approval, &choices);
+
+    let state = &visit.view().state;
+    let can_approve = viewed.shown.cannot_approve.is_none();
+    let choices = view::AvailableActions {
+        approve: can_approve.then(|| visit.form_token(APPROVE)).transpose()?,
+        can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
+        can_read: visit.can_read(),
+        queue,
+    };
+    let page = view::request(state, at, &viewed, previous.as_ref(), &choices);
     Ok(page.with_session_proof(&app, &parts).into_response())
 }
 

@@ -1,30 +1,56 @@
-//! Shows each requirement of an approval: who must approve, why, and who has.
-
-use std::collections::BTreeSet;
+//! Shows why a request needs approval, who must still give it, and the budgets that it would use.
 
 use authrai_core::{
     State,
-    approval::{ApprovalStatus, Progress, Requirement},
+    approval::{ApprovalStatus, Progress},
     policy::Approvers,
 };
 use authrai_sys::{units::counted, untrusted::line};
-use authrai_wire::approval::name_of;
+use authrai_wire::approval::{Approval, ApprovalBudget, ApprovalRule, name_of};
 use maud::{Markup, html};
 
-use crate::api::pages::layout::{name, untrusted};
+use crate::api::pages::layout::{name, untrusted, untrusted_whole};
 
-/// Renders one paragraph per requirement.
-pub fn list(state: &State, progress: &[Progress<'_>], status: ApprovalStatus) -> Markup {
+/// Further budgets are collapsed, so that they do not push the arguments away.
+const BUDGETS_SHOWN_MAX: usize = 2;
+/// So is a longer condition.
+const CONDITION_SHOWN_MAX_CHARS: usize = 120;
+
+/// Renders each requirement with its reasons, and then the budgets.
+pub fn list(
+    state: &State,
+    shown: &Approval,
+    progress: &[Progress<'_>],
+    status: ApprovalStatus,
+) -> Markup {
     let has_several = progress.len() > 1;
     let verb = if progress.iter().all(Progress::is_met) { "Approved" } else { "Given" };
+    let (budgets, other_budgets) =
+        shown.budgets.split_at(shown.budgets.len().min(BUDGETS_SHOWN_MAX));
 
     html! {
-        @for progress in progress {
-            p.muted {
-                @if has_several { (badge(progress, status)) " " }
-                (approvers(&progress.requirement.approvers)) ", required by "
-                (policies(state, progress.requirement)) ". "
-                (reviewers(state, progress, verb))
+        dl.facts.terms {
+            @for (progress, requirement) in progress.iter().zip(&shown.requirements) {
+                dt { "Needs" }
+                dd {
+                    (approvers(&progress.requirement.approvers)) ". "
+                    (reviewers(state, progress, verb))
+                    @if has_several { " " (badge(progress, status)) }
+                }
+                dt { "Why" }
+                dd { @for rule in &requirement.rules { (reason(rule)) } }
+            }
+            @if !budgets.is_empty() {
+                dt { "Budget" }
+                dd {
+                    @for one in budgets { (budget(one)) }
+                    @if !other_budgets.is_empty() {
+                        details {
+                            summary { (counted(other_budgets.len(), "more budget")) }
+                            @for one in other_budgets { (budget(one)) }
+                        }
+                    }
+                }
             }
         }
     }
@@ -45,7 +71,7 @@ fn badge(progress: &Progress<'_>, status: ApprovalStatus) -> Markup {
 fn approvers(approvers: &Approvers) -> Markup {
     html! {
         @match approvers {
-            Approvers::Subject(()) => { "Confirmation by the person the agent is acting for" }
+            Approvers::Subject(()) => { "Confirmation by the person the agent acts for" }
             Approvers::Reviewers(rule) => {
                 (counted(usize::from(rule.count), "reviewer"))
                 @if let Some(groups) = rule.group_names() { " in " span.name { (line(&groups)) } }
@@ -54,16 +80,49 @@ fn approvers(approvers: &Approvers) -> Markup {
     }
 }
 
-fn policies(state: &State, requirement: &Requirement) -> Markup {
-    let ids: BTreeSet<_> = requirement.rules.iter().map(|rule| rule.policy).collect();
+fn reason(rule: &ApprovalRule) -> Markup {
+    html! {
+        div {
+            @if let Some(message) = &rule.message { (untrusted_whole(message)) " " }
+            span.muted[rule.message.is_some()] {
+                @match &rule.policy_name {
+                    Some(policy) => { "Policy " span.name { (untrusted(policy)) } }
+                    None => { "A deleted policy" }
+                }
+                ", rule " (rule.rule + 1)
+            }
+            @match (&rule.condition, &rule.condition_words) {
+                (Some(condition), _) if condition.chars().count() > CONDITION_SHOWN_MAX_CHARS => {
+                    details { summary { "Condition" } code { (line(condition)) } }
+                }
+                (_, Some(words)) => { ": " (line(words)) }
+                (Some(condition), None) => { " " code { (line(condition)) } }
+                (None, None) => {}
+            }
+        }
+    }
+}
+
+fn budget(budget: &ApprovalBudget) -> Markup {
+    html! {
+        div.budget.exceeded[budget.exceeded] {
+            @if let Some(name) = &budget.name { span.name { (untrusted(name)) } ": " }
+            @if budget.exceeded { span.badge.danger { "exceeded" } " " }
+            (budget.text)
+            @if let Some((spent, limit)) = budget.spent.zip(budget.limit) { (meter(spent, budget.cost, limit)) }
+        }
+    }
+}
+
+/// Draws what is spent, and what the request adds. The CSP allows no inline styles, hence the SVG.
+fn meter(spent: u64, cost: u64, limit: u64) -> Markup {
+    let percent =
+        |amount: u64| format!("{}%", (amount.saturating_mul(100) / limit.max(1)).min(100));
 
     html! {
-        @for (index, id) in ids.iter().enumerate() {
-            @if index > 0 { " and " }
-            @match state.policies.get(id) {
-                Some(policy) => { "the policy " span.name { (untrusted(&policy.name)) } }
-                None => { "a deleted policy" }
-            }
+        svg.meter aria-hidden="true" {
+            rect.cost width=(percent(spent.saturating_add(cost))) height="100%" {}
+            rect width=(percent(spent)) height="100%" {}
         }
     }
 }

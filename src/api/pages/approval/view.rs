@@ -5,88 +5,84 @@
 
 use authrai_core::{
     Millis, State,
-    approval::{Approval, ApprovalStatus, waiting_for},
+    approval::{Approval, ApprovalStatus},
     id::AgentId,
     limits,
     token::ANY_TARGET,
 };
-use authrai_http::{
-    auth::session::FORM_TOKEN_FIELD,
-    problem::{ApiResult, Code},
-};
-use authrai_node::{
-    call_details::CallDetails,
-    call_summary::{SummaryPart, SummaryPartKind, address, summary},
-};
-use authrai_sys::untrusted::{line, shortened};
+use authrai_http::auth::session::FORM_TOKEN_FIELD;
+use authrai_node::call_summary::address;
+use authrai_sys::untrusted::line;
 use authrai_wire::approval::{ApprovalClient, grant_of, name_of, subject_name};
 use maud::{Markup, html};
 
-use super::{arguments, details, earlier, requirements};
+use super::{
+    arguments, earlier,
+    headline::{exactly, headline, words},
+    outcome,
+    queue::Queue,
+    requirements,
+    viewed::{Viewed, path_of},
+};
 use crate::api::pages::layout::{Page, name, untrusted, untrusted_whole};
+
+const KEYS: &str = include_str!("keys.js");
 
 /// What the person can do with an approval.
 pub struct AvailableActions {
-    /// The approve form's token, `None` if approving would change nothing, or why it is not
-    /// allowed.
-    pub approve: ApiResult<Option<String>>,
+    /// The approve form's token, if their review would count.
+    pub approve: Option<String>,
     pub can_deny: bool,
     /// Whether the person can read other approvals, and so may see how they were decided.
     pub can_read: bool,
-    /// The path of the page.
-    pub path: String,
+    /// `None` if the node was too busy to look.
+    pub queue: Option<Queue>,
 }
 
-/// Renders the request, with either the buttons or the outcome.
-pub fn request(state: &State, at: Millis, approval: &Approval, choices: &AvailableActions) -> Page {
-    let status = approval.status_at(at);
-    let progress = state.approval_progress(approval, at);
-    let missing = waiting_for(&progress);
-    let missing = missing.as_deref();
+/// Renders the request, with either the buttons or the outcome. `previous` is the request that the
+/// person has just decided.
+pub fn request(
+    state: &State,
+    at: Millis,
+    viewed: &Viewed,
+    previous: Option<&Viewed>,
+    choices: &AvailableActions,
+) -> Page {
+    let Viewed { approval, shown, status, .. } = viewed;
+    let is_pending = *status == ApprovalStatus::Pending;
+    let earlier = (choices.can_read && is_pending).then(|| earlier::answers(state, at, approval));
 
-    let title = match status {
-        ApprovalStatus::Pending if approval.call.is_some() => "Approve this action?",
-        ApprovalStatus::Pending => "Approve this access?",
-        ApprovalStatus::Approved if missing.is_some() => "This approval is no longer valid",
-        ApprovalStatus::Approved | ApprovalStatus::Consumed => "Approved",
-        ApprovalStatus::Denied => "Denied",
-        ApprovalStatus::Canceled => "This request was canceled",
-        ApprovalStatus::Expired => "This request has expired",
-    };
-    let is_relevant = choices.can_read && status == ApprovalStatus::Pending;
-    let earlier = is_relevant.then(|| earlier::answers(state, at, approval)).flatten();
     let body = html! {
-        (outcome(state, approval, status, missing))
+        (outcome::notice(state, viewed))
         (facts(state, approval))
-        (requirements::list(state, &progress, status))
+        @if is_pending { (refusal(viewed, choices)) }
+        (requirements::list(state, shown, &state.approval_progress(approval, at), *status))
+        @if let Some(error) = &approval.error {
+            p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
+        }
+        (arguments::card(shown))
+        div #end {}
+        @if let Some(intent) = approval.intent.as_ref().filter(|intent| !intent.is_empty()) {
+            div.card.quote { p.muted { "The agent's own words (unverified)" } p { (words(intent)) } }
+        }
         @for review in &approval.reviews {
             @if let Some(comment) = &review.comment {
                 p { (name(name_of(state, review.by), &review.by)) " commented: " (words(comment)) }
             }
         }
-        @if let Some(error) = &approval.error {
-            p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
-        }
-        @if let Some(earlier) = earlier { p.muted { (earlier) } }
-        @if status == ApprovalStatus::Pending { (obstacle(choices, missing)) }
-        (details::cards(&CallDetails::of(state, approval)))
-        @if let Some(call) = &approval.call { (arguments::card(call)) }
-        @if let Some(intent) = approval.intent.as_ref().filter(|it| !it.is_empty()) {
-            div.card.quote { p.muted { "The agent's own words (unverified)" } p { (words(intent)) } }
-        }
-        (buttons(status, choices))
+        @if let Some(earlier) = earlier.flatten() { p.muted { (earlier) } }
+        (buttons(viewed, choices))
     };
-    let page = Page::new(title, body).of(state, approval.tenant);
-    match status {
-        ApprovalStatus::Pending | ApprovalStatus::Approved => page.aside(format!(
-            "expires in {}",
-            roughly(approval.expires_at.saturating_sub(at) / 1000)
-        )),
-        ApprovalStatus::Denied
-        | ApprovalStatus::Expired
-        | ApprovalStatus::Canceled
-        | ApprovalStatus::Consumed => page,
+
+    let mut page = Page::new(outcome::title(viewed), body).of(state, approval.tenant).script(KEYS);
+    if let Some(previous) = previous {
+        page = page.banner(outcome::previous(state, previous, &path_of(previous.approval.id)));
     }
+    if status.is_open() {
+        let seconds = approval.expires_at.saturating_sub(at) / 1000;
+        page = page.aside(format!("expires in {}", roughly(seconds)));
+    }
+    page
 }
 
 /// Renders the page that asks why the request is being denied.
@@ -97,14 +93,22 @@ pub fn denial(state: &State, approval: &Approval, path: &str, token: &str) -> Pa
             input type="hidden" name=(FORM_TOKEN_FIELD) value=(token);
             label.field {
                 "Reason (optional)"
-                input name="reason" maxlength=(limits::DESCRIPTION_MAX_CHARS) autocomplete="off";
+                input name="reason" maxlength=(limits::DESCRIPTION_MAX_CHARS) autocomplete="off" autofocus;
             }
             p { "The agent will see this reason, so you can tell it what to do instead." }
             p.muted.small { "The audit log keeps it permanently, so leave out personal data." }
-            div.actions { a.button href=(path) { "Back" } button.danger { "Deny" } }
+            div.actions {
+                a.button href=(path) aria-keyshortcuts="Escape" { "Back" (key("Esc")) }
+                button.danger { "Deny" (key("Enter")) }
+            }
         }
     };
-    Page::new("Deny this request?", body).of(state, approval.tenant)
+    Page::new("Deny this request?", body).of(state, approval.tenant).script(KEYS)
+}
+
+/// Hints at a shortcut, on devices that are likely to have a keyboard.
+fn key(label: &str) -> Markup {
+    html! { kbd aria-hidden="true" data-key=(label) {} }
 }
 
 /// Renders who asks, such as "Claude, for Dana".
@@ -140,61 +144,20 @@ fn agent(state: &State, id: AgentId) -> Markup {
     }
 }
 
-/// Quotes untrusted text. It is truncated only if escaping makes it too long.
-fn words(text: &str) -> Markup {
-    let shown = shortened(&line(text), limits::DESCRIPTION_MAX_CHARS);
-    untrusted_whole(&format!("“{shown}”"))
-}
-
-fn outcome(
-    state: &State,
-    approval: &Approval,
-    status: ApprovalStatus,
-    missing: Option<&str>,
-) -> Markup {
-    let either = |of_call: &'static str, of_token: &'static str| {
-        if approval.call.is_some() { of_call } else { of_token }
-    };
-    html! {
-        @match status {
-            ApprovalStatus::Pending => {}
-            ApprovalStatus::Approved if missing.is_some() => p.notice.warn role="status" {
-                "A reviewer has lost the right to approve. The agent must ask again."
-            }
-            ApprovalStatus::Approved => p.notice.good role="status" {
-                (either("The agent can now do this, once.", "The agent can now collect its token."))
-            }
-            ApprovalStatus::Consumed => p.notice.good role="status" {
-                (either("The agent has used this approval.", "The agent has collected its token."))
-            }
-            ApprovalStatus::Canceled => p.notice.warn role="status" { "The access behind the request was revoked." }
-            ApprovalStatus::Expired => p.notice.warn role="status" { "Nothing was allowed. The agent must ask again." }
-            ApprovalStatus::Denied => p.notice.danger role="status" {
-                @if let Some(by) = approval.answered_by { (name(name_of(state, by), &by)) " denied the request. " }
-                @if approval.token.is_some() { "Its token was revoked before use." } @else {
-                    (either("The agent cannot do this.", "No token will be issued."))
-                }
-                @if let Some(reason) = &approval.reason { br; (words(reason)) }
-            }
-        }
-    }
-}
-
 /// Renders the card with the facts that the node vouches for. A call's headline says what matters,
 /// so the rest is collapsed.
 fn facts(state: &State, approval: &Approval) -> Markup {
-    let summary = summary(state, approval);
+    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
+    // Without a summary, the title is the headline.
+    let eyebrow = tool.filter(|tool| tool.summary.is_some()).and_then(|tool| tool.title.as_ref());
+
     html! {
         section.card.accent.request {
-            h2.headline {
-                @match &summary {
-                    Some(parts) => { @for part in parts { (summary_part(part)) } }
-                    None if approval.single_use => { "Get access once" }
-                    None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (exactly(ttl_s)) } }
-                }
-            }
+            @if let Some(title) = eyebrow { div.eyebrow { (untrusted(title)) } }
+            h2.headline { (headline(state, approval)) }
             p { span.muted { "Asked by " } (requester(state, approval)) }
-            @if summary.is_some() {
+            @if approval.call.is_some() {
                 details { summary { "Technical details" } (access(state, approval)) }
             } @else {
                 (access(state, approval))
@@ -230,17 +193,6 @@ fn access(state: &State, approval: &Approval) -> Markup {
     }
 }
 
-fn summary_part(SummaryPart { kind, text }: &SummaryPart) -> Markup {
-    match kind {
-        SummaryPartKind::Text => html! { (text) },
-        SummaryPartKind::Tool => html! { code { (text) } },
-        SummaryPartKind::Value => html! { span.value { (arguments::inline(text)) } },
-        SummaryPartKind::Missing => html! { span.missing { (text) } },
-        SummaryPartKind::Resource => untrusted(text),
-        SummaryPartKind::Omitted => html! { span.muted { (text.trim_start_matches(',')) } },
-    }
-}
-
 fn service(state: &State, approval: &Approval) -> Markup {
     let target = approval.target_service.as_str();
     let shown = untrusted_whole(&address(target));
@@ -253,30 +205,26 @@ fn service(state: &State, approval: &Approval) -> Markup {
     }
 }
 
-/// Explains why the person cannot approve a pending request.
-fn obstacle(choices: &AvailableActions, missing: Option<&str>) -> Markup {
+/// Explains why the person cannot approve a pending request, unless the notice above already does.
+fn refusal(viewed: &Viewed, choices: &AvailableActions) -> Markup {
+    let is_news = choices.approve.is_none() && !viewed.has_reviewed && !viewed.shown.stale;
+
     html! {
-        @match &choices.approve {
-            Err(problem) => p.notice.warn {
-                strong { "You cannot approve this. " } (line(&problem.detail))
-                @if problem.code == Code::FORBIDDEN { " Send this page's link to someone who can approve it." }
+        @if let Some(reason) = viewed.shown.cannot_approve.as_ref().filter(|_| is_news) {
+            p.notice.warn {
+                strong { "You cannot approve this. " } (line(reason))
+                " Send this page's link to someone who can approve it."
             }
-            Ok(None) => p.notice.good role="status" {
-                "Your review is recorded."
-                @if let Some(missing) = missing { " The request is still waiting for " (line(missing)) "." }
-            }
-            Ok(Some(_)) => {}
         }
     }
 }
 
-fn buttons(
-    status: ApprovalStatus,
-    AvailableActions { approve, can_deny, path, .. }: &AvailableActions,
-) -> Markup {
-    let is_pending = status == ApprovalStatus::Pending;
+fn buttons(viewed: &Viewed, choices: &AvailableActions) -> Markup {
+    let path = path_of(viewed.approval.id);
+    let is_pending = viewed.status == ApprovalStatus::Pending;
+
     html! {
-        @if let Ok(Some(_)) = approve {
+        @if choices.approve.is_some() {
             details {
                 summary { "Add a comment" }
                 label.field {
@@ -287,26 +235,44 @@ fn buttons(
                 p.muted.small { "It is saved with your approval. The audit log keeps it permanently, so leave out personal data." }
             }
         }
-        div.actions.pinned {
-            @if *can_deny {
-                a.button href={ (path) "/deny" } { @if is_pending { "Deny…" } @else { "Withdraw the approval…" } }
-            }
-            @if let Ok(Some(token)) = approve {
-                form method="post" action={ (path) "/approve" } id="review" {
-                    input type="hidden" name=(FORM_TOKEN_FIELD) value=(token);
-                    button.primary { "Approve" }
+        div.pinned {
+            p #more hidden { "↓ There is more to read below" }
+            div.actions {
+                @if choices.can_deny {
+                    a.button href={ (path) "/deny" } aria-keyshortcuts="d" {
+                        @if is_pending { "Deny…" } @else { "Withdraw the approval…" }
+                        (key("D"))
+                    }
+                }
+                @if let Some(token) = &choices.approve {
+                    form method="post" action={ (path) "/approve" } id="review" {
+                        input type="hidden" name=(FORM_TOKEN_FIELD) value=(token);
+                        // Firefox would restore the disabled state after a reload.
+                        button.primary aria-keyshortcuts="a" autocomplete="off" { "Approve" (key("A")) }
+                    }
                 }
             }
+            @if let Some(queue) = &choices.queue { (remaining(queue, choices.approve.is_some())) }
         }
     }
 }
 
-/// Formats a duration in the largest unit that divides it evenly.
-fn exactly(seconds: u64) -> String {
-    let units = [(3600, "hour"), (60, "minute")];
-    let divides = |(length, _): &(u64, &str)| seconds > 60 && seconds.is_multiple_of(*length);
-    let (length, unit) = units.into_iter().find(divides).unwrap_or((1, "second"));
-    format!("{} {unit}{}", seconds / length, if seconds == length { "" } else { "s" })
+/// Counts the person's other requests, and links to the next one.
+fn remaining(queue: &Queue, is_undecided: bool) -> Markup {
+    html! {
+        p.queue.muted {
+            @match queue.next {
+                Some(next) => {
+                    span { (queue.waiting) " more waiting for you" }
+                    a href=(path_of(next)) aria-keyshortcuts="j" {
+                        @if is_undecided { "Skip" } @else { "Next request" }
+                        (key("J"))
+                    }
+                }
+                None => { "Nothing else is waiting for you." }
+            }
+        }
+    }
 }
 
 /// Formats a duration, rounded down.

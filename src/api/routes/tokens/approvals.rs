@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     Action, Decide, Party, State,
-    approval::{ApprovalStatus, Approve},
+    approval::Approve,
     collections::Span,
     id::ApprovalId,
     limits::{APPROVALS_PER_TENANT_MAX, SEARCHED_MAX_ITEMS},
@@ -19,7 +19,7 @@ use authrai_http::{
 };
 use authrai_node::audit::Order;
 use authrai_wire::{
-    approval::{Approval, ApprovalFilter, names_of},
+    approval::{Approval, ApprovalFilter, Viewer, names_of},
     review::{ApproveApproval, DenyApproval},
 };
 use axum::response::Response;
@@ -57,6 +57,7 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrNamed<P>>, id: ApprovalId) -
 ///
 /// A person without `approvals:read` gets only the approvals that name them: as the person the
 /// agent is acting for, or through a required group, if their provider has `groups_can_approve`.
+/// With `decidable=true`, the list is the caller's inbox.
 #[utoipa::path(
     get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
     params(Page, ApprovalFilter),
@@ -75,11 +76,15 @@ async fn list(
         (Err(problem), None) => return Err(problem),
     };
 
+    let context = caller.context();
+    let permissions = caller.permissions();
+    let forecaster = app.policies.forecaster(tenant, now_ms(&app, &caller.view().state)).await;
+
     let make = move |state: &State| {
         let at = now_ms(&app, state);
-        let statuses = filter.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
-        let lists: Vec<_> = statuses.into_iter().map(|status| (tenant, status)).collect();
-        let mut found = match (filter.matcher(state, tenant, limited_to), filter.order) {
+        let viewer = Viewer::new(state, at, &context, permissions);
+        let lists: Vec<_> = filter.statuses().into_iter().map(|status| (tenant, status)).collect();
+        let mut found = match (filter.matcher(&viewer, tenant, limited_to), filter.order) {
             (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
             (None, Order::Descending) => state.approvals.page(&lists, span),
             (Some(is_wanted), Order::Ascending) => {
@@ -91,8 +96,12 @@ async fn list(
         };
         // For up to a second after an approval expires, `total` may still count it as open.
         found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
+
         let names = found.page.iter().map(|(_, approval)| names_of(state, approval)).collect();
-        List { names, ..List::of(&span, found, |approval| Approval::new(state, &approval, at)) }
+        let page = List::of(&span, found, |approval| {
+            Approval::new(&viewer, &approval, &forecaster.forecast(&approval, at))
+        });
+        List { names, ..page }
     };
     caller.list(make).await
 }
@@ -113,11 +122,9 @@ async fn get(
     Id(id): Id<ApprovalId>,
 ) -> ApiResult<Json<Approval>> {
     admit(&caller, id).await?;
-    let find = |state: &State| {
-        let approval = state.approvals.find(caller.tenant(), id)?;
-        Some(Json(Approval::new(state, approval, now_ms(&caller.app, state))))
-    };
-    caller.find(ApprovalId::KIND, find).await
+    let find = |state: &State| state.approvals.find(caller.tenant(), id).cloned();
+    let approval = caller.find(ApprovalId::KIND, find).await?;
+    Ok(Json(shown(&caller, &approval).await))
 }
 
 /// Approve a token request
@@ -177,8 +184,15 @@ async fn decide<P>(
     command: impl Decide<Reply = Arc<authrai_core::approval::Approval>> + Into<Action>,
 ) -> WriteResult<Approval> {
     let completed = caller.propose(command).await?;
+    let approval = shown(caller, &completed.value).await;
+    Ok(Reply::ok(completed.map(|_| approval)))
+}
+
+async fn shown<P>(caller: &Caller<P>, approval: &authrai_core::approval::Approval) -> Approval {
+    let at = now_ms(&caller.app, &caller.view().state);
+    let forecast = caller.app.policies.forecast(approval, at).await;
+
     let state = &caller.view().state;
-    Ok(Reply::ok(
-        completed.map(|approval| Approval::new(state, &approval, now_ms(&caller.app, state))),
-    ))
+    let viewer = Viewer::new(state, at, &caller.context(), caller.permissions());
+    Approval::new(&viewer, approval, &forecast)
 }

@@ -149,9 +149,9 @@ def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
     open_as(node, page, first["approval_url"], "approver")
     look_at(page, f"approval-{name}", "Approve this action?", f"report for {word}.pdf", "files.share")
     press(page, "Approve")
-    look_at(page, f"approval-approved-{name}", "Approved by Ada Lovelace")
+    look_at(page, f"approval-approved-{name}", "Approved: ", "The agent can now do this, once.")
     page.goto(second["approval_url"])
-    page.get_by_role("link", name="Deny").click()
+    page.get_by_role("link", name="Deny…").click()
     look_at(page, f"approval-deny-{name}", "Deny this request?")
     press(page, "Deny")
     statuses = [node.call("GET", f"/v1/approvals/{it['approval_id']}").json()["status"] for it in (first, second)]

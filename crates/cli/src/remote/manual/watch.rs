@@ -20,19 +20,29 @@ use crate::{
     Exit, Failure,
     output::{self, print},
     remote::{
-        api::{client::Client, render::text, request::Request},
-        show::{headline, units},
+        api::{
+            client::Client,
+            render::{items, text},
+            request::Request,
+        },
+        show::{headline, review, units},
     },
-    verbatim,
+    styled::Text,
 };
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// Width of a line of untrusted text. With its label it fits in 80 columns, so untrusted text never
 /// starts a row.
 const LINE_COLUMNS: usize = 64;
-/// How many characters of target, scopes and details fit on a 24-row terminal along with the rest
-/// of the prompt.
+const COLUMNS: usize = 80;
+/// Width of a line of arguments, without its bar.
+const ARGUMENT_COLUMNS: usize = COLUMNS - 4;
+/// How many characters of resource and scopes, and lines of a call, fit on a 24-row terminal along
+/// with the question.
 const ACCESS_MAX_CHARS: usize = 320;
+const CALL_LINES_MAX: usize = 14;
+/// How many short arguments are repeated next to the question, if the call is longer.
+const REPEATED_ARGUMENTS: usize = 8;
 /// What the reviewer must type to approve a request that is too long to fit on screen.
 const APPROVE_ALL: &str = "approve all";
 
@@ -60,10 +70,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
             let said = match question.request(&id, &response) {
                 None => "skipped".to_owned(),
                 Some(request) => match client.send(&request).await {
-                    Ok(answered) if answered["status"] == "pending" => {
-                        format!("pending: still waiting for {}", text(&answered["waiting_for"]))
-                    }
-                    Ok(answered) => text(&answered["status"]),
+                    Ok(answered) => outcome(&answered),
                     // Someone else decided first, or this key requested the token.
                     Err(rejected) if rejected.exit == Exit::Negative => rejected.message,
                     Err(failure) => return Err(failure),
@@ -134,6 +141,7 @@ impl Prompt {
                 out += &format!("  {:<16}  {}\n", if nth == 0 { label } else { "" }, text(one));
             }
         }
+        out += &terms(approval);
         // URL userinfo or a homoglyph can imitate a known resource.
         let target = normalized(request["target_service"].as_str().unwrap_or_default());
         let target = untrusted::quoted(&target);
@@ -148,13 +156,16 @@ impl Prompt {
             "target",
             format!("scopes ({number})")
         );
-        let details = details(approval).unwrap_or_default();
-        out += &details;
-        let is_long = target.len() + scopes.len() + details.len() > ACCESS_MAX_CHARS;
+        let call = call(approval);
+        out += &call;
+        out += &warnings(approval);
+
+        let is_long =
+            target.len() + scopes.len() > ACCESS_MAX_CHARS || call.lines().count() > CALL_LINES_MAX;
         let question = match is_long {
             true => format!(
                 "This may not fit on the screen: read the target, all {number} scopes and any \
-                 details.\nType \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
+                 arguments.\nType \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
             ),
             false => "[a]pprove[: COMMENT], [d]eny [REASON], [s]kip? ".to_owned(),
         };
@@ -179,20 +190,81 @@ impl Prompt {
     }
 }
 
-/// Formats the approval's call, if it has one: all of it as ASCII JSON, and then its headline.
-fn details(approval: &Value) -> Option<String> {
-    let json = verbatim::for_reviewer(approval["request"].get(verbatim::DETAILS)?);
-    let json = untrusted::escaped(&json, |c| c != ' ' && !c.is_ascii_graphic());
-    let headline = headline::of(&approval["summary"]).to_string();
-    let mut lines = barred("details", &json, usize::MAX);
-    for (label, field, member) in
-        [("assumed", "assumed_arguments", "value"), ("amounts", "amounts", "text")]
-    {
-        if let Some(all) = approval[field].as_array() {
-            lines += &barred(label, &headline::pairs(all, member), usize::MAX);
+/// Formats the approval's call, if it has one: its arguments, and then its headline.
+fn call(approval: &Value) -> String {
+    let headline = headline::of(&approval["summary"]);
+    if headline.is_empty() {
+        return String::new();
+    }
+
+    let arguments = items(&approval["arguments"]);
+    let count = units::counted(text(&approval["argument_count"]), "argument");
+    let mut out = format!("The call has {count}:\n");
+    out += &argument_rows(arguments);
+    if out.lines().count() > CALL_LINES_MAX {
+        // A terminal shows the end of its output, so what comes first has scrolled away.
+        let short = arguments.iter().take_while(|argument| argument["long"] != true);
+        let first = &arguments[..short.take(REPEATED_ARGUMENTS).count()];
+        if !first.is_empty() {
+            out += &format!("The first {} again:\n{}", first.len(), argument_rows(first));
         }
     }
-    Some(lines + &barred("call", &headline, usize::MAX))
+
+    if let Some(title) = approval["tool_title"].as_str() {
+        out += &barred("tool", &untrusted::line(title), usize::MAX);
+    }
+    out + &barred("call", &headline.to_string(), usize::MAX)
+}
+
+fn argument_rows(arguments: &[Value]) -> String {
+    let mut out = String::new();
+    for line in review::arguments(arguments, ARGUMENT_COLUMNS) {
+        out += &format!("  | {line}\n");
+    }
+    out
+}
+
+/// Formats why the approval is needed, and its budgets.
+fn terms(approval: &Value) -> String {
+    let mut out = String::new();
+    for reason in items(&approval["requirements"]).iter().flat_map(review::reasons) {
+        out += &fact("why", &reason);
+    }
+    for budget in items(&approval["budgets"]) {
+        out += &fact("budget", &review::budget(budget));
+    }
+    out
+}
+
+/// Formats what would make approving useless.
+fn warnings(approval: &Value) -> String {
+    let mut out = String::new();
+    for (label, field) in [("warning", "obstacle"), ("cannot approve", "cannot_approve")] {
+        if let Some(sentence) = approval[field].as_str() {
+            out += &fact(label, &sentence.into());
+        }
+    }
+    out
+}
+
+fn fact(label: &str, value: &Text) -> String {
+    let mut out = String::new();
+    for line in value.behind(format!("  {label:<16}  ").into(), COLUMNS) {
+        out += &format!("{line}\n");
+    }
+    out
+}
+
+/// Says where a request stands after a decision.
+fn outcome(approval: &Value) -> String {
+    let status = match approval["status"].as_str() {
+        Some("pending") => format!("pending: still waiting for {}", text(&approval["waiting_for"])),
+        _ => text(&approval["status"]),
+    };
+    match approval["obstacle"].as_str() {
+        Some(obstacle) => format!("{status}. {}", untrusted::line(obstacle)),
+        None => status,
+    }
 }
 
 /// Quotes untrusted text in at most `lines_max` lines.

@@ -157,9 +157,13 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
         "deleteWebhook" => "Deleted the webhook {}. Pending events will not be sent.",
         "deleteDomain" => "Deleted the domain {}. Token verifications no longer list it.",
         "approveApproval" if response["status"] == "pending" => &format!(
-            "Added your review of {{}}. The request is still waiting for {}.",
-            reader.value("waiting_for", &response["waiting_for"])
+            "Added your review of {{}}. The request is still waiting for {}.{}",
+            reader.value("waiting_for", &response["waiting_for"]),
+            response["obstacle"].as_str().map(|text| format!(" {text}")).unwrap_or_default()
         ),
+        "approveApproval" if response["obstacle"].is_string() => {
+            &format!("Approved {{}}. {}", text(&response["obstacle"]))
+        }
         "approveApproval" if response["tool"].is_string() => {
             "Approved {}. The agent can now make this call once."
         }

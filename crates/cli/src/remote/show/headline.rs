@@ -13,17 +13,6 @@ pub fn of(summary: &Value) -> Text {
     Text::join(items(summary).iter().map(part), "")
 }
 
-/// Formats an approval's `amounts` or `assumed_arguments` on one line: each path, and its `member`.
-pub fn pairs(entries: &[Value], member: &str) -> String {
-    let mut pairs = Vec::new();
-    for entry in entries {
-        let path = untrusted::word(entry["path"].as_str().unwrap_or_default());
-        let value = untrusted::line(entry[member].as_str().unwrap_or_default());
-        pairs.push(format!("{path} = {value}"));
-    }
-    pairs.join(", ")
-}
-
 fn part(part: &Value) -> Text {
     let text = part["text"].as_str().unwrap_or_default();
     match part["kind"].as_str() {

@@ -17,6 +17,7 @@ pub mod names;
 mod object;
 mod plans;
 pub mod replay;
+pub mod review;
 pub mod sentence;
 mod simulation;
 mod stats;
@@ -124,6 +125,9 @@ fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
     }
 }
 
+/// A narrower terminal gets no optional tip, because its commands would not fit.
+const TIP_MIN_COLUMNS: usize = 80;
+
 /// Returns the user's next step for an object, if any. Text that is meant to be copied is never
 /// wrapped.
 async fn next_step(
@@ -133,12 +137,13 @@ async fn next_step(
     room: usize,
 ) -> Vec<Text> {
     let id = text(&answer["id"]);
+    let has_worked = answer["last_token_at"].is_string();
     let (step, copied) = match operation.noun {
         "agent" if operation.id == "createAgent" && answer["secret_key"].is_string() => (
             "Run the agent with these variables, and its key as AUTHRAI_CLIENT_SECRET:",
             variables(client, &id).await,
         ),
-        "agent" if operation.id == "getAgent" && answer["last_token_at"].is_string() => (
+        "agent" if operation.id == "getAgent" && has_worked && room >= TIP_MIN_COLUMNS => (
             "To see its calls, and what it has spent:",
             vec![
                 format!("authrai call list --agent {id} --since today"),

@@ -4,7 +4,7 @@ use authrai_sys::untrusted;
 use serde_json::Value;
 
 use super::{
-    headline, sentence,
+    headline, review, sentence,
     value::{self, FREE_MEMBERS, Reader},
 };
 use crate::{
@@ -14,17 +14,21 @@ use crate::{
 };
 
 /// Fields shown first, in this order. The rest follow alphabetically, with timestamps last.
-const FIRST: [&str; 30] = [
+const FIRST: [&str; 34] = [
     "name",
     "id",
     "token_id",
     "kid",
     "status",
+    "obstacle",
     "waiting_for",
+    "cannot_approve",
     "summary",
-    "amounts",
+    "arguments",
     "authorization_details",
-    "assumed_arguments",
+    "requirements",
+    "budgets",
+    "tool_title",
     "failing_since",
     "last_error",
     "decision",
@@ -71,6 +75,13 @@ pub fn flattened(object: &Value) -> Value {
     let Some(mut fields) = object.as_object().cloned() else { return object.clone() };
     if let Some(Value::Object(request)) = fields.remove("request") {
         fields.extend(request);
+        // `arguments` and `requirements` say these better.
+        for field in [verbatim::DETAILS, "argument_count", "fits_batch", "policy_id", "rule"] {
+            fields.remove(field);
+        }
+        if object["status"] != "pending" {
+            fields.remove("cannot_approve");
+        }
         let client = fields.remove("client").as_ref().and_then(client_name);
         fields.extend(client.map(|name| ("client_name".to_owned(), name.into())));
         if let Some(Value::Object(agent)) = fields.remove("agent") {
@@ -155,6 +166,7 @@ fn is_group(field: &str, value: &Value) -> bool {
 fn label(field: &str, object: &Value) -> Text {
     let words = match field {
         "token_id" if !object["id"].is_null() => "token".into(),
+        "obstacle" => "warning".into(),
         // A person's subject is their account name.
         "subject" if object["agent_id"].is_null() => field.into(),
         _ => value::label(field),
@@ -183,18 +195,28 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
             return rules.iter().enumerate().flat_map(numbered).collect();
         }
         Value::Array(all) if field == "requirements" => {
+            let mut lines = Vec::new();
+            for one in all {
+                lines.extend(requirement(one, reader).behind("- ".into(), room));
+                for reason in review::reasons(one) {
+                    lines.extend(reason.behind(Look::Faint.of("  why: "), room));
+                }
+            }
+            return lines;
+        }
+        Value::Array(all) if field == "arguments" => return review::arguments(all, room),
+        Value::Array(all) if field == "budgets" => {
             return all
                 .iter()
-                .flat_map(|one| requirement(one, reader).behind("- ".into(), room))
+                .flat_map(|one| review::budget(one).behind("- ".into(), room))
                 .collect();
         }
+        Value::String(sentence) if field == "obstacle" => Look::Waiting.of(sentence),
         Value::Array(_) if field == "summary" => headline::of(value),
         // Only JSON shows each argument's type, and where it ends.
         Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
             untrusted::line(&verbatim::for_reviewer(value)).into()
         }
-        Value::Array(all) if field == "amounts" => headline::pairs(all, "text").into(),
-        Value::Array(all) if field == "assumed_arguments" => headline::pairs(all, "value").into(),
         Value::Array(all) if field == "tools" && !all.is_empty() => {
             return all
                 .iter()
@@ -236,20 +258,14 @@ fn tool(tool: &Value, reader: &Reader<'_>) -> Text {
         + part(" (audits ", "audit_arguments", ")")
 }
 
-/// Formats an approval's requirement: `2 reviewers in dba (Deletes): 1 missing, given by Sam`.
+/// Formats an approval's requirement: `2 reviewers in dba: 1 missing, given by Sam`.
 fn requirement(requirement: &Value, reader: &Reader<'_>) -> Text {
-    let rules = requirement["rules"].as_array().into_iter().flatten();
-    let policies = rules.map(|rule| reader.value("policy_id", &rule["policy_id"]));
     let progress = match requirement["missing"].as_u64() {
         Some(0) => Look::Good.of("met"),
         _ => Look::Waiting.of(format!("{} missing", text(&requirement["missing"]))),
     };
 
-    let line = sentence::approvers(&requirement["approvers"], reader)
-        + " ("
-        + Text::join(policies, ", ")
-        + "): "
-        + progress;
+    let line = sentence::approvers(&requirement["approvers"], reader) + ": " + progress;
     let reviewers = reader.value("approved_by", &requirement["approved_by"]);
     if reviewers.is_empty() { line } else { line + ", given by " + reviewers }
 }

@@ -96,7 +96,7 @@ fn fixed_cost(entry: &CacheEntry, resolved: &ResolvedRequest, lists_rules: bool)
 }
 
 /// Evaluates `set`, or returns `None` if its call rules need more than `call_steps`.
-fn attempt(
+pub(super) fn attempt(
     set: &PolicySet,
     resolved: &ResolvedRequest,
     lists_rules: bool,

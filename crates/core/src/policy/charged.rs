@@ -1,0 +1,70 @@
+//! What a request would be charged, for showing it before it runs.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Charge, Counted, RuleRef,
+    throttles::{key, shown_bounds},
+};
+use crate::{
+    Millis, State,
+    id::{PersonId, Tenant},
+};
+
+/// What a request would add to one counter of a budget.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BudgetCharge {
+    pub rule: RuleRef,
+    /// The budget's name.
+    pub name: Option<String>,
+    pub counted: Counted,
+    pub cost: u64,
+    pub spent: u64,
+    pub limit: u64,
+    /// When the window ends, if one is open.
+    pub resets_at: Option<Millis>,
+}
+
+impl BudgetCharge {
+    /// Whether the budget would throttle the request.
+    pub const fn is_exceeded(&self) -> bool {
+        self.spent.saturating_add(self.cost) > self.limit
+    }
+}
+
+impl State {
+    /// Looks up the counters of `charges`, which must have been evaluated against this state and
+    /// have their periods. A counter that several agents in a chain share is listed once, at the
+    /// highest cost.
+    pub fn budget_charges(
+        &self,
+        at: Millis,
+        tenant: Tenant,
+        person: Option<PersonId>,
+        charges: &[Charge],
+    ) -> Vec<BudgetCharge> {
+        let mut found = BTreeMap::new();
+        for charge in charges {
+            let Some((rule, digest)) = self.policies.rule(tenant, charge.rule) else { continue };
+            let Some(throttle) = rule.throttle() else { continue };
+            let Some(agent) = self.agents.get(&charge.agent) else { continue };
+
+            let key = key(charge.rule, digest, throttle.per, agent, person);
+            let bounds = shown_bounds(&throttle.schedule, at, charge.periods);
+            let stored = self.policies.windows.open.get(&key);
+            let window = stored.and_then(|window| window.under(bounds, at));
+
+            let entry = found.entry((charge.rule, key.counted.clone())).or_insert(BudgetCharge {
+                rule: charge.rule,
+                name: throttle.name.clone(),
+                counted: key.counted.clone(),
+                cost: 0,
+                spent: window.map_or(0, |window| window.count),
+                limit: throttle.limit,
+                resets_at: window.map(|window| window.ends_at),
+            });
+            entry.cost = entry.cost.max(charge.cost);
+        }
+        found.into_values().collect()
+    }
+}

@@ -1,0 +1,228 @@
+//! Predicts what would happen if a request that is held for approval were made again now.
+//!
+//! An approval does not store what its request costs, and policies can change while it waits. So
+//! the request is rebuilt and evaluated again. Nothing is decided here: the core checks everything
+//! when the approval is used.
+
+use std::sync::{Arc, PoisonError};
+
+use authrai_core::{
+    Millis, State,
+    approval::{Approval, ApprovalStatus, Requirement},
+    call::{Call, CallRequest},
+    id::Tenant,
+    policy::{BudgetCharge, PolicyDecision, PolicyResult},
+    token::{
+        Basis, ClientAuth, GrantType, Parties, Request, SignedRequest, TokenRequest, TokenSource,
+    },
+    verify::View,
+};
+use authrai_policy::calendar;
+use authrai_token::visible::Visible;
+
+use super::{LatestPolicies, Policies, ResolvedRequest, scheduling::attempt};
+use crate::limits::LISTED_FORECAST_STEPS_MAX;
+
+/// What the current policies say about an open approval's request.
+#[derive(Debug, Clone)]
+pub enum Forecast {
+    /// The same rules still require the approval.
+    Unchanged {
+        /// The requirements, with the rules at their current positions.
+        requirements: Vec<Requirement>,
+        charges: Vec<BudgetCharge>,
+    },
+    /// Other rules require approval now, or none do.
+    RulesChanged,
+    Denied,
+    /// The request was not evaluated, or could not be rebuilt exactly.
+    Unknown,
+}
+
+/// Forecasts the approvals of one page, with a small allowance for each.
+pub struct Forecaster {
+    view: Arc<View>,
+    latest: Option<LatestPolicies>,
+}
+
+impl Policies {
+    /// Forecasts one approval, however long its evaluation takes. A closed one is not evaluated.
+    pub async fn forecast(&self, approval: &Approval, at: Millis) -> Forecast {
+        let Some(resolved) = resolve(self.views.load_full(), approval, at) else {
+            return Forecast::Unknown;
+        };
+        if let Some(result) = self.evaluate_inline(&resolved) {
+            return conclude(&resolved, approval, &result, at);
+        }
+
+        match Box::pin(self.request_evaluation(resolved.clone(), false)).await {
+            Ok(explanation) => conclude(&resolved, approval, &explanation.result, at),
+            Err(_) => Forecast::Unknown,
+        }
+    }
+
+    /// Prepares to forecast a page of the tenant's approvals.
+    pub async fn forecaster(&self, tenant: Tenant, at: Millis) -> Forecaster {
+        let view = self.views.load_full();
+        let epoch = view.state.policies.epoch(tenant);
+        let cached = self.published.load().get(&tenant).and_then(|entry| entry.compiled_at(epoch));
+
+        if cached.is_none() {
+            // Any evaluation compiles the tenant's policies.
+            let lists =
+                [ApprovalStatus::Pending, ApprovalStatus::Approved].map(|open| (tenant, open));
+            let any = lists
+                .iter()
+                .flat_map(|list| view.state.approvals.list(list).rev())
+                .find(|approval| approval.status_at(at).is_open())
+                .cloned();
+            if let Some(approval) = any {
+                self.forecast(&approval, at).await;
+            }
+        }
+
+        let latest = self.published.load().get(&tenant).map(|entry| Arc::clone(&entry.latest));
+        Forecaster { view, latest }
+    }
+}
+
+impl Forecaster {
+    /// Forecasts an approval, unless that takes too many steps. Blocks while policies are compiled.
+    pub fn forecast(&self, approval: &Approval, at: Millis) -> Forecast {
+        let Some(resolved) = resolve(Arc::clone(&self.view), approval, at) else {
+            return Forecast::Unknown;
+        };
+        if !self.view.state.policies.list(&approval.tenant).any(|policy| policy.is_active) {
+            return Forecast::RulesChanged;
+        }
+
+        match self.evaluate(&resolved) {
+            Some(result) => conclude(&resolved, approval, &result, at),
+            None => Forecast::Unknown,
+        }
+    }
+
+    fn evaluate(&self, resolved: &ResolvedRequest) -> Option<PolicyResult> {
+        let policies =
+            self.latest.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let is_current = policies.epoch == self.view.state.policies.epoch(resolved.tenant);
+        if !is_current || policies.set.token_steps(&resolved.input()) > LISTED_FORECAST_STEPS_MAX {
+            return None;
+        }
+        Some(attempt(&policies.set, resolved, false, LISTED_FORECAST_STEPS_MAX)?.result)
+    }
+}
+
+fn conclude(
+    resolved: &ResolvedRequest,
+    approval: &Approval,
+    result: &PolicyResult,
+    at: Millis,
+) -> Forecast {
+    let state = &resolved.view.state;
+    if let PolicyDecision::RequireApproval(rules) = &result.decision
+        && let Some(requirements) = state.requirements_under(approval, rules)
+    {
+        let mut result = result.clone();
+        calendar::add_periods(state, &mut result, at);
+
+        let person = resolved.parties.person.as_ref().map(|person| person.id);
+        let charges = state.budget_charges(at, approval.tenant, person, &result.throttles);
+        return Forecast::Unchanged { requirements, charges };
+    }
+
+    // Token rules can read how the client authenticated, which is only a guess here.
+    if approval.is_for_token() && state.unmoved_requirements(approval).is_some() {
+        return Forecast::Unknown;
+    }
+    match result.decision {
+        PolicyDecision::Deny(_) => Forecast::Denied,
+        PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_) => Forecast::RulesChanged,
+    }
+}
+
+/// Rebuilds the request of an open approval.
+fn resolve(view: Arc<View>, approval: &Approval, at: Millis) -> Option<ResolvedRequest> {
+    if !approval.status_at(at).is_open() {
+        return None;
+    }
+
+    let request = request_of(&view.state, approval)?;
+    let parties = parties_of(&view.state, approval, &request)?;
+    let resolved = ResolvedRequest::new(view, request, parties).checked().ok()?;
+    Some(ResolvedRequest { at: Some(at), ..resolved })
+}
+
+fn request_of(state: &State, approval: &Approval) -> Option<Request> {
+    let call = match &approval.call {
+        Some(call) => Some(with_visible_arguments(call)?),
+        None => None,
+    };
+    let parent = approval.source.as_ref().and_then(|source| source.parent);
+
+    let Some(ttl_s) = approval.ttl_s else {
+        let request = CallRequest {
+            // An undelegated token is not stored, and adds nothing that rules can read.
+            bearer: parent.unwrap_or_default(),
+            agent: approval.agent,
+            target_service: approval.target_service.clone(),
+            scope: approval.scope.clone(),
+            call: call?,
+            approval: None,
+            attempt: Default::default(),
+        };
+        return Some(request.into());
+    };
+
+    let must_sign = state.agents.get(&approval.agent)?.require_signature;
+    let request = TokenRequest {
+        agent: approval.agent,
+        scope: approval.scope.clone(),
+        ttl_s,
+        target_service: approval.target_service.clone(),
+        intent: approval.intent.clone(),
+        call,
+        single_use: approval.single_use,
+        approval: None,
+        signed: must_sign.then_some(SignedRequest::ANY),
+        has_prefix: false,
+        source: TokenSource {
+            basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+            ..TokenSource::new(likely_grant(approval), ClientAuth::Secret, String::new())
+        },
+    };
+    Some(request.into())
+}
+
+fn with_visible_arguments(call: &Call) -> Option<Arc<Call>> {
+    let arguments = serde_json::from_str(call.arguments.as_deref()?).ok()?;
+    Some(Arc::new(Call { visible: Some(Arc::new(Visible::Whole(arguments))), ..call.clone() }))
+}
+
+fn likely_grant(approval: &Approval) -> GrantType {
+    let Some(source) = &approval.source else { return GrantType::ClientCredentials };
+
+    match source.on_behalf_of {
+        _ if source.parent.is_some() => GrantType::TokenExchange,
+        Some(authority) if authority.grant.is_some() => GrantType::TokenExchange,
+        Some(_) => GrantType::JwtBearer,
+        None => GrantType::ClientCredentials,
+    }
+}
+
+/// Looks up the parties, and adds the person and the grant that an undelegated token would name.
+fn parties_of(state: &State, approval: &Approval, request: &Request) -> Option<Parties> {
+    let mut parties = request.to_ref().parties(state).ok()?;
+    let undelegated = approval.source.as_ref().filter(|source| source.parent.is_none());
+    let Some(authority) = undelegated.and_then(|source| source.on_behalf_of) else {
+        return Some(parties);
+    };
+
+    parties.delegation_chain.on_behalf_of = Some(authority);
+    parties.person = Some(Box::new(state.facts_of(state.people.get(&authority.person)?)));
+    if let Some(grant) = authority.grant.and_then(|id| state.grants.get(&id)) {
+        let withheld = approval.scope.iter().filter(|scope| grant.on_approval.contains(scope));
+        parties.on_approval = withheld.cloned().collect();
+    }
+    Some(parties)
+}

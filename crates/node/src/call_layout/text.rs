@@ -1,0 +1,130 @@
+//! Writes names and values so that different ones never look the same, and none looks like a blank
+//! screen.
+
+use std::fmt::Write;
+
+use authrai_sys::untrusted::is_hidden;
+use authrai_token::verbatim::Verbatim;
+
+use crate::{call_summary::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
+
+/// Every space at a multiple of this in a run is escaped.
+const SPACE_RUN_MAX: usize = 32;
+/// Further line breaks in a row are escaped.
+const LINE_BREAK_RUN_MAX: usize = 2;
+
+/// The notation that a text is escaped for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Notation {
+    /// Quotes and backslashes stay as they are.
+    Raw,
+    /// The inside of a JSON string.
+    Quoted,
+    /// Unquoted, and with line breaks.
+    Block,
+}
+
+/// Returns the path of the member `name` of the object at `parent`. Any name but a plain ASCII one
+/// is quoted, so `a.b` differs from `["a.b"]`.
+pub fn member_path(parent: &str, name: &str) -> String {
+    if !is_plain_name(name) {
+        format!("{parent}[{}]", quoted(name))
+    } else if parent.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{parent}.{name}")
+    }
+}
+
+/// Writes a name for a list of names.
+pub fn name(name: &str) -> String {
+    if is_plain_name(name) { name.to_owned() } else { quoted(name) }
+}
+
+fn is_plain_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-$@".contains(c))
+}
+
+/// Writes a value. Only a long string can take several lines. Other types are compact JSON.
+pub fn value(value: &Verbatim<'_>) -> String {
+    let Verbatim::String(text) = value else { return escaped(&value.to_string(), Notation::Raw) };
+
+    if text.contains('\n') {
+        let one_line = quoted(text);
+        if one_line.chars().count() <= ARGUMENT_LINE_MAX_CHARS {
+            return one_line;
+        }
+
+        // Only a line break tells a block from an unquoted string with backslashes.
+        let block = escaped(text, Notation::Block);
+        return if block.contains('\n') { block } else { one_line };
+    }
+
+    let is_plain = escaped(text, Notation::Raw) == **text && string_argument(text) == **text;
+    if is_plain { text.to_string() } else { quoted(text) }
+}
+
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", escaped(text, Notation::Quoted))
+}
+
+fn escaped(text: &str, notation: Notation) -> String {
+    let chars: Vec<char> = text.chars().collect();
+    let is_disguised = disguised(&chars);
+    let content_start = chars.iter().position(|c| *c != '\n').unwrap_or(chars.len());
+    let content_end = chars.iter().rposition(|c| *c != '\n').unwrap_or(0);
+
+    let mut out = String::with_capacity(text.len());
+    let mut run = 0_usize;
+    for (index, &c) in chars.iter().enumerate() {
+        run = if index > 0 && chars[index - 1] == c { run + 1 } else { 1 };
+        let is_block = notation == Notation::Block;
+        let is_inside = (content_start..content_end).contains(&index);
+        let ends_line = is_block && chars.get(index + 1).is_none_or(|next| *next == '\n');
+
+        match c {
+            '\n' if is_block && is_inside && run <= LINE_BREAK_RUN_MAX => out.push(c),
+            '\n' => out.push_str("\\n"),
+            '\r' => out.push_str("\\r"),
+            '\t' => out.push_str("\\t"),
+            '\\' if notation != Notation::Raw => out.push_str("\\\\"),
+            '"' if notation == Notation::Quoted => out.push_str("\\\""),
+            ' ' if ends_line || run.is_multiple_of(SPACE_RUN_MAX) => push_escape(&mut out, c),
+            _ if is_disguised[index] || is_hidden(c) => push_escape(&mut out, c),
+            _ => out.push(c),
+        }
+    }
+    out
+}
+
+fn push_escape(out: &mut String, c: char) {
+    for unit in c.encode_utf16(&mut [0; 2]) {
+        // Writing to a string cannot fail.
+        let _ = write!(out, "\\u{unit:04x}");
+    }
+}
+
+/// Marks the characters that pass for Latin letters in a word that also has real ones.
+fn disguised(chars: &[char]) -> Vec<bool> {
+    let is_in_word = |c: &char| c.is_alphanumeric() || resembles_latin(*c);
+
+    let mut marks = Vec::with_capacity(chars.len());
+    for word in chars.chunk_by(|left, right| is_in_word(left) && is_in_word(right)) {
+        let has_latin = word.iter().any(char::is_ascii_alphabetic);
+        marks.extend(word.iter().map(|c| has_latin && resembles_latin(*c)));
+    }
+    marks
+}
+
+/// Combining accents, Greek, Cyrillic, Armenian, Cherokee, letterlike symbols, Roman numerals and
+/// mathematical letters.
+const fn resembles_latin(c: char) -> bool {
+    matches!(
+        c,
+        '\u{300}'..='\u{58f}'
+            | '\u{13a0}'..='\u{13ff}'
+            | '\u{2100}'..='\u{2121}'
+            | '\u{2123}'..='\u{218f}'
+            | '\u{1d400}'..='\u{1d7ff}'
+    )
+}

@@ -1,0 +1,159 @@
+//! What would happen to an approval's request if it were made again now.
+
+use authrai_core::{
+    Millis, agent::check_active, approval::Approval, policy::BudgetCharge, protected_resource::Unit,
+};
+use authrai_node::actors::Forecast;
+use authrai_sys::{units, untrusted::line};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::Viewer;
+use crate::{schema, time};
+
+/// A budget that the request would be charged to if it ran now. Approving reserves nothing.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalBudget {
+    /// The ID of the budget's policy.
+    pub policy_id: schema::PolicyId,
+    /// The budget's name, or null.
+    #[schema(required, examples("daily-refunds"))]
+    pub name: Option<String>,
+    /// What the request costs.
+    pub cost: u64,
+    /// What is spent, without this request. Null if the budget is shared with other people, and you
+    /// see the approval only because the agent acts for you.
+    #[schema(required)]
+    pub spent: Option<u64>,
+    /// The limit. Null if `spent` is.
+    #[schema(required)]
+    pub limit: Option<u64>,
+    /// The unit of the amounts, as the tools declare it, or null.
+    #[schema(required, examples("EUR/100"))]
+    pub unit: Option<String>,
+    /// When the budget resets. Null if nothing is spent, or `spent` is null and there is room.
+    #[schema(required)]
+    pub resets_at: Option<schema::Timestamp>,
+    /// Whether the request would be throttled.
+    pub exceeded: bool,
+    /// The amounts in words, with their unit.
+    #[schema(examples("Costs 149.00 EUR. 300.00 EUR of 500.00 EUR is spent."))]
+    pub text: String,
+}
+
+impl ApprovalBudget {
+    fn new(viewer: &Viewer<'_>, approval: &Approval, charge: &BudgetCharge) -> Self {
+        let unit = viewer.state.budget_unit(charge.rule);
+        let is_visible = viewer.sees_spending(approval, &charge.counted);
+        let exceeded = charge.is_exceeded();
+
+        let cost = amount(charge.cost, unit);
+        let text = if is_visible {
+            let spent = amount(charge.spent, unit);
+            format!("Costs {cost}. {spent} of {} is spent.", amount(charge.limit, unit))
+        } else if exceeded {
+            format!("Costs {cost}, which is more than this shared budget has left.")
+        } else {
+            format!("Costs {cost}, which this shared budget has room for.")
+        };
+
+        Self {
+            policy_id: schema::PolicyId(charge.rule.policy.to_string()),
+            name: charge.name.clone(),
+            cost: charge.cost,
+            spent: is_visible.then_some(charge.spent),
+            limit: is_visible.then_some(charge.limit),
+            unit: unit.map(ToString::to_string),
+            resets_at: charge.resets_at.filter(|_| is_visible || exceeded).map(time),
+            exceeded,
+            text,
+        }
+    }
+}
+
+fn amount(value: u64, unit: Option<&Unit>) -> String {
+    unit.map_or_else(|| units::number(value), |unit| line(&unit.format(&value.to_string())))
+}
+
+/// Lists the budgets that the request would be charged to, the exceeded ones first.
+pub(super) fn budgets(
+    viewer: &Viewer<'_>,
+    approval: &Approval,
+    forecast: &Forecast,
+) -> Vec<ApprovalBudget> {
+    let Forecast::Unchanged { charges, .. } = forecast else { return Vec::new() };
+
+    let mut budgets: Vec<_> =
+        charges.iter().map(|charge| ApprovalBudget::new(viewer, approval, charge)).collect();
+    budgets.sort_by_key(|budget| !budget.exceeded);
+    budgets
+}
+
+/// Explains why an open approval's request would not succeed now, even with all its reviews.
+pub(super) fn obstacle(
+    viewer: &Viewer<'_>,
+    approval: &Approval,
+    forecast: &Forecast,
+) -> Option<String> {
+    let state = viewer.state;
+    if !approval.status_at(viewer.at).is_open() {
+        return None;
+    }
+    if state.is_approval_stale(approval, viewer.at) {
+        return Some(
+            "The agent, the tool, a reviewer or the access behind this request has changed, so \
+             the agent must ask again."
+                .into(),
+        );
+    }
+    if state.agents.get(&approval.agent).is_none_or(|agent| check_active(state, agent).is_err()) {
+        return Some("The agent is paused or suspended, so the request would be rejected.".into());
+    }
+
+    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    if let Some(call) = &approval.call
+        && let Some(resource) = resource.filter(|resource| resource.tools.is_some())
+        && resource.callable_tool(&call.tool).is_none()
+    {
+        return Some(
+            "The resource no longer offers this tool, so the call would be denied.".into(),
+        );
+    }
+
+    match forecast {
+        Forecast::Unchanged { charges, .. } => throttling(charges, approval.expires_at),
+        Forecast::RulesChanged => Some(
+            "The rules that required this approval have changed, so the agent must ask again."
+                .into(),
+        ),
+        Forecast::Denied => Some("A policy now denies this request, even with approval.".into()),
+        Forecast::Unknown => Some(
+            "This request could not be checked against the current rules and budgets, so it may \
+             still be denied or throttled."
+                .into(),
+        ),
+    }
+}
+
+/// Names the exceeded budget that blocks the request the longest.
+fn throttling(charges: &[BudgetCharge], expires_at: Millis) -> Option<String> {
+    let exceeded = charges.iter().filter(|charge| charge.is_exceeded());
+    let charge = exceeded.max_by_key(|charge| (charge.cost > charge.limit, charge.resets_at))?;
+    let budget = match &charge.name {
+        Some(name) => format!("the budget {}", line(name)),
+        None => "a budget".to_owned(),
+    };
+
+    Some(match charge.resets_at.filter(|_| charge.cost <= charge.limit) {
+        Some(at) if at >= expires_at => format!(
+            "This request exceeds {budget}, so it would be throttled. The approval expires before \
+             the budget resets at {}.",
+            units::minute(&time(at).0)
+        ),
+        Some(at) => format!(
+            "This request exceeds {budget}, so it would be throttled until {}.",
+            units::minute(&time(at).0)
+        ),
+        None => format!("This request costs more than all of {budget}, so it would be throttled."),
+    })
+}

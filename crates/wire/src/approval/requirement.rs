@@ -1,0 +1,106 @@
+//! DTOs for who must approve a request, and why.
+
+use authrai_core::approval::{Approval, Progress, Requirement};
+use authrai_node::actors::Forecast;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::Viewer;
+use crate::{condition_words::in_words, policy::approvers::Approvers, schema};
+
+/// A rule that requires an approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRule {
+    /// The ID of the rule's policy.
+    pub policy_id: schema::PolicyId,
+    /// The rule's zero-based index in that policy. If the rule has changed, this is the index that
+    /// it had when the request was made.
+    #[schema(maximum = 99)]
+    pub rule: u16,
+    /// The policy's name, or null if it was deleted.
+    #[schema(required, examples("Refunds"))]
+    pub policy_name: Option<String>,
+    /// The rule's condition. Null if it has none or has changed, or if you have no permissions and
+    /// are not among the requirement's approvers.
+    #[schema(required, examples("call.arguments.cents > 10000"))]
+    pub condition: Option<String>,
+    /// The condition in words, with the tool's units. Null unless it only compares arguments with
+    /// literals.
+    #[schema(required, examples("cents is above 100.00 EUR"))]
+    pub condition_words: Option<String>,
+    /// The rule's message. Null if it has none or has changed.
+    #[schema(required, examples("Refunds above 100 EUR need approval."))]
+    pub message: Option<String>,
+}
+
+/// One requirement of an approval. Rules with equal `approvers` share one.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalRequirement {
+    /// Who must approve.
+    pub approvers: Approvers,
+    /// The rules that ask for it.
+    pub rules: Vec<ApprovalRule>,
+    /// The IDs of the API keys and people whose approval counts for it, oldest first.
+    pub approved_by: Vec<schema::PartyId>,
+    /// How many more approvals it needs. 0 means that it is met.
+    #[schema(maximum = 3)]
+    pub missing: u64,
+}
+
+/// Describes each requirement of `approval`.
+pub(super) fn all(
+    viewer: &Viewer<'_>,
+    approval: &Approval,
+    progress: &[Progress<'_>],
+    forecast: &Forecast,
+) -> Vec<ApprovalRequirement> {
+    // After an edit, a stored position may hold another rule, which would give a false reason.
+    let current = match forecast {
+        Forecast::Unchanged { requirements, .. } => requirements.clone(),
+        Forecast::RulesChanged | Forecast::Denied | Forecast::Unknown => {
+            viewer.state.unmoved_requirements(approval).unwrap_or_default()
+        }
+    };
+
+    let mut described = Vec::new();
+    for progress in progress {
+        let stored = progress.requirement;
+        let current = current.iter().find(|current| current.approvers == stored.approvers);
+        let approved_by = progress.approved_by.iter();
+        described.push(ApprovalRequirement {
+            approvers: Approvers::from(&stored.approvers),
+            rules: rules(viewer, approval, stored, current),
+            approved_by: approved_by.map(|party| schema::PartyId(party.to_string())).collect(),
+            missing: progress.missing() as u64,
+        });
+    }
+    described
+}
+
+fn rules(
+    viewer: &Viewer<'_>,
+    approval: &Approval,
+    stored: &Requirement,
+    current: Option<&Requirement>,
+) -> Vec<ApprovalRule> {
+    let policies = &viewer.state.policies;
+    let sees_conditions = viewer.sees_conditions(approval, &stored.approvers);
+    let resource = viewer.state.resources.at(approval.tenant, &approval.target_service);
+    let call = approval.call.as_ref();
+    let tool = resource.zip(call).and_then(|(resource, call)| resource.tool(&call.tool));
+
+    let mut rules = Vec::new();
+    for place in &current.unwrap_or(stored).rules {
+        let rule = current.and_then(|_| policies.rule_at(*place));
+        let condition = rule.filter(|_| sees_conditions).and_then(|rule| rule.condition.as_ref());
+        rules.push(ApprovalRule {
+            policy_id: schema::PolicyId(place.policy.to_string()),
+            rule: place.rule,
+            policy_name: policies.get(&place.policy).map(|policy| policy.name.clone()),
+            condition: condition.cloned(),
+            condition_words: condition.and_then(|condition| in_words(condition, tool)),
+            message: rule.and_then(|rule| rule.message.clone()),
+        });
+    }
+    rules
+}

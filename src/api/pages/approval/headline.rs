@@ -1,0 +1,45 @@
+//! Renders what a request asks for in one sentence, and quotes what others wrote about it.
+
+use authrai_core::{State, approval::Approval, limits};
+use authrai_node::call_summary::{SummaryPart, SummaryPartKind, summary};
+use authrai_sys::untrusted::{line, shortened};
+use maud::{Markup, html};
+
+use super::arguments;
+use crate::api::pages::layout::{untrusted, untrusted_whole};
+
+/// Quotes untrusted text. It is truncated only if escaping makes it too long.
+pub fn words(text: &str) -> Markup {
+    let shown = shortened(&line(text), limits::DESCRIPTION_MAX_CHARS);
+    untrusted_whole(&format!("“{shown}”"))
+}
+
+/// Renders what is asked for, in one sentence.
+pub fn headline(state: &State, approval: &Approval) -> Markup {
+    html! {
+        @match summary(state, approval) {
+            Some(parts) => { @for part in &parts { (summary_part(part)) } }
+            None if approval.single_use => { "Get access once" }
+            None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (exactly(ttl_s)) } }
+        }
+    }
+}
+
+fn summary_part(SummaryPart { kind, text }: &SummaryPart) -> Markup {
+    match kind {
+        SummaryPartKind::Text => html! { (text) },
+        SummaryPartKind::Tool => html! { code { (text) } },
+        SummaryPartKind::Value => html! { span.value { (arguments::inline(text)) } },
+        SummaryPartKind::Missing => html! { span.missing { (text) } },
+        SummaryPartKind::Resource => untrusted(text),
+        SummaryPartKind::Omitted => html! { span.muted { (text.trim_start_matches(',')) } },
+    }
+}
+
+/// Formats a duration in the largest unit that divides it evenly.
+pub fn exactly(seconds: u64) -> String {
+    let units = [(3600, "hour"), (60, "minute")];
+    let divides = |(length, _): &(u64, &str)| seconds > 60 && seconds.is_multiple_of(*length);
+    let (length, unit) = units.into_iter().find(divides).unwrap_or((1, "second"));
+    format!("{} {unit}{}", seconds / length, if seconds == length { "" } else { "s" })
+}

@@ -1,0 +1,23 @@
+//! An approval as one person sees it, and the address of its page.
+
+use std::sync::Arc;
+
+use authrai_core::{
+    approval::{Approval, ApprovalStatus},
+    id::ApprovalId,
+};
+
+/// An approval, as one person sees it.
+pub struct Viewed {
+    pub approval: Arc<Approval>,
+    /// What the API would return to that person.
+    pub shown: authrai_wire::approval::Approval,
+    pub status: ApprovalStatus,
+    /// Whether a review of theirs counts.
+    pub has_reviewed: bool,
+}
+
+/// Returns the path of an approval's page.
+pub fn path_of(id: ApprovalId) -> String {
+    format!("/approvals/{id}")
+}
