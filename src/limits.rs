@@ -61,13 +61,6 @@ pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZA
 pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;
 /// Maximum warnings in a plan.
 pub const PLAN_WARNINGS_MAX: usize = 100;
-/// Minimum query length for matching against ids. Shorter strings occur in many ids by chance.
-pub const ID_PART_MIN_CHARS: usize = 6;
-/// A word with this many characters after a secret's prefix is treated as a secret rather than a
-/// name.
-pub const SECRET_MIN_CHARS: usize = 32;
-/// After reading this many audit records, a search stops looking up ids.
-pub const SEARCH_LOG_MAX_RECORDS: u64 = 80_000;
 
 /// Maximum SCIM request body size. Providers send whole profiles, of which we keep little.
 pub const SCIM_BODY_MAX_BYTES: usize = authrai_http::limits::SHORT_BODY_MAX_BYTES;

@@ -5,8 +5,8 @@
 //! (`authrai_http::freshness`). A handler converts a DTO from `authrai_wire` to a command, and the
 //! result to a DTO.
 //!
-//! Each module imports only those before it: `providers`, `search`, `upstreams`, `pages`, `oauth`,
-//! `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a node.
+//! Each module imports only those before it: `providers`, `upstreams`, `pages`, `oauth`, `scim`,
+//! `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a node.
 
 pub mod check;
 mod layers;
@@ -17,7 +17,6 @@ mod providers;
 mod router;
 mod routes;
 mod scim;
-mod search;
 mod upstreams;
 
 pub use layers::{

@@ -16,7 +16,10 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 
 /// Libraries that only some folders may use.
 const LIBRARIES: &[(&str, &[&str])] = &[
-    ("axum", &["src/api", "crates/gateway", "crates/http", "crates/net/src/server"]),
+    (
+        "axum",
+        &["src/api", "crates/gateway", "crates/http", "crates/net/src/server", "crates/search"],
+    ),
     ("utoipa", &["src/api", "crates/http", "crates/wire"]),
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),

@@ -12,14 +12,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("src", &["limits", "api", "server", "commands"]),
     (
         "src/api",
-        &[
-            "providers search",
-            "upstreams",
-            "pages",
-            "oauth scim routes",
-            "check openapi layers",
-            "router",
-        ],
+        &["providers", "upstreams", "pages", "oauth scim routes", "check openapi layers", "router"],
     ),
     ("cluster/src", &["base", "lease", "store", "peer", "node", "*"]),
     (CORE, &["codec limits rfc3339 short_text", "*", "snapshot verify"]),

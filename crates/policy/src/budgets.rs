@@ -65,7 +65,8 @@ impl<'a> BudgetMatcher<'a> {
 
         (self.agents.is_empty() || self.agents.iter().any(|agent| agents.matches(agent)))
             && person.is_none_or(|person| compiled.may_select_person(Some(&person)))
-            && resource.is_none_or(|resource| is_about_resources && compiled.selects_resource(resource))
+            && resource
+                .is_none_or(|resource| is_about_resources && compiled.selects_resource(resource))
             && tool.is_none_or(|tool| compiled.selects_call_of(tool, resource))
     }
 

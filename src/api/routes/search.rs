@@ -7,14 +7,13 @@ use authrai_http::{
     extract::{Json, Query},
     problem::{ApiResult, Problem},
 };
+use authrai_search::ParsedQuery;
 use authrai_wire::search::{SearchBody, SearchQuery, SearchResults};
 use axum::{
     Extension,
     response::{IntoResponse, Response},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
-
-use crate::api::search::{ParsedQuery, answer};
 
 pub(crate) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(search, search_secret))
@@ -44,7 +43,7 @@ async fn search(caller: AnyCaller, Query(query): Query<SearchQuery>) -> ApiResul
              consider revoking it",
         ));
     }
-    answer(&caller, question, query.kind, query.limit).await
+    authrai_search::search(&caller, question, query.kind, query.limit).await
 }
 
 /// Search for a secret
@@ -60,7 +59,7 @@ async fn search(caller: AnyCaller, Query(query): Query<SearchQuery>) -> ApiResul
     security(("api_key" = []), ("operator_key" = []), ("session" = [])),
 )]
 async fn search_secret(caller: AnyCaller, Json(body): Json<SearchBody>) -> ApiResult<Response> {
-    let found = answer(&caller, read(&body.q)?, None, None).await?;
+    let found = authrai_search::search(&caller, read(&body.q)?, None, None).await?;
     Ok((Extension(ChangesNothing), found).into_response())
 }
 

@@ -217,7 +217,10 @@ async fn a_member_sees_only_their_own_calls_and_resources_and_no_policy() {
     let mut people = Vec::new();
     for name in ["Dana", "Sam"] {
         let person = Person::new(api, name, &["member"]).await;
-        let token = text(&host.connect(&person.browser, &[("resource", mcp_host::RESOURCE)]).await, "access_token");
+        let token = text(
+            &host.connect(&person.browser, &[("resource", mcp_host::RESOURCE)]).await,
+            "access_token",
+        );
         let caller = ToolCaller::new(api, &token);
         let caller = ToolCaller { target: mcp_host::RESOURCE, scope: "files.read", ..caller };
         decided("allowed", caller.call("list", &json!({})).await);

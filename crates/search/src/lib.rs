@@ -6,6 +6,7 @@
 mod by_secret;
 mod by_text;
 mod history;
+mod limits;
 mod query;
 mod results;
 
@@ -30,7 +31,7 @@ use axum::response::Response;
 
 use self::{by_secret::SecretMatch, history::History, results::CallerView};
 
-pub use crate::api::search::query::ParsedQuery;
+pub use crate::query::ParsedQuery;
 
 /// One caller's search against one view.
 #[derive(Clone)]
@@ -47,7 +48,7 @@ struct Search {
 ///
 /// If the caller cannot list the kind, the kind is not searchable by text, the audit log cannot be
 /// read, or the queue is full.
-pub async fn answer(
+pub async fn search(
     caller: &AnyCaller,
     question: ParsedQuery,
     kind: Option<SearchKind>,

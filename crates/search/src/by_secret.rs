@@ -19,7 +19,7 @@ use authrai_sys::secrets::{self, KeyKind};
 use authrai_wire::search::{SearchKind, SearchResult};
 
 use super::results::CallerView;
-use crate::api::search::query::BARE_TOKEN;
+use crate::query::BARE_TOKEN;
 
 /// The status of a secret that has been rotated.
 const REPLACED: &str = "replaced";
