@@ -18,6 +18,6 @@ export async function registerRefunds(node: DevNode, scope: string): Promise<mod
 
 /** Returns what an agent has spent of a policy's budget. */
 export async function spentBy(node: DevNode, policyId: string, agentId: string): Promise<number> {
-  const { data } = await node.api.policies.getUsage(policyId);
+  const { data } = await node.api.budgets.list({ policy_id: policyId });
   return data.find(({ holder }) => holder === agentId)?.spent ?? 0;
 }

@@ -29,6 +29,8 @@ export interface components {
             sub: string;
         };
         /** @enum {string} */
+        ActivityDecision: "allowed" | "denied" | "throttled" | "pending";
+        /** @enum {string} */
         ActorType: "api_key" | "operator_key" | "node" | "setup" | "agent" | "person" | "identity_provider";
         AddAgentIdentityParams: {
             /**
@@ -581,7 +583,7 @@ export interface components {
             signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
-             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"];
@@ -597,13 +599,6 @@ export interface components {
          */
         AllowedPeople: "everyone" | components["schemas"]["AllowedGroups"];
         AllowedUrls: string[];
-        /** @description A numeric argument, formatted with the unit that its tool declares. */
-        Amount: {
-            /** @description The argument's path. */
-            path: string;
-            /** @description The text to show, on one line and with invisible characters escaped. */
-            text: string;
-        };
         /** @description An API credential for one environment of one organization. */
         ApiKey: {
             /**
@@ -796,21 +791,28 @@ export interface components {
         Approval: {
             /** @description The agent's current details, or null if it no longer exists. */
             agent: components["schemas"]["ApprovalAgent"] | null;
-            /** @description The call's numeric arguments that have a unit. Omitted if there are none. */
-            amounts?: components["schemas"]["Amount"][];
             /** @description When the request was approved or denied. */
             answered_at: string | null;
             /** @description The ID of the API key or person that denied the request or gave the final approval. */
             answered_by: string | null;
             /** @description The URL of the page where a reviewer approves or denies the request. */
             approval_url: string;
+            /** @description How many values the call has, at any depth. */
+            argument_count: number;
+            /**
+             * @description The call's values, in the order in which to show them: short before long, and declared before
+             *     undeclared. Empty if the request has no call.
+             */
+            arguments: components["schemas"]["Argument"][];
             /** @description The IDs of the API keys and people behind the request. None of them can be a reviewer. */
             asked_by: string[];
             /**
-             * @description The declared defaults of the arguments that the call omits. Rules assume them, but the call
-             *     is not changed. Omitted if there are none.
+             * @description The budgets that the request would be charged to if it ran now. Empty unless the approval is
+             *     `pending` or `approved`, and its rules are unchanged.
              */
-            assumed_arguments?: components["schemas"]["AssumedArgument"][];
+            budgets: components["schemas"]["ApprovalBudget"][];
+            /** @description Why your review would not count, or null if it would. */
+            cannot_approve: string | null;
             /** @description The client that the person connected. Null if the request has no grant, or it was revoked. */
             client: components["schemas"]["ApprovalClient"] | null;
             /**
@@ -825,8 +827,16 @@ export interface components {
              * @description The deadline for approving the request and using the approval.
              */
             expires_at: string;
+            /** @description Whether the request is short enough to show in full among others. If not, open it alone. */
+            fits_batch: boolean;
             /** @description The approval's unique identifier. */
             id: string;
+            /**
+             * @description Why the request would not succeed now even with all its reviews, or that this is unknown.
+             *     Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
+             *     spends less time on this check than a request for one approval.
+             */
+            obstacle: string | null;
             /** @description The ID of the first policy that requires the approval. `requirements` lists all. */
             policy_id: string;
             /** @description The reason given for the denial. */
@@ -841,9 +851,9 @@ export interface components {
             rule: number;
             /**
              * @description Whether the agent has changed since the token was requested, in these or any other fields
-             *     that policies can use, or the called tool has another `input_schema` or other `units`, or an
-             *     approved request has lost a review that it needs. A stale
-             *     approval is void: make the request again.
+             *     that policies can use, or the called tool has another `input_schema` or other `units`, or the
+             *     access behind an open request has ended, or an approved one has lost a review that it needs. A
+             *     stale approval is void: make the request again.
              */
             stale: boolean;
             /** @description The approval's status. `consumed` means that the token was issued or the call was admitted. */
@@ -857,6 +867,8 @@ export interface components {
             token_id: string | null;
             /** @description The name of the tool, or null if the request has no call. */
             tool: string | null;
+            /** @description The tool's `title`, or null if it has none. */
+            tool_title: string | null;
             /** @description The open requirements in words, or null if all are met. */
             waiting_for: string | null;
         };
@@ -879,6 +891,30 @@ export interface components {
              * @enum {string}
              */
             event: "approval.approved";
+        };
+        /** @description A budget that the request would be charged to if it ran now. Approving reserves nothing. */
+        ApprovalBudget: {
+            /** @description What the request costs. */
+            cost: number;
+            /** @description Whether the request would be throttled. */
+            exceeded: boolean;
+            /** @description The limit. Null if `spent` is. */
+            limit: number | null;
+            /** @description The budget's name, or null. */
+            name: string | null;
+            /** @description The ID of the budget's policy. */
+            policy_id: string;
+            /** @description When the budget resets. Null if nothing is spent, or `spent` is null and there is room. */
+            resets_at: string | null;
+            /**
+             * @description What is spent, without this request. Null if the budget is shared with other people, and you
+             *     see the approval only because the agent acts for you.
+             */
+            spent: number | null;
+            /** @description The amounts in words, with their unit. */
+            text: string;
+            /** @description The unit of the amounts, as the tools declare it, or null. */
+            unit: string | null;
         };
         /** @description An approval canceled by a revocation. */
         ApprovalCanceledData: {
@@ -1291,9 +1327,26 @@ export interface components {
         };
         /** @description A rule that requires an approval. */
         ApprovalRule: {
+            /**
+             * @description The rule's condition. Null if it has none or has changed, or if you have no permissions and
+             *     are not among the requirement's approvers.
+             */
+            condition: string | null;
+            /**
+             * @description The condition in words, with the tool's units. Null unless it only compares arguments with
+             *     literals.
+             */
+            condition_words: string | null;
+            /** @description The rule's message. Null if it has none or has changed. */
+            message: string | null;
             /** @description The ID of the rule's policy. */
             policy_id: string;
-            /** @description The zero-based index that the rule had in that policy when the request was made. */
+            /** @description The policy's name, or null if it was deleted. */
+            policy_name: string | null;
+            /**
+             * @description The rule's zero-based index in that policy. If the rule has changed, this is the index that
+             *     it had when the request was made.
+             */
             rule: number;
         };
         /** @enum {string} */
@@ -1327,6 +1380,38 @@ export interface components {
              */
             subject?: true;
         };
+        /**
+         * @description One value of a call, ready to show. Display `path` and `text` as they are, left to right and with
+         *     their whitespace.
+         */
+        Argument: {
+            /** @description The number with the unit that its tool declares, or null. */
+            amount: string | null;
+            /**
+             * @description Whether this is the declared default of an argument that the call omits. Rules assume it, but
+             *     the call is not changed. `items[].count` stands for every item that omits it.
+             */
+            assumed: boolean;
+            /** @description The number of characters in the value, before escaping. */
+            characters: number;
+            /** @description The number of lines in the value. */
+            lines: number;
+            /** @description Whether to show the value as a block, with its size. Only then can `text` have line breaks. */
+            long: boolean;
+            /**
+             * @description Whether `path` is a label rather than an argument. `order in PATH` lists the members of a
+             *     nested object as written, if its rows are in another order. `the whole call` is the JSON of
+             *     a call with more than 500 values, of which only the first few have rows.
+             */
+            note: boolean;
+            /** @description Where the value is. A name that is not plain ASCII is quoted, as in `headers["a.b"]`. */
+            path: string;
+            /**
+             * @description The whole value. A string is quoted if it could be mistaken for another value. Invisible
+             *     characters, padding and look-alike letters in Latin words are escaped as in JSON.
+             */
+            text: string;
+        };
         ArgumentNames: string[];
         Arguments: {
             [key: string]: unknown;
@@ -1345,13 +1430,6 @@ export interface components {
             single_use?: boolean;
             trusted_issuer?: string;
             ttl?: number;
-        };
-        /** @description The declared default of an argument that the call omits. */
-        AssumedArgument: {
-            /** @description The argument's path. `items[].count` stands for every item that omits it. */
-            path: string;
-            /** @description The default, as JSON text. */
-            value: string;
         };
         Audiences: string[];
         /** @description The actor that caused an event. */
@@ -1539,6 +1617,15 @@ export interface components {
             /** @description Whether the chain is complete and unchanged. */
             ok: boolean;
         };
+        /** @description An argument that the audit log records. */
+        AuditedArgument: {
+            /** @description The value in the argument's current unit, or null if it has none. */
+            amount: string | null;
+            /** @description The argument's path, with invisible characters escaped. */
+            path: string;
+            /** @description The value on one line, with invisible characters escaped. A long one ends in `…`. */
+            text: string;
+        };
         AuthorizationDetails: ({
             arguments: {
                 [key: string]: unknown;
@@ -1556,18 +1643,33 @@ export interface components {
         };
         /** @description An organization's plan, limits and current usage. */
         Billing: {
+            /** @description Whether the operator has configured plans. If not, every organization is on `unlimited`. */
+            has_plans: boolean;
             /** @description The plan's limits. */
             limits: components["schemas"]["PlanLimits"];
             /** @description The organization's ID. */
             organization_id: string;
             /** @description The month that `tokens_this_month` covers. */
-            period: components["schemas"]["Period"];
+            period: components["schemas"]["BillingPeriod"];
             /** @description The plan's name. */
             plan: string;
             /** @description The plan's price, as display text. */
             price: string;
             /** @description The current usage. */
             usage: components["schemas"]["Usage"];
+        };
+        /** @description A calendar month (UTC). */
+        BillingPeriod: {
+            /**
+             * Format: date-time
+             * @description The start of the next month.
+             */
+            ends_at: string;
+            /**
+             * Format: date-time
+             * @description The start of the month.
+             */
+            starts_at: string;
         };
         /** @description An audit log event. */
         BillingPlanDowngradedEvent: components["schemas"]["AuditEventBase"] & {
@@ -1586,6 +1688,132 @@ export interface components {
              * @enum {string}
              */
             event: "billing.plan_upgraded";
+        };
+        /**
+         * @description What one agent, person, owner or organization has spent of a budget, which is a rule with the
+         *     effect `throttle`.
+         */
+        Budget: {
+            /**
+             * @description The agent's ID, the person's ID or the owner. Null for the whole organization, and if nobody
+             *     has spent anything.
+             */
+            holder: string | null;
+            /** @description The most that can be spent in one window. */
+            limit: number;
+            /** @description The budget's name, or null. */
+            name: string | null;
+            /** @description Who shares this counter. With `per: person`, a caller without a person counts as an `agent`. */
+            per: components["schemas"]["Per"];
+            /** @description The unit of the calendar that the budget follows, or null. */
+            period: components["schemas"]["Period"] | null;
+            /** @description The ID of the policy that contains the rule. */
+            policy_id: string;
+            /** @description When the window ends and `spent` returns to 0. Null if no window is open. */
+            resets_at: string | null;
+            /** @description The resources that the rule names. Empty if it names none, and so covers all. */
+            resource_ids: string[];
+            /** @description The zero-based index of the rule in that policy. */
+            rule: number;
+            /** @description The total cost of the calls, or the number of tokens, in this window. */
+            spent: number;
+            /** @description The time zone of `period`, or null. */
+            time_zone: string | null;
+            /** @description The rule's tool patterns. Empty if it limits token requests instead of calls. */
+            tools: string[];
+            /**
+             * @description The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
+             *     with the same unit in the rule's tools.
+             */
+            unit: string | null;
+            /** @description The length of a window that starts with its first call. Null if the budget has a `period`. */
+            window_seconds: number | null;
+        };
+        /**
+         * @description Budgets, with one entry per counter. A counter exists from its first charge until it resets, and
+         *     a budget without one is listed once, with nothing spent.
+         */
+        BudgetList: {
+            /** @description The counters, those closest to their limit first. */
+            data: components["schemas"]["Budget"][];
+            /** @description Display names of the objects referenced in the results. */
+            names: components["schemas"]["Names"];
+            /** @description The number of counters, including those beyond `limit` or 1 MiB. */
+            total: number;
+        };
+        /** @description A tool call and what became of it, or several identical denied calls. */
+        Call: {
+            /** @description The ID of the agent that made the call. */
+            agent_id: string;
+            /** @description The ID of the approval that the call opened, used or repeated, or null. */
+            approval_id: string | null;
+            /** @description That approval's status, or null. */
+            approval_status: components["schemas"]["ApprovalStatus"] | null;
+            /** @description The arguments that the tool lists in `audit_arguments`. No others are recorded. */
+            arguments: components["schemas"]["AuditedArgument"][];
+            /**
+             * Format: date-time
+             * @description When the call was recorded, with millisecond precision.
+             */
+            at: string;
+            /** @description The name of the client that the person connected, or null. */
+            client_name: string | null;
+            /** @description That rule's condition at the time, or null. */
+            condition: string | null;
+            /** @description The number of identical calls. Only the repeats of a denied or throttled call are coalesced. */
+            count: number;
+            /**
+             * @description What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
+             *     `denied` because a reviewer denied it or its approval expired or was canceled.
+             */
+            decision: components["schemas"]["ActivityDecision"];
+            /** @description When the first of the coalesced repeats was made. Null for other calls. */
+            first_at: string | null;
+            /**
+             * @description The ID of the call's audit event. Recent repeats have a provisional ID until their event is
+             *     written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+             */
+            id: string;
+            /** @description Whether that client registered itself, and so could choose any name. */
+            is_client_unverified: boolean;
+            /** @description When the last of the coalesced repeats was made. Null for other calls. */
+            last_at: string | null;
+            /** @description Display names of the objects referenced in the call. Only present outside a list. */
+            names?: components["schemas"]["Names"];
+            /** @description The ID of the person for whom the agent acted, or null. */
+            person_id: string | null;
+            /**
+             * @description The ID of the policy with the rule that decided or held the call, or null. Always null in your
+             *     own calls.
+             */
+            policy_id: string | null;
+            /**
+             * @description Why the call was denied, throttled or held, on one line. A rule is quoted as it was at the
+             *     time. Null if the call was allowed.
+             */
+            reason: string | null;
+            /** @description The ID of the resource that has this identifier now, or null. */
+            resource_id: string | null;
+            /**
+             * @description The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
+             *     in your own calls.
+             */
+            reviewed_by: string[];
+            /** @description The zero-based index of that rule at the time, or null. */
+            rule: number | null;
+            /** @description Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it. */
+            rule_changed: boolean;
+            /**
+             * @description The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
+             *     and if there is no such event yet.
+             */
+            seq: number | null;
+            /** @description The identifier of the resource that runs the tool. Empty if `tool` is. */
+            target_service: string;
+            /** @description The name of the tool. Empty if the agent was denied so often that the calls were only counted. */
+            tool: string;
+            /** @description The tool's current title, or null. */
+            tool_title: string | null;
         };
         /** @description An admitted call. `rule` is the index of the rule that required its approval. */
         CallAllowedData: {
@@ -1724,6 +1952,44 @@ export interface components {
             token_id?: string;
             tool?: string;
             truncated_arguments?: string[];
+        };
+        /** @description A page of calls. */
+        CallList: {
+            /**
+             * @description Calls before this time are neither listed nor counted: they were pruned, or the period has more
+             *     than 10 million events. Null if the whole period is covered.
+             */
+            complete_from: string | null;
+            /** @description The calls, newest first. */
+            data: components["schemas"]["Call"][];
+            /** @description Whether there are more calls after this page. */
+            has_more: boolean;
+            /** @description The `limit` that was applied. Smaller than requested if the page reached 1 MiB. */
+            limit: number;
+            /** @description Display names of the objects referenced in the calls, including deleted policies. */
+            names: components["schemas"]["Names"];
+            /**
+             * @description Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+             *     Null on the last page.
+             */
+            next_starting_after: string | null;
+            /** @description The `offset` that was applied. */
+            offset: number;
+            /** @description The number of entries across all pages. Coalesced repeats are one entry. */
+            total: number;
+            /** @description The calls on all pages, regardless of the `decision` filter. */
+            totals: components["schemas"]["CallTotals"];
+        };
+        /** @description The number of calls with each decision, including coalesced repeats. */
+        CallTotals: {
+            /** @description The number of allowed calls, with or without an approval. */
+            allowed: number;
+            /** @description The number of denied calls, including held ones that never ran. */
+            denied: number;
+            /** @description The number of held calls whose approval is still open. */
+            pending: number;
+            /** @description The number of calls that exceeded a budget. */
+            throttled: number;
         };
         /** @description The capacity that an operator has set. Null means that it is derived from the voters' hardware. */
         CapacityChangedData: {
@@ -2447,11 +2713,13 @@ export interface components {
             token_ttl?: number | null;
             /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
             tools?: components["schemas"]["Tool"][] | null;
-            /** @description The service behind the resource, at which each person uses their own account. */
+            /** @description The API behind the resource, at which each person uses their own account. */
             upstream?: components["schemas"]["Upstream"] | null;
         };
         /** @description A webhook in a configuration. */
         ConfiguredWebhook: {
+            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
             /** @description Whether the webhook receives events. If omitted, an existing webhook keeps its status. */
@@ -2464,8 +2732,18 @@ export interface components {
             id?: string | null;
             /** @description Whether Slack and Teams messages show the arguments of calls. Defaults to false. */
             include_arguments?: boolean | null;
+            /**
+             * @description Whether to send the events of approvals that only the person the agent acts for must
+             *     confirm. Defaults to false.
+             */
+            include_self_confirmations?: boolean | null;
             /** @description The webhook's name. Required without `id`. */
             name?: string | null;
+            /**
+             * @description Sends only the events about these resources, given by name or ID, and those that are about
+             *     no particular resource. The filter follows a resource that is renamed or moved.
+             */
+            resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The URL that receives the events. If omitted, an existing webhook keeps its URL. */
             url?: string | null;
             /** @description The environment variable from which the CLI reads `url`, so that files hold no secret. */
@@ -2493,24 +2771,24 @@ export interface components {
         };
         ConsumeTokenParams: {
             /**
-             * @description A random string of at least 16 characters, new for each request that your service
+             * @description A random string of at least 16 characters, new for each request that the resource
              *     receives. Reuse it only to retry an attempt whose response was lost.
              */
             attempt_id: string;
             /**
-             * @description The call that your service was asked to run. The token must be bound to the same call, or
+             * @description The call that the resource was asked to run. The token must be bound to the same call, or
              *     to none if this is omitted.
              */
             authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
             /**
-             * @description The environment that your service belongs to. Take it from your configuration, never from
+             * @description The environment that the resource belongs to. Take it from your configuration, never from
              *     the token.
              */
             environment: components["schemas"]["Environment"];
             /** @description Has no effect, because a node without a lease cannot consume tokens. */
             max_staleness?: number | null;
             /**
-             * @description The organization that your service belongs to. Take it from your configuration, never from
+             * @description The organization that the resource belongs to. Take it from your configuration, never from
              *     the token, because any tenant can get a token for your URL.
              */
             organization_id: string;
@@ -2572,31 +2850,6 @@ export interface components {
             /** @description What to rotate or review afterward. */
             secrets_seen: components["schemas"]["SeenSecrets"];
         };
-        /** @description What one agent, person, owner or organization has spent of a throttle's limit. */
-        Counter: {
-            /** @description The agent's ID, the person's ID or the owner, or null for the whole organization. */
-            holder: string | null;
-            /** @description The throttle's limit. */
-            limit: number;
-            /** @description The throttle's name, or null. */
-            name: string | null;
-            /** @description Who shares this counter. With `per: person`, a caller without a person counts as an `agent`. */
-            per: components["schemas"]["Per"];
-            /**
-             * Format: date-time
-             * @description When the window ends and `spent` returns to 0.
-             */
-            resets_at: string;
-            /** @description The zero-based index of the throttle in the policy. */
-            rule: number;
-            /** @description The total cost of the calls, or the number of tokens, in this window. */
-            spent: number;
-            /**
-             * @description The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
-             *     with the same unit in the rule's tools.
-             */
-            unit: string | null;
-        };
         /** @description Counts of tokens and calls. A token request with `authorization_details` is counted as both. */
         Counts: {
             /** @description The number of calls admitted, with or without an approval. */
@@ -2610,7 +2863,7 @@ export interface components {
             calls_held: number;
             /** @description The number of calls rejected because they would exceed a budget. */
             calls_throttled: number;
-            /** @description The number of token requests denied by a policy, by a throttle, or because no rule allowed them. */
+            /** @description The number of token requests denied by a policy, by a budget, or because no rule allowed them. */
             denied: number;
             /**
              * @description The number of token requests and calls that were denied, throttled or held by a rule that
@@ -2865,7 +3118,7 @@ export interface components {
             token_ttl?: number | null;
             /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
             tools?: components["schemas"]["Tool"][] | null;
-            /** @description The service behind the resource, at which each person uses their own account. */
+            /** @description The API behind the resource, at which each person uses their own account. */
             upstream?: components["schemas"]["Upstream"] | null;
         };
         CreateTrustedIssuerParams: {
@@ -2909,6 +3162,8 @@ export interface components {
             single_use?: boolean | null;
         };
         CreateWebhookParams: {
+            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
             /**
@@ -2927,8 +3182,18 @@ export interface components {
              *     Requires the `approvals:read` permission. Defaults to false.
              */
             include_arguments?: boolean | null;
+            /**
+             * @description Whether to send the events of approvals that only the person the agent acts for must
+             *     confirm. Defaults to false.
+             */
+            include_self_confirmations?: boolean | null;
             /** @description The webhook's name. Lists show its URL's host if it has none. */
             name?: string | null;
+            /**
+             * @description Sends only the events about these resources, given by name or ID, and those that are about
+             *     no particular resource. The filter follows a resource that is renamed or moved.
+             */
+            resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The public HTTPS URL that receives the events. */
             url: string;
         };
@@ -3072,7 +3337,7 @@ export interface components {
             signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
-             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"];
@@ -3321,7 +3586,7 @@ export interface components {
             /**
              * @description Only return events for this resource: token requests, calls, approvals, grants and
              *     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-             *     `target_service`. Use `any` for tokens without a target.
+             *     `target_service`. Use `any` for tokens without a resource.
              */
             resource?: string;
             /**
@@ -3899,7 +4164,7 @@ export interface components {
             intent?: string | null;
             /**
              * @description The ID of an agent that may exchange the token for its own. If omitted, only the agent
-             *     itself and the target resource can.
+             *     itself and its resource can.
              */
             may_act?: string | null;
             /**
@@ -3988,6 +4253,45 @@ export interface components {
             tokens_per_month: number | null;
             webhooks: number | null;
         };
+        ListActivityParams: {
+            /** @description Only return this agent's calls. */
+            agent_id?: string;
+            /** @description Only return calls to this resource. Accepts its ID or its identifier. */
+            resource?: string;
+            /** @description Only return calls to this tool. Case-sensitive. */
+            tool?: string;
+            /** @description Only return calls with this decision. The totals still count all four. */
+            decision?: components["schemas"]["ActivityDecision"];
+            /**
+             * Format: date-time
+             * @description Only return calls at or after this time.
+             */
+            from?: string;
+            /**
+             * Format: date-time
+             * @description Only return calls before this time.
+             */
+            to?: string;
+            /** @description Only return calls made for this person. */
+            person_id?: string;
+            /**
+             * @description Only return calls that a rule of this policy decided or held. An allowed call does not name
+             *     the budgets that it was charged to.
+             */
+            policy_id?: string;
+            /** @description The maximum number of results to return. */
+            limit?: number;
+            /**
+             * @description A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+             *     even if that item has been deleted.
+             *
+             *     To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+             *     `offset`, this never skips items when the list changes.
+             */
+            starting_after?: string;
+            /** @description The number of results to skip. */
+            offset?: number;
+        };
         ListAgentIdentitiesParams: {
             /** @description The maximum number of results to return. */
             limit?: number;
@@ -4062,8 +4366,15 @@ export interface components {
             offset?: number;
             /** @description Only return approvals with this status. */
             status?: components["schemas"]["ApprovalStatus"];
+            /**
+             * @description `true` returns only the pending approvals that you can approve now, and `false` only the
+             *     others.
+             */
+            decidable?: boolean;
             /** @description Only return this agent's requests. */
             agent_id?: string;
+            /** @description Only return requests that an agent made for this person. */
+            person_id?: string;
             /** @description Only return requests for this resource: its ID, its URL, or any other `target_service`. */
             resource?: string;
             /** @description Only return calls to this tool. */
@@ -4117,7 +4428,7 @@ export interface components {
             /**
              * @description Only return events for this resource: token requests, calls, approvals, grants and
              *     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-             *     `target_service`. Use `any` for tokens without a target.
+             *     `target_service`. Use `any` for tokens without a resource.
              */
             resource?: string;
             /**
@@ -4149,6 +4460,29 @@ export interface components {
             organization_id?: string;
             /** @description That organization's environment. Defaults to `live`. */
             environment?: components["schemas"]["Environment"];
+        };
+        ListBudgetsParams: {
+            /**
+             * @description Only return the counters that this agent's calls may be charged to, including those of the
+             *     people who have connected it.
+             */
+            agent_id?: string;
+            /**
+             * @description Only return the counters that calls for this person may be charged to, including those of the
+             *     agents that they have connected.
+             */
+            person_id?: string;
+            /**
+             * @description Only return budgets that cover this resource, except those for all token requests. Accepts its
+             *     ID or its identifier.
+             */
+            resource?: string;
+            /** @description Only return budgets that cover this tool. */
+            tool?: string;
+            /** @description Only return this policy's budgets, even if it is inactive. */
+            policy_id?: string;
+            /** @description The maximum number of results to return. */
+            limit?: number;
         };
         ListDeliveriesParams: {
             /** @description The maximum number of results to return. */
@@ -4212,7 +4546,53 @@ export interface components {
             /** @description The number of results to skip. */
             offset?: number;
         };
+        ListMyActivityParams: {
+            /** @description Only return this agent's calls. */
+            agent_id?: string;
+            /** @description Only return calls to this resource. Accepts its ID or its identifier. */
+            resource?: string;
+            /** @description Only return calls to this tool. Case-sensitive. */
+            tool?: string;
+            /** @description Only return calls with this decision. The totals still count all four. */
+            decision?: components["schemas"]["ActivityDecision"];
+            /**
+             * Format: date-time
+             * @description Only return calls at or after this time.
+             */
+            from?: string;
+            /**
+             * Format: date-time
+             * @description Only return calls before this time.
+             */
+            to?: string;
+            /** @description The maximum number of results to return. */
+            limit?: number;
+            /**
+             * @description A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+             *     even if that item has been deleted.
+             *
+             *     To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+             *     `offset`, this never skips items when the list changes.
+             */
+            starting_after?: string;
+            /** @description The number of results to skip. */
+            offset?: number;
+        };
         ListMyGrantsParams: {
+            /** @description The maximum number of results to return. */
+            limit?: number;
+            /**
+             * @description A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+             *     even if that item has been deleted.
+             *
+             *     To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+             *     `offset`, this never skips items when the list changes.
+             */
+            starting_after?: string;
+            /** @description The number of results to skip. */
+            offset?: number;
+        };
+        ListMyResourcesParams: {
             /** @description The maximum number of results to return. */
             limit?: number;
             /**
@@ -4466,7 +4846,7 @@ export interface components {
         /** @description A matching rule. */
         MatchedRule: {
             /**
-             * @description For a throttle, what the request would be charged. Omitted if the rule's `cost` failed to
+             * @description For a budget, what the request would be charged. Omitted if the rule's `cost` failed to
              *     evaluate, which denies the call.
              */
             cost?: number;
@@ -4505,6 +4885,49 @@ export interface components {
             from_seq: number;
             /** @description The `seq` of the last event in the range. */
             through_seq: number;
+        };
+        /** @description A resource that you can connect an MCP host or another client to. */
+        MyResource: {
+            /** @description The URL of the resource's documentation, or null. */
+            documentation: string | null;
+            /** @description The resource's ID. */
+            id: string;
+            /** @description The URL to enter in your client. */
+            identifier: string;
+            /** @description The resource's name. */
+            name: string;
+            /** @description Whether connecting also asks you to sign in to your own account at the resource's upstream. */
+            needs_account: boolean;
+            /** @description The number of tools that can be called, or null if the resource does not list them. */
+            tool_count: number | null;
+        };
+        /** @description One page of a list. */
+        MyResourceList: {
+            /** @description The results, newest first. */
+            data: components["schemas"]["MyResource"][];
+            /** @description Whether there may be more results after this page. */
+            has_more: boolean;
+            /**
+             * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+             *     MiB.
+             */
+            limit: number;
+            /** @description Display names of the objects referenced in the results. */
+            names: components["schemas"]["Names"];
+            /**
+             * @description Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+             *     Null on the last page.
+             */
+            next_starting_after: string | null;
+            /** @description The `offset` that was applied. */
+            offset: number;
+            /**
+             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+             *     Omitted if both are exact.
+             */
+            searched?: number;
+            /** @description The total number of results across all pages. */
+            total: number;
         };
         /**
          * @description The current name of each referenced object, keyed by ID or, for registered resources, also by
@@ -4930,19 +5353,8 @@ export interface components {
         };
         /** @enum {string} */
         Per: "agent" | "owner" | "organization" | "person";
-        /** @description A calendar month (UTC). */
-        Period: {
-            /**
-             * Format: date-time
-             * @description The start of the next month.
-             */
-            ends_at: string;
-            /**
-             * Format: date-time
-             * @description The start of the month.
-             */
-            starts_at: string;
-        };
+        /** @enum {string} */
+        Period: "day" | "week" | "month";
         /** @enum {string} */
         Permission: "agents:read" | "agents:write" | "tokens:issue" | "tokens:read" | "tokens:revoke" | "policies:read" | "policies:write" | "approvals:read" | "approvals:write" | "audit:read" | "api_keys:read" | "api_keys:write" | "webhooks:read" | "webhooks:write" | "domains:read" | "domains:write" | "billing:read" | "billing:write" | "resources:read" | "resources:write" | "trusted_issuers:read" | "trusted_issuers:write" | "identity_providers:read" | "people:read" | "people:write" | "grants:read" | "grants:write";
         Permissions: ("agents:read" | "agents:write" | "tokens:issue" | "tokens:read" | "tokens:revoke" | "policies:read" | "policies:write" | "approvals:read" | "approvals:write" | "audit:read" | "api_keys:read" | "api_keys:write" | "webhooks:read" | "webhooks:write" | "domains:read" | "domains:write" | "billing:read" | "billing:write" | "resources:read" | "resources:write" | "trusted_issuers:read" | "trusted_issuers:write" | "identity_providers:read" | "people:read" | "people:write" | "grants:read" | "grants:write")[];
@@ -5352,7 +5764,7 @@ export interface components {
              */
             type: "plans.updated";
         };
-        /** @description A named list of rules that allow, deny, throttle or require approval for token requests. */
+        /** @description A named list of rules that allow or deny requests, set budgets, or require approval. */
         Policy: {
             /**
              * Format: date-time
@@ -5553,15 +5965,6 @@ export interface components {
             name: string;
             policy_id: string;
         };
-        /** @description The counters of a policy's throttles. A counter exists from its first charge until it resets. */
-        PolicyUsage: {
-            /** @description The counters, those closest to their limit first. */
-            data: components["schemas"]["Counter"][];
-            /** @description Display names of the agents and people in the counters. */
-            names: components["schemas"]["Names"];
-            /** @description The number of counters. `data` has at most 1,000. */
-            total: number;
-        };
         /** @description A part of a rule that matches nothing known, or no longer matches an agent. */
         PolicyWarning: {
             /** @description The path within the policy, such as `rules[2].agents[0]`. */
@@ -5659,7 +6062,7 @@ export interface components {
             to: string;
             /**
              * @description The number of examined requests whose real outcome may differ, because a rule reads the
-             *     target, and events do not record its userinfo, query or fragment.
+             *     resource, and events do not record its userinfo, query or fragment.
              */
             uncertain: number;
             /** @description The number of changed requests whose groups did not fit in the response. */
@@ -5857,7 +6260,7 @@ export interface components {
             single_use?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
-             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"];
@@ -5883,7 +6286,7 @@ export interface components {
             policy_id: string;
             rule: number;
         };
-        /** @description A protected resource: a service that accepts tokens, such as an MCP server. */
+        /** @description A protected resource: an API or MCP server that accepts tokens. */
         Resource: {
             /** @description The ID of the resource's own agent, or null. */
             agent_id: string | null;
@@ -5924,7 +6327,7 @@ export interface components {
              * @description When the resource was last updated.
              */
             updated_at: string;
-            /** @description The service at which each person uses their own account, or null. */
+            /** @description The API at which each person uses their own account, or null. */
             upstream: components["schemas"]["Upstream"] | null;
             /** @description The redirect URI for a client that you register at the upstream. */
             upstream_redirect_uri: string;
@@ -6273,7 +6676,7 @@ export interface components {
          * @description A searchable kind of object.
          * @enum {string}
          */
-        SearchKind: "agent" | "person" | "token" | "api_key" | "policy" | "resource" | "grant" | "approval" | "webhook" | "domain" | "identity_provider" | "trusted_issuer" | "event" | "organization";
+        SearchKind: "agent" | "person" | "token" | "api_key" | "policy" | "resource" | "tool" | "grant" | "approval" | "webhook" | "domain" | "identity_provider" | "trusted_issuer" | "event" | "organization";
         SearchParams: {
             /**
              * @description Part of a name, email address, URL or ID (case-insensitive), or up to 100 comma-separated
@@ -6295,10 +6698,10 @@ export interface components {
             agent_id?: string;
             /**
              * @description A detail that distinguishes it from others with the same name, such as an owner, email
-             *     address, URL or scopes. May be null.
+             *     address, URL or scopes, or a tool's title and resource. May be null.
              */
             detail: string | null;
-            /** @description The object's ID. */
+            /** @description The object's ID. For a tool, this is its resource's. */
             id: string;
             /** @description The object's kind. */
             kind: components["schemas"]["SearchKind"];
@@ -6650,7 +7053,7 @@ export interface components {
         };
         /** @description A simulated decision on a token request or a call. */
         Simulation: {
-            /** @description The decision. `throttle` means that the request would exceed a matching throttle. */
+            /** @description The decision. `throttle` means that the request would exceed a matching budget. */
             decision: components["schemas"]["Effect"];
             /**
              * @description The matching rules in evaluation order: the first 1,000, or fewer if they would exceed 1
@@ -6744,8 +7147,8 @@ export interface components {
             at: string;
         };
         /** @enum {string} */
-        StatsDimension: "agent" | "scope" | "target" | "policy" | "tool";
-        /** @description The counts for one agent, scope, target, policy or tool. */
+        StatsDimension: "agent" | "scope" | "resource" | "policy" | "tool";
+        /** @description The counts for one agent, scope, resource, policy or tool. */
         StatsGroup: components["schemas"]["Counts"] & {
             /**
              * Format: date-time
@@ -6930,7 +7333,7 @@ export interface components {
             /** @description The model providers to match. */
             model_providers?: components["schemas"]["Patterns"];
             /**
-             * @description Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
+             * @description Only for `throttle`: names the budget, so that edits keep what was spent. Required
              *     in a call rule.
              */
             name?: string;
@@ -6942,6 +7345,11 @@ export interface components {
              *     Defaults to `agent`, but is required in a call rule.
              */
             per?: components["schemas"]["Per"];
+            /**
+             * @description Only for `throttle`: resets the budget at the start of each day, week (on Monday) or month.
+             *     A budget needs either this or `window_seconds`.
+             */
+            period?: components["schemas"]["Period"];
             /**
              * @description The registered resources to match, by name or ID, without wildcards. The rule follows
              *     them when they are renamed or moved, and responses show their current names. A token
@@ -6960,20 +7368,22 @@ export interface components {
             signed?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
-             *     resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+             *     resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
              *     `*` covers it. URLs are normalized before comparison.
              */
             target_services?: components["schemas"]["Patterns"];
+            /** @description Only with `period`: the time zone whose midnight starts a period. Defaults to `UTC`. */
+            time_zone?: string;
             /**
              * @description The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
              *     they cannot `allow`, and priority does not apply to them.
              */
             tools?: components["schemas"]["ToolPatterns"];
             /**
-             * @description Only for `throttle`: the window length, in seconds. A window starts with its first
-             *     token.
+             * @description Only for `throttle`, instead of `period`: the length of a window that starts with its
+             *     first request, in seconds.
              */
-            window_seconds: number;
+            window_seconds?: number;
         };
         /** @description A token's details, without the token itself. */
         Token: {
@@ -7704,7 +8114,7 @@ export interface components {
             /** @description The tools that can be called. Replaces the existing tools. Null allows any tool. */
             tools?: components["schemas"]["Tool"][] | null;
             /**
-             * @description The service at which each person uses their own account. Replaces the existing one, and
+             * @description The API at which each person uses their own account. Replaces the existing one, and
              *     revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
              */
             upstream?: components["schemas"]["Upstream"] | null;
@@ -7754,6 +8164,8 @@ export interface components {
             single_use?: boolean;
         };
         UpdateWebhookParams: {
+            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
             /**
@@ -7768,8 +8180,18 @@ export interface components {
              *     Requires the `approvals:read` permission.
              */
             include_arguments?: boolean;
+            /**
+             * @description Whether to send the events of approvals that only the person the agent acts for must
+             *     confirm.
+             */
+            include_self_confirmations?: boolean;
             /** @description The webhook's name. */
             name?: string | null;
+            /**
+             * @description Sends only the events about these resources, given by name or ID, and those that are about
+             *     no particular resource. The filter follows a resource that is renamed or moved.
+             */
+            resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The public HTTPS URL that receives the events. */
             url?: string;
         };
@@ -7795,7 +8217,7 @@ export interface components {
             warnings?: components["schemas"]["PolicyWarning"][];
         };
         /**
-         * @description The service behind a resource, at which each person uses their own account. The type `api_key`
+         * @description The API behind a resource, at which each person uses their own account. The type `api_key`
          *     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
          *     and either `client_id` or `registration_endpoint`.
          */
@@ -7958,7 +8380,7 @@ export interface components {
         /** @description A token to verify, and the conditions it must meet. */
         VerifyToken: {
             /**
-             * @description The call that your service was asked to run. Only single-use tokens are bound to a call,
+             * @description The call that the resource was asked to run. Only single-use tokens are bound to a call,
              *     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
              */
             authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
@@ -7998,7 +8420,7 @@ export interface components {
         };
         VerifyTokenParams: {
             /**
-             * @description The call that your service was asked to run. Only single-use tokens are bound to a call,
+             * @description The call that the resource was asked to run. Only single-use tokens are bound to a call,
              *     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
              */
             authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
@@ -8065,6 +8487,8 @@ export interface components {
         };
         /** @description A webhook: an endpoint that receives events. */
         Webhook: {
+            /** @description An approval's events are sent only if it needs a reviewer in one of these groups. Null for all. */
+            approver_groups: string[] | null;
             /**
              * Format: date-time
              * @description When the webhook was created.
@@ -8094,6 +8518,8 @@ export interface components {
             id: string;
             /** @description Whether Slack and Teams messages show the arguments of calls. */
             include_arguments: boolean;
+            /** @description Whether the events of approvals that only the person the agent acts for must confirm are sent. */
+            include_self_confirmations: boolean;
             /**
              * @description A short explanation of why the last attempt failed, or null if the webhook is not failing.
              *     See the list of deliveries for how to fix it.
@@ -8108,6 +8534,11 @@ export interface components {
             name: string | null;
             /** @description When messages stop being signed with the previous secret, or null if there is none. */
             previous_secret_expires_at: string | null;
+            /**
+             * @description The names of the only resources whose events are sent, or null for all. Events that are about
+             *     no particular resource are sent either way.
+             */
+            resources: string[] | null;
             /**
              * Format: password
              * @description The signing secret. Present only in the response that creates or rotates it. Slack and Teams
@@ -8165,11 +8596,14 @@ export interface components {
         };
         /** @description A webhook. Parts of the URL that may contain a secret are omitted. */
         WebhookEndpointData: {
+            approver_groups: string[] | null;
             description: string | null;
             events: string[];
             format: string;
             include_arguments: boolean;
+            include_self_confirmations: boolean;
             name: string | null;
+            resources: string[] | null;
             url: string;
             webhook_id: string;
         };
@@ -8185,6 +8619,7 @@ export interface components {
         WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.account_linked" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "grant.upstream_token_released" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
         /** @enum {string} */
         WebhookFormat: "standard" | "slack" | "teams";
+        WebhookGroups: string[];
         /** @description One page of a list. */
         WebhookList: {
             /** @description The results, newest first. */
@@ -8226,6 +8661,7 @@ export interface components {
              */
             timestamp: string;
         };
+        WebhookResources: string[];
         /** @description A webhook with a new secret. */
         WebhookSecretRotatedData: {
             old_secret_works_until: string | null;
@@ -8306,6 +8742,7 @@ export type AccountLinkedData = components['schemas']['AccountLinkedData'];
 export type AccountLinkedMessage = components['schemas']['AccountLinkedMessage'];
 export type AccountLinkedMessageData = components['schemas']['AccountLinkedMessageData'];
 export type Act = components['schemas']['Act'];
+export type ActivityDecision = components['schemas']['ActivityDecision'];
 export type ActorType = components['schemas']['ActorType'];
 export type AddAgentIdentityParams = components['schemas']['AddAgentIdentityParams'];
 export type AdmitNodeParams = components['schemas']['AdmitNodeParams'];
@@ -8356,7 +8793,6 @@ export type AllowRule = components['schemas']['AllowRule'];
 export type AllowedGroups = components['schemas']['AllowedGroups'];
 export type AllowedPeople = components['schemas']['AllowedPeople'];
 export type AllowedUrls = components['schemas']['AllowedUrls'];
-export type Amount = components['schemas']['Amount'];
 export type ApiKey = components['schemas']['ApiKey'];
 export type ApiKeyCreatedEvent = components['schemas']['ApiKeyCreatedEvent'];
 export type ApiKeyData = components['schemas']['ApiKeyData'];
@@ -8375,6 +8811,7 @@ export type ApplyConfigurationParams = components['schemas']['ApplyConfiguration
 export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
 export type ApprovalApprovedEvent = components['schemas']['ApprovalApprovedEvent'];
+export type ApprovalBudget = components['schemas']['ApprovalBudget'];
 export type ApprovalCanceledData = components['schemas']['ApprovalCanceledData'];
 export type ApprovalCanceledEvent = components['schemas']['ApprovalCanceledEvent'];
 export type ApprovalCanceledMessage = components['schemas']['ApprovalCanceledMessage'];
@@ -8403,10 +8840,10 @@ export type ApprovalRule = components['schemas']['ApprovalRule'];
 export type ApprovalStatus = components['schemas']['ApprovalStatus'];
 export type ApproveApprovalParams = components['schemas']['ApproveApprovalParams'];
 export type Approvers = components['schemas']['Approvers'];
+export type Argument = components['schemas']['Argument'];
 export type ArgumentNames = components['schemas']['ArgumentNames'];
 export type Arguments = components['schemas']['Arguments'];
 export type AskedData = components['schemas']['AskedData'];
-export type AssumedArgument = components['schemas']['AssumedArgument'];
 export type Audiences = components['schemas']['Audiences'];
 export type AuditActor = components['schemas']['AuditActor'];
 export type AuditEvent = components['schemas']['AuditEvent'];
@@ -8424,12 +8861,17 @@ export type AuditSettingsChangedEvent = components['schemas']['AuditSettingsChan
 export type AuditSettingsChangedMessage = components['schemas']['AuditSettingsChangedMessage'];
 export type AuditTreeData = components['schemas']['AuditTreeData'];
 export type AuditVerified = components['schemas']['AuditVerified'];
+export type AuditedArgument = components['schemas']['AuditedArgument'];
 export type AuthorizationDetails = components['schemas']['AuthorizationDetails'];
 export type BatchItem = components['schemas']['BatchItem'];
 export type BatchVerdicts = components['schemas']['BatchVerdicts'];
 export type Billing = components['schemas']['Billing'];
+export type BillingPeriod = components['schemas']['BillingPeriod'];
 export type BillingPlanDowngradedEvent = components['schemas']['BillingPlanDowngradedEvent'];
 export type BillingPlanUpgradedEvent = components['schemas']['BillingPlanUpgradedEvent'];
+export type Budget = components['schemas']['Budget'];
+export type BudgetList = components['schemas']['BudgetList'];
+export type Call = components['schemas']['Call'];
 export type CallAllowedData = components['schemas']['CallAllowedData'];
 export type CallAllowedEvent = components['schemas']['CallAllowedEvent'];
 export type CallAllowedMessage = components['schemas']['CallAllowedMessage'];
@@ -8438,6 +8880,8 @@ export type CallDeniedData = components['schemas']['CallDeniedData'];
 export type CallDeniedEvent = components['schemas']['CallDeniedEvent'];
 export type CallDeniedMessage = components['schemas']['CallDeniedMessage'];
 export type CallDeniedMessageData = components['schemas']['CallDeniedMessageData'];
+export type CallList = components['schemas']['CallList'];
+export type CallTotals = components['schemas']['CallTotals'];
 export type CapacityChangedData = components['schemas']['CapacityChangedData'];
 export type CapacityChangedMessage = components['schemas']['CapacityChangedMessage'];
 export type CertificateOf = components['schemas']['CertificateOf'];
@@ -8496,7 +8940,6 @@ export type ContainActorParams = components['schemas']['ContainActorParams'];
 export type ContainApiKeyParams = components['schemas']['ContainApiKeyParams'];
 export type Contained = components['schemas']['Contained'];
 export type Containment = components['schemas']['Containment'];
-export type Counter = components['schemas']['Counter'];
 export type Counts = components['schemas']['Counts'];
 export type CreateAgentParams = components['schemas']['CreateAgentParams'];
 export type CreateApiKeyParams = components['schemas']['CreateApiKeyParams'];
@@ -8596,16 +9039,20 @@ export type KeyNameData = components['schemas']['KeyNameData'];
 export type LeaseRefusal = components['schemas']['LeaseRefusal'];
 export type LiftSuspensionsParams = components['schemas']['LiftSuspensionsParams'];
 export type LimitsData = components['schemas']['LimitsData'];
+export type ListActivityParams = components['schemas']['ListActivityParams'];
 export type ListAgentIdentitiesParams = components['schemas']['ListAgentIdentitiesParams'];
 export type ListAgentsParams = components['schemas']['ListAgentsParams'];
 export type ListApiKeysParams = components['schemas']['ListApiKeysParams'];
 export type ListApprovalsParams = components['schemas']['ListApprovalsParams'];
 export type ListAuditLogParams = components['schemas']['ListAuditLogParams'];
+export type ListBudgetsParams = components['schemas']['ListBudgetsParams'];
 export type ListDeliveriesParams = components['schemas']['ListDeliveriesParams'];
 export type ListDomainsParams = components['schemas']['ListDomainsParams'];
 export type ListGrantsParams = components['schemas']['ListGrantsParams'];
 export type ListIdentityProvidersParams = components['schemas']['ListIdentityProvidersParams'];
+export type ListMyActivityParams = components['schemas']['ListMyActivityParams'];
 export type ListMyGrantsParams = components['schemas']['ListMyGrantsParams'];
+export type ListMyResourcesParams = components['schemas']['ListMyResourcesParams'];
 export type ListMySessionsParams = components['schemas']['ListMySessionsParams'];
 export type ListOperatorKeysParams = components['schemas']['ListOperatorKeysParams'];
 export type ListOrganizationsParams = components['schemas']['ListOrganizationsParams'];
@@ -8629,6 +9076,8 @@ export type Metadata = components['schemas']['Metadata'];
 export type MetadataFilter = components['schemas']['MetadataFilter'];
 export type MetadataPatch = components['schemas']['MetadataPatch'];
 export type MissedEvents = components['schemas']['MissedEvents'];
+export type MyResource = components['schemas']['MyResource'];
+export type MyResourceList = components['schemas']['MyResourceList'];
 export type Names = components['schemas']['Names'];
 export type NodeAddressData = components['schemas']['NodeAddressData'];
 export type NodeAddressMessage = components['schemas']['NodeAddressMessage'];
@@ -8730,7 +9179,6 @@ export type PolicyUpdatedData = components['schemas']['PolicyUpdatedData'];
 export type PolicyUpdatedEvent = components['schemas']['PolicyUpdatedEvent'];
 export type PolicyUpdatedMessage = components['schemas']['PolicyUpdatedMessage'];
 export type PolicyUpdatedMessageData = components['schemas']['PolicyUpdatedMessageData'];
-export type PolicyUsage = components['schemas']['PolicyUsage'];
 export type PolicyWarning = components['schemas']['PolicyWarning'];
 export type PreviewContainmentParams = components['schemas']['PreviewContainmentParams'];
 export type ProviderGroups = components['schemas']['ProviderGroups'];
@@ -8925,9 +9373,11 @@ export type WebhookEndpointData = components['schemas']['WebhookEndpointData'];
 export type WebhookEndpointMessage = components['schemas']['WebhookEndpointMessage'];
 export type WebhookEvents = components['schemas']['WebhookEvents'];
 export type WebhookFormat = components['schemas']['WebhookFormat'];
+export type WebhookGroups = components['schemas']['WebhookGroups'];
 export type WebhookList = components['schemas']['WebhookList'];
 export type WebhookMessage = components['schemas']['WebhookMessage'];
 export type WebhookMessageBase = components['schemas']['WebhookMessageBase'];
+export type WebhookResources = components['schemas']['WebhookResources'];
 export type WebhookSecretRotatedData = components['schemas']['WebhookSecretRotatedData'];
 export type WebhookSecretRotatedEvent = components['schemas']['WebhookSecretRotatedEvent'];
 export type WebhookSecretRotatedMessage = components['schemas']['WebhookSecretRotatedMessage'];

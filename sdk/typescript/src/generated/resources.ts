@@ -15,6 +15,28 @@ class Resource {
   }
 }
 
+export class Activity extends Resource {
+  /**
+   * Get a call.
+   *
+   * Returns a tool call, with the reason for its decision.
+   */
+  get(id: string, options?: RequestOptions): Promise<m.Call> {
+    return this.api.call({ method: "GET", path: "/v1/activity/{id}", retry: "always", ids: [id] }, options);
+  }
+
+  /**
+   * List calls.
+   *
+   * Returns the tool calls that match all filters, newest first, with exact totals. That includes
+   * token requests with `authorization_details`. A held call is listed once: where it was allowed, or
+   * else where it was held.
+   */
+  list(params: m.ListActivityParams = {}, options?: RequestOptions): Listing<m.CallList> {
+    return this.api.list({ method: "GET", path: "/v1/activity", retry: "always", params }, options);
+  }
+}
+
 export class Agents extends Resource {
   /**
    * Add an identity to an agent.
@@ -337,6 +359,7 @@ export class Approvals extends Resource {
    *
    * A person without `approvals:read` gets only the approvals that name them: as the person the
    * agent is acting for, or through a required group, if their provider has `groups_can_approve`.
+   * With `decidable=true`, the list is the caller's inbox.
    */
   list(params: m.ListApprovalsParams = {}, options?: RequestOptions): Listing<m.ApprovalList> {
     return this.api.list({ method: "GET", path: "/v1/approvals", retry: "always", params }, options);
@@ -500,6 +523,19 @@ export class Billing extends Resource {
    */
   listPlans(params: m.ListPlansParams = {}, options?: RequestOptions): Listing<m.PlanList> {
     return this.api.list({ method: "GET", path: "/v1/billing/plans", retry: "always", params }, options);
+  }
+}
+
+export class Budgets extends Resource {
+  /**
+   * List budgets.
+   *
+   * Returns what each agent, person, owner or organization has spent of the budgets in active
+   * policies, closest to the limit first. The filters ignore conditions, which depend on the call.
+   * Fails with 404 `not_found` if a filter names an object that does not exist.
+   */
+  list(params: m.ListBudgetsParams = {}, options?: RequestOptions): Promise<m.BudgetList> {
+    return this.api.call({ method: "GET", path: "/v1/budgets", retry: "always", params }, options);
   }
 }
 
@@ -1037,12 +1073,41 @@ export class Me extends Resource {
   }
 
   /**
+   * Get one of your calls.
+   *
+   * Returns a tool call that an agent made for you.
+   */
+  getActivity(id: string, options?: RequestOptions): Promise<m.Call> {
+    return this.api.call({ method: "GET", path: "/v1/me/activity/{id}", retry: "always", ids: [id] }, options);
+  }
+
+  /**
+   * List your calls.
+   *
+   * Returns the tool calls that agents made for you in this environment, newest first. They say no
+   * more about policies than the agent was told.
+   */
+  listActivity(params: m.ListMyActivityParams = {}, options?: RequestOptions): Listing<m.CallList> {
+    return this.api.list({ method: "GET", path: "/v1/me/activity", retry: "always", params }, options);
+  }
+
+  /**
    * List your grants.
    *
    * Returns the hosts that you have connected, in both environments, newest first.
    */
   listGrants(params: m.ListMyGrantsParams = {}, options?: RequestOptions): Listing<m.GrantList> {
     return this.api.list({ method: "GET", path: "/v1/me/grants", retry: "always", params }, options);
+  }
+
+  /**
+   * List the resources that you can use.
+   *
+   * Returns this environment's resources whose `allowed_people` includes you, newest first. Policies
+   * may still deny some of their scopes.
+   */
+  listResources(params: m.ListMyResourcesParams = {}, options?: RequestOptions): Listing<m.MyResourceList> {
+    return this.api.list({ method: "GET", path: "/v1/me/resources", retry: "always", params }, options);
   }
 
   /**
@@ -1273,7 +1338,7 @@ export class Policies extends Resource {
   /**
    * Create a policy.
    *
-   * Creates a policy whose rules allow, deny or throttle token requests, or require approval. Once
+   * Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
    * this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
    *
    * Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
@@ -1305,16 +1370,6 @@ export class Policies extends Resource {
   }
 
   /**
-   * Get a policy's usage.
-   *
-   * Returns what each agent, person, owner or organization has spent of the policy's throttles and
-   * budgets, and when each counter resets.
-   */
-  getUsage(id: string, options?: RequestOptions): Promise<m.PolicyUsage> {
-    return this.api.call({ method: "GET", path: "/v1/policies/{id}/usage", retry: "always", ids: [id] }, options);
-  }
-
-  /**
    * List policies.
    *
    * Returns the environment's policies, newest first. Inactive policies are included unless you
@@ -1333,7 +1388,7 @@ export class Policies extends Resource {
    * whose outcome differs, grouped and with examples. A replay changes no data.
    *
    * Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
-   * on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+   * on any other argument is counted as `unjudged`. Budgets are not replayed.
    * If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
    *
    * A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
@@ -1351,7 +1406,7 @@ export class Policies extends Resource {
    *
    * Evaluates a token request without issuing a token or, with `call`, a call made with an access
    * token. Returns the decision, the deciding rule, the caller's message and all matching rules. A
-   * simulation changes no data and charges no throttle. Use `changes` to test policies before you
+   * simulation changes no data and charges no budget. Use `changes` to test policies before you
    * save them. It checks the policies, the agent's `allowed_scope`, and the resource's
    * `allowed_people` and `tools`.
    *
@@ -1380,7 +1435,7 @@ export class Resources extends Resource {
   /**
    * Register a resource.
    *
-   * Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
+   * Registers an API or MCP server that accepts tokens. OAuth clients can then request
    * tokens for it by URL, limited to its scopes. It is closed to people until you set
    * `allowed_people`.
    *
@@ -1411,7 +1466,7 @@ export class Resources extends Resource {
    * Delete a resource.
    *
    * Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
-   * `validation_failed` if an active rule names it.
+   * `validation_failed` if an active rule or a webhook's filter names it.
    */
   delete(id: string, options?: RequestOptions): Promise<m.Deleted> {
     return this.api.call({ method: "DELETE", path: "/v1/resources/{id}", retry: "always", ids: [id] }, options);
@@ -1570,7 +1625,7 @@ export class Stats extends Resource {
    * Count tokens and calls.
    *
    * Counts the audit events that match all filters: in total, per interval, and, with `group_by`,
-   * per agent, scope, target, policy or tool. Counts are exact, and the period is not rounded.
+   * per agent, scope, resource, policy or tool. Counts are exact, and the period is not rounded.
    *
    * A request with several scopes counts toward each scope's group. Only denials by a rule and held
    * calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
@@ -1644,7 +1699,7 @@ export class Tokens extends Resource {
    *   for a reviewer. Retry the same request after `Retry-After` seconds, until you get the token or
    *   a 409 `approval_denied` or `approval_expired`. The OAuth token endpoint works the same way.
    * - If they deny the token, the request fails with 403 `policy_denied`, or with 429
-   *   `policy_throttled` if a throttle's limit was reached.
+   *   `policy_throttled` if a budget is used up.
    *
    * An agent can sign its request with its secret key, and must do so if its `require_signature` is
    * true. The signature follows RFC 9421 and covers at least `"@method" "@path" "content-digest"`.
@@ -1696,7 +1751,7 @@ export class Tokens extends Resource {
    * Do not protect a service with this method: use `Verifier`. By default, this method accepts tokens for
    * any resource, organization and environment. It is meant for inspecting tokens.
    *
-   * Checks whether a token is valid and meets the given conditions. Services call this endpoint for
+   * Checks whether a token is valid and meets the given conditions. Resources call this endpoint for
    * each token that they receive; it needs no API key. An invalid token is not an error: the
    * response is a 200 with `"valid": false` and a `reason`.
    *
@@ -1874,7 +1929,7 @@ export class Webhooks extends Resource {
    * deliveries.
    *
    * Fails with 502 `webhook_test_failed` if the endpoint does not accept the message; `target` then
-   * contains its response.
+   * contains its response, and `detail` quotes the error in it.
    */
   test(id: string, options?: RequestOptions): Promise<m.TestResult> {
     return this.api.call({ method: "POST", path: "/v1/webhooks/{id}/test", retry: "never", ids: [id] }, options);
@@ -1892,11 +1947,13 @@ export class Webhooks extends Resource {
 }
 
 export class Methods {
+  readonly activity: Activity;
   readonly agents: Agents;
   readonly apiKeys: ApiKeys;
   readonly approvals: Approvals;
   readonly audit: Audit;
   readonly billing: Billing;
+  readonly budgets: Budgets;
   readonly cluster: Cluster;
   readonly configuration: Configuration;
   readonly domains: Domains;
@@ -1917,11 +1974,13 @@ export class Methods {
   readonly webhooks: Webhooks;
 
   constructor(api: Api) {
+    this.activity = new Activity(api);
     this.agents = new Agents(api);
     this.apiKeys = new ApiKeys(api);
     this.approvals = new Approvals(api);
     this.audit = new Audit(api);
     this.billing = new Billing(api);
+    this.budgets = new Budgets(api);
     this.cluster = new Cluster(api);
     this.configuration = new Configuration(api);
     this.domains = new Domains(api);

@@ -21,6 +21,45 @@ class _Resource:
         self._api = api
 
 
+class AsyncActivity(_Resource):
+    async def get(self, id: str, *, timeout: float | None = None) -> m.Call:
+        """Get a call.
+
+        Returns a tool call, with the reason for its decision.
+
+        Args:
+            id: The call's ID.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("GET", "/v1/activity/{id}", "always", timeout, ids=[id]), m.Call)
+
+    def list(self, *, timeout: float | None = None, **params: Unpack[p.ListActivityParams]) -> AsyncListing[m.Call, m.CallList]:
+        """List calls.
+
+        Returns the tool calls that match all filters, newest first, with exact totals. That includes
+        token requests with `authorization_details`. A held call is listed once: where it was allowed, or
+        else where it was held.
+
+        Args:
+            agent_id: Only return this agent's calls.
+            resource: Only return calls to this resource. Accepts its ID or its identifier.
+            tool: Only return calls to this tool. Case-sensitive.
+            decision: Only return calls with this decision. The totals still count all four.
+            from_: Only return calls at or after this time.
+            to: Only return calls before this time.
+            person_id: Only return calls made for this person.
+            policy_id: Only return calls that a rule of this policy decided or held. An allowed call does not name the
+                budgets that it was charged to.
+            limit: The maximum number of results to return.
+            starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+                even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
+                it is null. Unlike `offset`, this never skips items when the list changes.
+            offset: The number of results to skip.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.list(Operation("GET", "/v1/activity", "always", timeout, params=params), m.CallList)
+
+
 class AsyncAgents(_Resource):
     async def add_identity(self, id: str, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.AddAgentIdentityParams]) -> m.AgentIdentity:
         """Add an identity to an agent.
@@ -473,6 +512,7 @@ class AsyncApprovals(_Resource):
 
         A person without `approvals:read` gets only the approvals that name them: as the person the
         agent is acting for, or through a required group, if their provider has `groups_can_approve`.
+        With `decidable=true`, the list is the caller's inbox.
 
         Args:
             limit: The maximum number of results to return.
@@ -481,7 +521,9 @@ class AsyncApprovals(_Resource):
                 it is null. Unlike `offset`, this never skips items when the list changes.
             offset: The number of results to skip.
             status: Only return approvals with this status.
+            decidable: `true` returns only the pending approvals that you can approve now, and `false` only the others.
             agent_id: Only return this agent's requests.
+            person_id: Only return requests that an agent made for this person.
             resource: Only return requests for this resource: its ID, its URL, or any other `target_service`.
             tool: Only return calls to this tool.
             q: Only return requests with all of these words, in any case, in the agent's name or owner, the tool, the
@@ -521,7 +563,7 @@ class AsyncAudit(_Resource):
                 provider or node, or `setup`.
             resource: Only return events for this resource: token requests, calls, approvals, grants and changes.
                 Accepts a resource ID, its identifier in any equivalent form, or any other `target_service`. Use `any`
-                for tokens without a target.
+                for tokens without a resource.
             scope: Only return token requests, calls, approvals and grants whose scopes cover this one. `db.read` also
                 matches those with `db.*` or `*`, but `db.*` does not match those with only `db.read`.
             tool: Only return calls to this tool, and their token requests and approvals. Case-sensitive.
@@ -639,7 +681,7 @@ class AsyncAudit(_Resource):
                 provider or node, or `setup`.
             resource: Only return events for this resource: token requests, calls, approvals, grants and changes.
                 Accepts a resource ID, its identifier in any equivalent form, or any other `target_service`. Use `any`
-                for tokens without a target.
+                for tokens without a resource.
             scope: Only return token requests, calls, approvals and grants whose scopes cover this one. `db.read` also
                 matches those with `db.*` or `*`, but `db.*` does not match those with only `db.read`.
             tool: Only return calls to this tool, and their token requests and approvals. Case-sensitive.
@@ -738,6 +780,29 @@ class AsyncBilling(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/billing/plans", "always", timeout, params=params), m.PlanList)
+
+
+class AsyncBudgets(_Resource):
+    async def list(self, *, timeout: float | None = None, **params: Unpack[p.ListBudgetsParams]) -> m.BudgetList:
+        """List budgets.
+
+        Returns what each agent, person, owner or organization has spent of the budgets in active
+        policies, closest to the limit first. The filters ignore conditions, which depend on the call.
+        Fails with 404 `not_found` if a filter names an object that does not exist.
+
+        Args:
+            agent_id: Only return the counters that this agent's calls may be charged to, including those of the people
+                who have connected it.
+            person_id: Only return the counters that calls for this person may be charged to, including those of the
+                agents that they have connected.
+            resource: Only return budgets that cover this resource, except those for all token requests. Accepts its ID
+                or its identifier.
+            tool: Only return budgets that cover this tool.
+            policy_id: Only return this policy's budgets, even if it is inactive.
+            limit: The maximum number of results to return.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("GET", "/v1/budgets", "always", timeout, params=params), m.BudgetList)
 
 
 class AsyncCluster(_Resource):
@@ -1445,6 +1510,39 @@ class AsyncMe(_Resource):
         """
         return await self._api.call(Operation("GET", "/v1/me", "always", timeout), m.Person)
 
+    async def get_activity(self, id: str, *, timeout: float | None = None) -> m.Call:
+        """Get one of your calls.
+
+        Returns a tool call that an agent made for you.
+
+        Args:
+            id: The call's ID.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return await self._api.call(Operation("GET", "/v1/me/activity/{id}", "always", timeout, ids=[id]), m.Call)
+
+    def list_activity(self, *, timeout: float | None = None, **params: Unpack[p.ListMyActivityParams]) -> AsyncListing[m.Call, m.CallList]:
+        """List your calls.
+
+        Returns the tool calls that agents made for you in this environment, newest first. They say no
+        more about policies than the agent was told.
+
+        Args:
+            agent_id: Only return this agent's calls.
+            resource: Only return calls to this resource. Accepts its ID or its identifier.
+            tool: Only return calls to this tool. Case-sensitive.
+            decision: Only return calls with this decision. The totals still count all four.
+            from_: Only return calls at or after this time.
+            to: Only return calls before this time.
+            limit: The maximum number of results to return.
+            starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+                even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
+                it is null. Unlike `offset`, this never skips items when the list changes.
+            offset: The number of results to skip.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.list(Operation("GET", "/v1/me/activity", "always", timeout, params=params), m.CallList)
+
     def list_grants(self, *, timeout: float | None = None, **params: Unpack[p.ListMyGrantsParams]) -> AsyncListing[m.Grant, m.GrantList]:
         """List your grants.
 
@@ -1459,6 +1557,22 @@ class AsyncMe(_Resource):
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/me/grants", "always", timeout, params=params), m.GrantList)
+
+    def list_resources(self, *, timeout: float | None = None, **params: Unpack[p.ListMyResourcesParams]) -> AsyncListing[m.MyResource, m.MyResourceList]:
+        """List the resources that you can use.
+
+        Returns this environment's resources whose `allowed_people` includes you, newest first. Policies
+        may still deny some of their scopes.
+
+        Args:
+            limit: The maximum number of results to return.
+            starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+                even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
+                it is null. Unlike `offset`, this never skips items when the list changes.
+            offset: The number of results to skip.
+            timeout: Replaces the client's deadline, in seconds.
+        """
+        return self._api.list(Operation("GET", "/v1/me/resources", "always", timeout, params=params), m.MyResourceList)
 
     def list_sessions(self, *, timeout: float | None = None, **params: Unpack[p.ListMySessionsParams]) -> AsyncListing[m.Session, m.SessionList]:
         """List your sessions.
@@ -1766,7 +1880,7 @@ class AsyncPolicies(_Resource):
     async def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreatePolicyParams]) -> m.Policy:
         """Create a policy.
 
-        Creates a policy whose rules allow, deny or throttle token requests, or require approval. Once
+        Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
         this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
 
         Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
@@ -1809,18 +1923,6 @@ class AsyncPolicies(_Resource):
         """
         return await self._api.call(Operation("GET", "/v1/policies/{id}", "always", timeout, ids=[id]), m.Policy)
 
-    async def get_usage(self, id: str, *, timeout: float | None = None) -> m.PolicyUsage:
-        """Get a policy's usage.
-
-        Returns what each agent, person, owner or organization has spent of the policy's throttles and
-        budgets, and when each counter resets.
-
-        Args:
-            id: The policy's ID.
-            timeout: Replaces the client's deadline, in seconds.
-        """
-        return await self._api.call(Operation("GET", "/v1/policies/{id}/usage", "always", timeout, ids=[id]), m.PolicyUsage)
-
     def list(self, *, timeout: float | None = None, **params: Unpack[p.ListPoliciesParams]) -> AsyncListing[m.Policy, m.PolicyList]:
         """List policies.
 
@@ -1847,7 +1949,7 @@ class AsyncPolicies(_Resource):
         whose outcome differs, grouped and with examples. A replay changes no data.
 
         Call rules see only the arguments in the tool's `audit_arguments`. A call whose outcome depends
-        on any other argument is counted as `unjudged`. Throttles, including budgets, are not replayed.
+        on any other argument is counted as `unjudged`. Budgets are not replayed.
         If a changed rule could not be evaluated, the `verdict` is `incomplete` and `skipped_rules` names it.
 
         A replay covers the latest 100,000 requests and runs for at most 20 seconds. The response says
@@ -1872,7 +1974,7 @@ class AsyncPolicies(_Resource):
 
         Evaluates a token request without issuing a token or, with `call`, a call made with an access
         token. Returns the decision, the deciding rule, the caller's message and all matching rules. A
-        simulation changes no data and charges no throttle. Use `changes` to test policies before you
+        simulation changes no data and charges no budget. Use `changes` to test policies before you
         save them. It checks the policies, the agent's `allowed_scope`, and the resource's
         `allowed_people` and `tools`.
 
@@ -1929,7 +2031,7 @@ class AsyncResources(_Resource):
     async def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreateResourceParams]) -> m.Resource:
         """Register a resource.
 
-        Registers a service that accepts tokens, such as an MCP server. OAuth clients can then request
+        Registers an API or MCP server that accepts tokens. OAuth clients can then request
         tokens for it by URL, limited to its scopes. It is closed to people until you set
         `allowed_people`.
 
@@ -1957,7 +2059,7 @@ class AsyncResources(_Resource):
                 `rai_test_`.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900.
             tools: The tools that can be called. Other tools are then denied. By default, any tool can be.
-            upstream: The service behind the resource, at which each person uses their own account.
+            upstream: The API behind the resource, at which each person uses their own account.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -1983,7 +2085,7 @@ class AsyncResources(_Resource):
         """Delete a resource.
 
         Deletes a resource, and revokes its tokens, grants and approvals. Fails with 422
-        `validation_failed` if an active rule names it.
+        `validation_failed` if an active rule or a webhook's filter names it.
 
         Args:
             id: The resource's ID.
@@ -2071,8 +2173,8 @@ class AsyncResources(_Resource):
             token_format: The format of its tokens.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds.
             tools: The tools that can be called. Replaces the existing tools. Null allows any tool.
-            upstream: The service at which each person uses their own account. Replaces the existing one, and revokes
-                the resource's tokens, grants and approvals unless only `client_secret` changes.
+            upstream: The API at which each person uses their own account. Replaces the existing one, and revokes the
+                resource's tokens, grants and approvals unless only `client_secret` changes.
             timeout: Replaces the client's deadline, in seconds.
         """
         return await self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.UpdatedResource)
@@ -2195,7 +2297,7 @@ class AsyncStats(_Resource):
         """Count tokens and calls.
 
         Counts the audit events that match all filters: in total, per interval, and, with `group_by`,
-        per agent, scope, target, policy or tool. Counts are exact, and the period is not rounded.
+        per agent, scope, resource, policy or tool. Counts are exact, and the period is not rounded.
 
         A request with several scopes counts toward each scope's group. Only denials by a rule and held
         calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
@@ -2235,14 +2337,14 @@ class AsyncTokens(_Resource):
         revoked or has expired.
 
         Args:
-            attempt_id: A random string of at least 16 characters, new for each request that your service receives.
+            attempt_id: A random string of at least 16 characters, new for each request that the resource receives.
                 Reuse it only to retry an attempt whose response was lost.
-            authorization_details: The call that your service was asked to run. The token must be bound to the same
+            authorization_details: The call that the resource was asked to run. The token must be bound to the same
                 call, or to none if this is omitted.
-            environment: The environment that your service belongs to. Take it from your configuration, never from the
+            environment: The environment that the resource belongs to. Take it from your configuration, never from the
                 token.
             max_staleness: Has no effect, because a node without a lease cannot consume tokens.
-            organization_id: The organization that your service belongs to. Take it from your configuration, never from
+            organization_id: The organization that the resource belongs to. Take it from your configuration, never from
                 the token, because any tenant can get a token for your URL.
             required_scope: Scopes that the token must cover. All are required.
             target_service: The name of the resource that received the token.
@@ -2309,7 +2411,7 @@ class AsyncTokens(_Resource):
           for a reviewer. Retry the same request after `Retry-After` seconds, until you get the token or
           a 409 `approval_denied` or `approval_expired`. The OAuth token endpoint works the same way.
         - If they deny the token, the request fails with 403 `policy_denied`, or with 429
-          `policy_throttled` if a throttle's limit was reached.
+          `policy_throttled` if a budget is used up.
 
         An agent can sign its request with its secret key, and must do so if its `require_signature` is
         true. The signature follows RFC 9421 and covers at least `"@method" "@path" "content-digest"`.
@@ -2328,7 +2430,7 @@ class AsyncTokens(_Resource):
                 is then single-use, lasts at most 300 seconds, and must be consumed with the same call.
             intent: A human-readable purpose for the token.
             may_act: The ID of an agent that may exchange the token for its own. If omitted, only the agent itself and
-                the target resource can.
+                its resource can.
             scope: The token's scopes. A scope is a dot-separated list of names, such as `db.read`. A name can contain
                 any OAuth scope character except `,` and `*`, as in `repo/read`. A trailing `*` covers all scopes that
                 start with the preceding names.
@@ -2396,7 +2498,7 @@ class AsyncTokens(_Resource):
         Do not protect a service with this method: use `Verifier`. By default, this method accepts tokens for
         any resource, organization and environment. It is meant for inspecting tokens.
 
-        Checks whether a token is valid and meets the given conditions. Services call this endpoint for
+        Checks whether a token is valid and meets the given conditions. Resources call this endpoint for
         each token that they receive; it needs no API key. An invalid token is not an error: the
         response is a 200 with `"valid": false` and a `reason`.
 
@@ -2405,7 +2507,7 @@ class AsyncTokens(_Resource):
         a possibly stale result to none, send `max_staleness`.
 
         Args:
-            authorization_details: The call that your service was asked to run. Only single-use tokens are bound to a
+            authorization_details: The call that the resource was asked to run. Only single-use tokens are bound to a
                 call, so this makes every verification fail; use `POST /v1/tokens/consume` instead.
             environment: The required environment. In production, always send `live`, or test tokens are also accepted.
             max_staleness: How many seconds after losing its lease a node may still respond from its last known state.
@@ -2562,6 +2664,7 @@ class AsyncWebhooks(_Resource):
         Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
 
         Args:
+            approver_groups: Of approvals, sends only those that need a reviewer in one of these groups.
             description: What the webhook is for.
             events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints. Required,
                 except for Slack and Teams: there it defaults to `approval.requested`, which includes each approval's
@@ -2570,7 +2673,11 @@ class AsyncWebhooks(_Resource):
                 never shown again. Recognized from the URL by default. Cannot be changed later.
             include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
                 Requires the `approvals:read` permission. Defaults to false.
+            include_self_confirmations: Whether to send the events of approvals that only the person the agent acts for
+                must confirm. Defaults to false.
             name: The webhook's name. Lists show its URL's host if it has none.
+            resources: Sends only the events about these resources, given by name or ID, and those that are about no
+                particular resource. The filter follows a resource that is renamed or moved.
             url: The public HTTPS URL that receives the events.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
@@ -2671,7 +2778,7 @@ class AsyncWebhooks(_Resource):
         deliveries.
 
         Fails with 502 `webhook_test_failed` if the endpoint does not accept the message; `target` then
-        contains its response.
+        contains its response, and `detail` quotes the error in it.
 
         Args:
             id: The webhook's ID.
@@ -2687,12 +2794,17 @@ class AsyncWebhooks(_Resource):
 
         Args:
             id: The webhook's ID.
+            approver_groups: Of approvals, sends only those that need a reviewer in one of these groups.
             description: What the webhook is for.
             enabled: Whether the webhook receives events. Events that occur while it is disabled are never sent.
             events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
             include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
                 Requires the `approvals:read` permission.
+            include_self_confirmations: Whether to send the events of approvals that only the person the agent acts for
+                must confirm.
             name: The webhook's name.
+            resources: Sends only the events about these resources, given by name or ID, and those that are about no
+                particular resource. The filter follows a resource that is renamed or moved.
             url: The public HTTPS URL that receives the events.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -2701,11 +2813,13 @@ class AsyncWebhooks(_Resource):
 
 class AsyncMethods:
     def __init__(self, api: AsyncApi) -> None:
+        self.activity = AsyncActivity(api)
         self.agents = AsyncAgents(api)
         self.api_keys = AsyncApiKeys(api)
         self.approvals = AsyncApprovals(api)
         self.audit = AsyncAudit(api)
         self.billing = AsyncBilling(api)
+        self.budgets = AsyncBudgets(api)
         self.cluster = AsyncCluster(api)
         self.configuration = AsyncConfiguration(api)
         self.domains = AsyncDomains(api)

@@ -35,6 +35,11 @@ class Act(Model):
     sub: str
 
 
+ActivityDecision = TypeAliasType(
+    "ActivityDecision", Literal["allowed", "denied", "throttled", "pending"] | str
+)
+
+
 ActorType = TypeAliasType(
     "ActorType",
     Literal[
@@ -156,15 +161,6 @@ Algorithms = TypeAliasType(
 AllowedUrls = TypeAliasType("AllowedUrls", list[str])
 
 
-class Amount(Model):
-    """A numeric argument, formatted with the unit that its tool declares."""
-
-    path: str
-    """The argument's path."""
-    text: str
-    """The text to show, on one line and with invisible characters escaped."""
-
-
 class ApiKeyData(Model):
     """An API key, without its secret."""
 
@@ -206,6 +202,32 @@ class ApprovalAgent(Model):
     """The team or service that owns the agent."""
 
 
+class ApprovalBudget(Model):
+    """A budget that the request would be charged to if it ran now. Approving reserves nothing."""
+
+    cost: int
+    """What the request costs."""
+    exceeded: bool
+    """Whether the request would be throttled."""
+    limit: int | None
+    """The limit. Null if `spent` is."""
+    name: str | None
+    """The budget's name, or null."""
+    policy_id: str
+    """The ID of the budget's policy."""
+    resets_at: datetime | None
+    """When the budget resets. Null if nothing is spent, or `spent` is null and there is room."""
+    spent: int | None
+    """
+    What is spent, without this request. Null if the budget is shared with other people, and you
+    see the approval only because the agent acts for you.
+    """
+    text: str
+    """The amounts in words, with their unit."""
+    unit: str | None
+    """The unit of the amounts, as the tools declare it, or null."""
+
+
 class ApprovalCanceledData(Model):
     """An approval canceled by a revocation."""
 
@@ -237,16 +259,67 @@ class ApprovalClient(Model):
 class ApprovalRule(Model):
     """A rule that requires an approval."""
 
+    condition: str | None
+    """
+    The rule's condition. Null if it has none or has changed, or if you have no permissions and
+    are not among the requirement's approvers.
+    """
+    condition_words: str | None
+    """
+    The condition in words, with the tool's units. Null unless it only compares arguments with
+    literals.
+    """
+    message: str | None
+    """The rule's message. Null if it has none or has changed."""
     policy_id: str
     """The ID of the rule's policy."""
+    policy_name: str | None
+    """The policy's name, or null if it was deleted."""
     rule: int
-    """The zero-based index that the rule had in that policy when the request was made."""
+    """
+    The rule's zero-based index in that policy. If the rule has changed, this is the index that
+    it had when the request was made.
+    """
 
 
 ApprovalStatus = TypeAliasType(
     "ApprovalStatus",
     Literal["pending", "approved", "denied", "expired", "consumed", "canceled"] | str,
 )
+
+
+class Argument(Model):
+    """
+    One value of a call, ready to show. Display `path` and `text` as they are, left to right and with
+    their whitespace.
+    """
+
+    amount: str | None
+    """The number with the unit that its tool declares, or null."""
+    assumed: bool
+    """
+    Whether this is the declared default of an argument that the call omits. Rules assume it, but
+    the call is not changed. `items[].count` stands for every item that omits it.
+    """
+    characters: int
+    """The number of characters in the value, before escaping."""
+    lines: int
+    """The number of lines in the value."""
+    long: bool
+    """Whether to show the value as a block, with its size. Only then can `text` have line breaks."""
+    note: bool
+    """
+    Whether `path` is a label rather than an argument. `order in PATH` lists the members of a
+    nested object as written, if its rows are in another order. `the whole call` is the JSON of
+    a call with more than 500 values, of which only the first few have rows.
+    """
+    path: str
+    """Where the value is. A name that is not plain ASCII is quoted, as in `headers["a.b"]`."""
+    text: str
+    """
+    The whole value. A string is quoted if it could be mistaken for another value. Invisible
+    characters, padding and look-alike letters in Latin words are escaped as in JSON.
+    """
 
 
 ArgumentNames = TypeAliasType("ArgumentNames", list[str])
@@ -267,15 +340,6 @@ class AskedData(Model):
     single_use: bool | None = None
     trusted_issuer: str | None = None
     ttl: int | None = None
-
-
-class AssumedArgument(Model):
-    """The declared default of an argument that the call omits."""
-
-    path: str
-    """The argument's path. `items[].count` stands for every item that omits it."""
-    value: str
-    """The default, as JSON text."""
 
 
 Audiences = TypeAliasType("Audiences", list[str])
@@ -366,7 +430,27 @@ class AuditVerified(Model):
     """Whether the chain is complete and unchanged."""
 
 
+class AuditedArgument(Model):
+    """An argument that the audit log records."""
+
+    amount: str | None
+    """The value in the argument's current unit, or null if it has none."""
+    path: str
+    """The argument's path, with invisible characters escaped."""
+    text: str
+    """The value on one line, with invisible characters escaped. A long one ends in `…`."""
+
+
 AuthorizationDetails = TypeAliasType("AuthorizationDetails", list[dict[str, Any]])
+
+
+class BillingPeriod(Model):
+    """A calendar month (UTC)."""
+
+    ends_at: datetime
+    """The start of the next month."""
+    starts_at: datetime
+    """The start of the month."""
 
 
 class CallAllowedData(Model):
@@ -422,6 +506,19 @@ class CallAllowedMessageData(Model):
     token_id: str
     tool: str
     truncated_arguments: list[str] | None = None
+
+
+class CallTotals(Model):
+    """The number of calls with each decision, including coalesced repeats."""
+
+    allowed: int
+    """The number of allowed calls, with or without an approval."""
+    denied: int
+    """The number of denied calls, including held ones that never ran."""
+    pending: int
+    """The number of held calls whose approval is still open."""
+    throttled: int
+    """The number of calls that exceeded a budget."""
 
 
 class CapacityChangedData(Model):
@@ -630,7 +727,7 @@ class Counts(Model):
     calls_throttled: int
     """The number of calls rejected because they would exceed a budget."""
     denied: int
-    """The number of token requests denied by a policy, by a throttle, or because no rule allowed them."""
+    """The number of token requests denied by a policy, by a budget, or because no rule allowed them."""
     evaluation_errors: int
     """
     The number of token requests and calls that were denied, throttled or held by a rule that
@@ -1078,7 +1175,7 @@ class MatchedRule(Model):
 
     cost: int | None = None
     """
-    For a throttle, what the request would be charged. Omitted if the rule's `cost` failed to
+    For a budget, what the request would be charged. Omitted if the rule's `cost` failed to
     evaluate, which denies the call.
     """
     delegator_id: str | None = None
@@ -1113,6 +1210,23 @@ class MissedEvents(Model):
     """The `seq` of the first event in the range."""
     through_seq: int
     """The `seq` of the last event in the range."""
+
+
+class MyResource(Model):
+    """A resource that you can connect an MCP host or another client to."""
+
+    documentation: str | None
+    """The URL of the resource's documentation, or null."""
+    id: str
+    """The resource's ID."""
+    identifier: str
+    """The URL to enter in your client."""
+    name: str
+    """The resource's name."""
+    needs_account: bool
+    """Whether connecting also asks you to sign in to your own account at the resource's upstream."""
+    tool_count: int | None
+    """The number of tools that can be called, or null if the resource does not list them."""
 
 
 Names = TypeAliasType("Names", dict[str, str])
@@ -1390,13 +1504,7 @@ Patterns = TypeAliasType("Patterns", list[str])
 Per = TypeAliasType("Per", Literal["agent", "owner", "organization", "person"] | str)
 
 
-class Period(Model):
-    """A calendar month (UTC)."""
-
-    ends_at: datetime
-    """The start of the next month."""
-    starts_at: datetime
-    """The start of the month."""
+Period = TypeAliasType("Period", Literal["day", "week", "month"] | str)
 
 
 Permission = TypeAliasType(
@@ -2008,6 +2116,7 @@ SearchKind = TypeAliasType(
         "api_key",
         "policy",
         "resource",
+        "tool",
         "grant",
         "approval",
         "webhook",
@@ -2030,10 +2139,10 @@ class SearchResult(Model):
     detail: str | None
     """
     A detail that distinguishes it from others with the same name, such as an owner, email
-    address, URL or scopes. May be null.
+    address, URL or scopes, or a tool's title and resource. May be null.
     """
     id: str
-    """The object's ID."""
+    """The object's ID. For a tool, this is its resource's."""
     kind: SearchKind
     """The object's kind."""
     name: str
@@ -2205,7 +2314,7 @@ class Simulation(Model):
     """A simulated decision on a token request or a call."""
 
     decision: Effect
-    """The decision. `throttle` means that the request would exceed a matching throttle."""
+    """The decision. `throttle` means that the request would exceed a matching budget."""
     matched: list[MatchedRule]
     """
     The matching rules in evaluation order: the first 1,000, or fewer if they would exceed 1
@@ -2275,7 +2384,7 @@ class StatsBucket(Counts):
 
 
 class StatsGroup(Counts):
-    """The counts for one agent, scope, target, policy or tool."""
+    """The counts for one agent, scope, resource, policy or tool."""
 
     first_at: datetime
     """When the first of these events occurred."""
@@ -2789,11 +2898,14 @@ class VoterHardware(Model):
 class WebhookEndpointData(Model):
     """A webhook. Parts of the URL that may contain a secret are omitted."""
 
+    approver_groups: list[str] | None
     description: str | None
     events: list[str]
     format: str
     include_arguments: bool
+    include_self_confirmations: bool
     name: str | None
+    resources: list[str] | None
     url: str
     webhook_id: str
 
@@ -2924,6 +3036,9 @@ WebhookFormat = TypeAliasType(
 )
 
 
+WebhookGroups = TypeAliasType("WebhookGroups", list[str])
+
+
 class WebhookMessageBase(Model):
     """The fields common to every `WebhookMessage`."""
 
@@ -2932,6 +3047,9 @@ class WebhookMessageBase(Model):
     organization_id: str
     timestamp: datetime
     """When the event occurred."""
+
+
+WebhookResources = TypeAliasType("WebhookResources", list[str])
 
 
 class WebhookSecretRotatedData(Model):
@@ -3424,7 +3542,7 @@ class AllowRule(Model):
     target_services: Patterns | None = None
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
 
@@ -3728,11 +3846,13 @@ class AuditSettingsChangedMessage(WebhookMessageBase):
 class Billing(Model):
     """An organization's plan, limits and current usage."""
 
+    has_plans: bool
+    """Whether the operator has configured plans. If not, every organization is on `unlimited`."""
     limits: PlanLimits
     """The plan's limits."""
     organization_id: str
     """The organization's ID."""
-    period: Period
+    period: BillingPeriod
     """The month that `tokens_this_month` covers."""
     plan: str
     """The plan's name."""
@@ -3756,6 +3876,135 @@ class BillingPlanUpgradedEvent(AuditEventBase):
     data: PlanChangedData
     event: Literal["billing.plan_upgraded"]
     """The name of the event."""
+
+
+class Budget(Model):
+    """
+    What one agent, person, owner or organization has spent of a budget, which is a rule with the
+    effect `throttle`.
+    """
+
+    holder: str | None
+    """
+    The agent's ID, the person's ID or the owner. Null for the whole organization, and if nobody
+    has spent anything.
+    """
+    limit: int
+    """The most that can be spent in one window."""
+    name: str | None
+    """The budget's name, or null."""
+    per: Per
+    """Who shares this counter. With `per: person`, a caller without a person counts as an `agent`."""
+    period: Period | None
+    """The unit of the calendar that the budget follows, or null."""
+    policy_id: str
+    """The ID of the policy that contains the rule."""
+    resets_at: datetime | None
+    """When the window ends and `spent` returns to 0. Null if no window is open."""
+    resource_ids: list[str]
+    """The resources that the rule names. Empty if it names none, and so covers all."""
+    rule: int
+    """The zero-based index of the rule in that policy."""
+    spent: int
+    """The total cost of the calls, or the number of tokens, in this window."""
+    time_zone: str | None
+    """The time zone of `period`, or null."""
+    tools: list[str]
+    """The rule's tool patterns. Empty if it limits token requests instead of calls."""
+    unit: str | None
+    """
+    The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
+    with the same unit in the rule's tools.
+    """
+    window_seconds: int | None
+    """The length of a window that starts with its first call. Null if the budget has a `period`."""
+
+
+class BudgetList(Model):
+    """
+    Budgets, with one entry per counter. A counter exists from its first charge until it resets, and
+    a budget without one is listed once, with nothing spent.
+    """
+
+    data: list[Budget]
+    """The counters, those closest to their limit first."""
+    names: Names
+    """Display names of the objects referenced in the results."""
+    total: int
+    """The number of counters, including those beyond `limit` or 1 MiB."""
+
+
+class Call(Model):
+    """A tool call and what became of it, or several identical denied calls."""
+
+    agent_id: str
+    """The ID of the agent that made the call."""
+    approval_id: str | None
+    """The ID of the approval that the call opened, used or repeated, or null."""
+    approval_status: ApprovalStatus | None
+    """That approval's status, or null."""
+    arguments: list[AuditedArgument]
+    """The arguments that the tool lists in `audit_arguments`. No others are recorded."""
+    at: datetime
+    """When the call was recorded, with millisecond precision."""
+    client_name: str | None
+    """The name of the client that the person connected, or null."""
+    condition: str | None
+    """That rule's condition at the time, or null."""
+    count: int
+    """The number of identical calls. Only the repeats of a denied or throttled call are coalesced."""
+    decision: ActivityDecision
+    """
+    What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
+    `denied` because a reviewer denied it or its approval expired or was canceled.
+    """
+    first_at: datetime | None
+    """When the first of the coalesced repeats was made. Null for other calls."""
+    id: str
+    """
+    The ID of the call's audit event. Recent repeats have a provisional ID until their event is
+    written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+    """
+    is_client_unverified: bool
+    """Whether that client registered itself, and so could choose any name."""
+    last_at: datetime | None
+    """When the last of the coalesced repeats was made. Null for other calls."""
+    names: Names | None = None
+    """Display names of the objects referenced in the call. Only present outside a list."""
+    person_id: str | None
+    """The ID of the person for whom the agent acted, or null."""
+    policy_id: str | None
+    """
+    The ID of the policy with the rule that decided or held the call, or null. Always null in your
+    own calls.
+    """
+    reason: str | None
+    """
+    Why the call was denied, throttled or held, on one line. A rule is quoted as it was at the
+    time. Null if the call was allowed.
+    """
+    resource_id: str | None
+    """The ID of the resource that has this identifier now, or null."""
+    reviewed_by: list[str]
+    """
+    The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
+    in your own calls.
+    """
+    rule: int | None
+    """The zero-based index of that rule at the time, or null."""
+    rule_changed: bool
+    """Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it."""
+    seq: int | None
+    """
+    The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
+    and if there is no such event yet.
+    """
+    target_service: str
+    """The identifier of the resource that runs the tool. Empty if `tool` is."""
+    tool: str
+    """The name of the tool. Empty if the agent was denied so often that the calls were only counted."""
+    tool_title: str | None
+    """The tool's current title, or null."""
 
 
 class CallAllowedMessage(WebhookMessageBase):
@@ -3831,6 +4080,35 @@ class CallDeniedMessageData(Model):
     token_id: str | None = None
     tool: str | None = None
     truncated_arguments: list[str] | None = None
+
+
+class CallList(Model):
+    """A page of calls."""
+
+    complete_from: datetime | None
+    """
+    Calls before this time are neither listed nor counted: they were pruned, or the period has more
+    than 10 million events. Null if the whole period is covered.
+    """
+    data: list[Call]
+    """The calls, newest first."""
+    has_more: bool
+    """Whether there are more calls after this page."""
+    limit: int
+    """The `limit` that was applied. Smaller than requested if the page reached 1 MiB."""
+    names: Names
+    """Display names of the objects referenced in the calls, including deleted policies."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    total: int
+    """The number of entries across all pages. Coalesced repeats are one entry."""
+    totals: CallTotals
+    """The calls on all pages, regardless of the `decision` filter."""
 
 
 class CapacityChangedMessage(WebhookMessageBase):
@@ -4301,6 +4579,8 @@ class ConfiguredIssuer(Model):
 class ConfiguredWebhook(Model):
     """A webhook in a configuration."""
 
+    approver_groups: WebhookGroups | None = None
+    """Of approvals, sends only those that need a reviewer in one of these groups."""
     description: str | None = None
     """What the webhook is for."""
     enabled: bool | None = None
@@ -4313,36 +4593,22 @@ class ConfiguredWebhook(Model):
     """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
     include_arguments: bool | None = None
     """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
+    include_self_confirmations: bool | None = None
+    """
+    Whether to send the events of approvals that only the person the agent acts for must
+    confirm. Defaults to false.
+    """
     name: str | None = None
     """The webhook's name. Required without `id`."""
+    resources: WebhookResources | None = None
+    """
+    Sends only the events about these resources, given by name or ID, and those that are about
+    no particular resource. The filter follows a resource that is renamed or moved.
+    """
     url: str | None = None
     """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
     url_env: str | None = None
     """The environment variable from which the CLI reads `url`, so that files hold no secret."""
-
-
-class Counter(Model):
-    """What one agent, person, owner or organization has spent of a throttle's limit."""
-
-    holder: str | None
-    """The agent's ID, the person's ID or the owner, or null for the whole organization."""
-    limit: int
-    """The throttle's limit."""
-    name: str | None
-    """The throttle's name, or null."""
-    per: Per
-    """Who shares this counter. With `per: person`, a caller without a person counts as an `agent`."""
-    resets_at: datetime
-    """When the window ends and `spent` returns to 0."""
-    rule: int
-    """The zero-based index of the throttle in the policy."""
-    spent: int
-    """The total cost of the calls, or the number of tokens, in this window."""
-    unit: str | None
-    """
-    The unit of `spent` and `limit`, such as `EUR/100`. Null unless the cost is a plain argument
-    with the same unit in the rule's tools.
-    """
 
 
 class Delivery(Model):
@@ -4461,7 +4727,7 @@ class DenyRule(Model):
     target_services: Patterns | None = None
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
     tools: ToolPatterns | None = None
@@ -4787,6 +5053,36 @@ class LogKeyMessage(WebhookMessageBase):
     data: LogKeyData
     type: Literal["log_key.registered"]
     """The name of the event."""
+
+
+class MyResourceList(Model):
+    """One page of a list."""
+
+    data: list[MyResource]
+    """The results, newest first."""
+    has_more: bool
+    """Whether there may be more results after this page."""
+    limit: int
+    """
+    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+    MiB.
+    """
+    names: Names
+    """Display names of the objects referenced in the results."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+    Omitted if both are exact.
+    """
+    total: int
+    """The total number of results across all pages."""
 
 
 class NodeAddressMessage(WebhookMessageBase):
@@ -5204,17 +5500,6 @@ class PolicyUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
-class PolicyUsage(Model):
-    """The counters of a policy's throttles. A counter exists from its first charge until it resets."""
-
-    data: list[Counter]
-    """The counters, those closest to their limit first."""
-    names: Names
-    """Display names of the agents and people in the counters."""
-    total: int
-    """The number of counters. `data` has at most 1,000."""
-
-
 class Readiness(Model):
     """The readiness of a node."""
 
@@ -5332,7 +5617,7 @@ class RequireApprovalRule(Model):
     target_services: Patterns | None = None
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
     tools: ToolPatterns | None = None
@@ -5693,7 +5978,7 @@ class ThrottleRule(Model):
     """The model providers to match."""
     name: str | None = None
     """
-    Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
+    Only for `throttle`: names the budget, so that edits keep what was spent. Required
     in a call rule.
     """
     owners: Patterns | None = None
@@ -5703,6 +5988,11 @@ class ThrottleRule(Model):
     Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
     across all agents. With `person`, requests without a person are counted per agent.
     Defaults to `agent`, but is required in a call rule.
+    """
+    period: Period | None = None
+    """
+    Only for `throttle`: resets the budget at the start of each day, week (on Monday) or month.
+    A budget needs either this or `window_seconds`.
     """
     resources: Patterns | None = None
     """
@@ -5723,18 +6013,20 @@ class ThrottleRule(Model):
     target_services: Patterns | None = None
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
+    time_zone: str | None = None
+    """Only with `period`: the time zone whose midnight starts a period. Defaults to `UTC`."""
     tools: ToolPatterns | None = None
     """
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
     """
-    window_seconds: int
+    window_seconds: int | None = None
     """
-    Only for `throttle`: the window length, in seconds. A window starts with its first
-    token.
+    Only for `throttle`, instead of `period`: the length of a window that starts with its
+    first request, in seconds.
     """
 
 
@@ -5986,7 +6278,7 @@ class UpdatedPerson(Person):
 
 class Upstream(Model):
     """
-    The service behind a resource, at which each person uses their own account. The type `api_key`
+    The API behind a resource, at which each person uses their own account. The type `api_key`
     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
     and either `client_id` or `registration_endpoint`.
     """
@@ -6064,6 +6356,8 @@ class VersionRaisedMessage(WebhookMessageBase):
 class Webhook(Model):
     """A webhook: an endpoint that receives events."""
 
+    approver_groups: list[str] | None
+    """An approval's events are sent only if it needs a reviewer in one of these groups. Null for all."""
     created_at: datetime
     """When the webhook was created."""
     description: str | None
@@ -6090,6 +6384,8 @@ class Webhook(Model):
     """The webhook's unique identifier."""
     include_arguments: bool
     """Whether Slack and Teams messages show the arguments of calls."""
+    include_self_confirmations: bool
+    """Whether the events of approvals that only the person the agent acts for must confirm are sent."""
     last_error: str | None
     """
     A short explanation of why the last attempt failed, or null if the webhook is not failing.
@@ -6104,6 +6400,11 @@ class Webhook(Model):
     """The webhook's name, or null."""
     previous_secret_expires_at: datetime | None
     """When messages stop being signed with the previous secret, or null if there is none."""
+    resources: list[str] | None
+    """
+    The names of the only resources whose events are sent, or null for all. Events that are about
+    no particular resource are sent either way.
+    """
     secret: str | None = Field(None, repr=False)
     """
     The signing secret. Present only in the response that creates or rotates it. Slack and Teams
@@ -6580,7 +6881,7 @@ class ConfiguredResource(Model):
     tools: list[Tool] | None = None
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
     upstream: Upstream | None = None
-    """The service behind the resource, at which each person uses their own account."""
+    """The API behind the resource, at which each person uses their own account."""
 
 
 class Containment(Model):
@@ -6752,7 +7053,7 @@ class Replay(Model):
     uncertain: int
     """
     The number of examined requests whose real outcome may differ, because a rule reads the
-    target, and events do not record its userinfo, query or fragment.
+    resource, and events do not record its userinfo, query or fragment.
     """
     ungrouped: int
     """The number of changed requests whose groups did not fit in the response."""
@@ -6767,7 +7068,7 @@ class Replay(Model):
 
 
 class Resource(Model):
-    """A protected resource: a service that accepts tokens, such as an MCP server."""
+    """A protected resource: an API or MCP server that accepts tokens."""
 
     agent_id: str | None
     """The ID of the resource's own agent, or null."""
@@ -6803,7 +7104,7 @@ class Resource(Model):
     updated_at: datetime
     """When the resource was last updated."""
     upstream: Upstream | None
-    """The service at which each person uses their own account, or null."""
+    """The API at which each person uses their own account, or null."""
     upstream_redirect_uri: str
     """The redirect URI for a client that you register at the upstream."""
 
@@ -6905,21 +7206,28 @@ class Approval(Model):
 
     agent: ApprovalAgent | None
     """The agent's current details, or null if it no longer exists."""
-    amounts: list[Amount] | None = None
-    """The call's numeric arguments that have a unit. Omitted if there are none."""
     answered_at: datetime | None
     """When the request was approved or denied."""
     answered_by: str | None
     """The ID of the API key or person that denied the request or gave the final approval."""
     approval_url: str
     """The URL of the page where a reviewer approves or denies the request."""
+    argument_count: int
+    """How many values the call has, at any depth."""
+    arguments: list[Argument]
+    """
+    The call's values, in the order in which to show them: short before long, and declared before
+    undeclared. Empty if the request has no call.
+    """
     asked_by: list[str]
     """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
-    assumed_arguments: list[AssumedArgument] | None = None
+    budgets: list[ApprovalBudget]
     """
-    The declared defaults of the arguments that the call omits. Rules assume them, but the call
-    is not changed. Omitted if there are none.
+    The budgets that the request would be charged to if it ran now. Empty unless the approval is
+    `pending` or `approved`, and its rules are unchanged.
     """
+    cannot_approve: str | None
+    """Why your review would not count, or null if it would."""
     client: ApprovalClient | None
     """The client that the person connected. Null if the request has no grant, or it was revoked."""
     created_at: datetime
@@ -6928,8 +7236,16 @@ class Approval(Model):
     """Present if a rule requires the approval only because it could not be evaluated."""
     expires_at: datetime
     """The deadline for approving the request and using the approval."""
+    fits_batch: bool
+    """Whether the request is short enough to show in full among others. If not, open it alone."""
     id: str
     """The approval's unique identifier."""
+    obstacle: str | None
+    """
+    Why the request would not succeed now even with all its reviews, or that this is unknown.
+    Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
+    spends less time on this check than a request for one approval.
+    """
     policy_id: str
     """The ID of the first policy that requires the approval. `requirements` lists all."""
     reason: str | None
@@ -6945,9 +7261,9 @@ class Approval(Model):
     stale: bool
     """
     Whether the agent has changed since the token was requested, in these or any other fields
-    that policies can use, or the called tool has another `input_schema` or other `units`, or an
-    approved request has lost a review that it needs. A stale
-    approval is void: make the request again.
+    that policies can use, or the called tool has another `input_schema` or other `units`, or the
+    access behind an open request has ended, or an approved one has lost a review that it needs. A
+    stale approval is void: make the request again.
     """
     status: ApprovalStatus
     """The approval's status. `consumed` means that the token was issued or the call was admitted."""
@@ -6960,6 +7276,8 @@ class Approval(Model):
     """The ID of the issued token."""
     tool: str | None
     """The name of the tool, or null if the request has no call."""
+    tool_title: str | None
+    """The tool's `title`, or null if it has none."""
     waiting_for: str | None
     """The open requirements in words, or null if all are met."""
 
@@ -7101,7 +7419,7 @@ class PatchPolicy(Model):
 
 
 class Policy(Model):
-    """A named list of rules that allow, deny, throttle or require approval for token requests."""
+    """A named list of rules that allow or deny requests, set budgets, or require approval."""
 
     created_at: datetime
     """When the policy was created."""

@@ -11,6 +11,8 @@ from typing import Any, Literal, TypeAlias, TypedDict
 
 from typing_extensions import NotRequired
 
+ActivityDecision: TypeAlias = Literal["allowed", "denied", "throttled", "pending"]
+
 
 class AgentJwks(TypedDict):
     keys: Sequence[Mapping[str, str]]
@@ -222,6 +224,40 @@ class LiftSuspensionsParams(TypedDict):
     """
 
 
+class ListActivityParams(TypedDict):
+    agent_id: NotRequired[str]
+    """Only return this agent's calls."""
+    resource: NotRequired[str]
+    """Only return calls to this resource. Accepts its ID or its identifier."""
+    tool: NotRequired[str]
+    """Only return calls to this tool. Case-sensitive."""
+    decision: NotRequired[ActivityDecision]
+    """Only return calls with this decision. The totals still count all four."""
+    from_: NotRequired[datetime | str]
+    """Only return calls at or after this time."""
+    to: NotRequired[datetime | str]
+    """Only return calls before this time."""
+    person_id: NotRequired[str]
+    """Only return calls made for this person."""
+    policy_id: NotRequired[str]
+    """
+    Only return calls that a rule of this policy decided or held. An allowed call does not name
+    the budgets that it was charged to.
+    """
+    limit: NotRequired[int]
+    """The maximum number of results to return."""
+    starting_after: NotRequired[str]
+    """
+    A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+    even if that item has been deleted.
+
+    To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+    `offset`, this never skips items when the list changes.
+    """
+    offset: NotRequired[int]
+    """The number of results to skip."""
+
+
 class ListAgentIdentitiesParams(TypedDict):
     limit: NotRequired[int]
     """The maximum number of results to return."""
@@ -250,6 +286,30 @@ class ListApiKeysParams(TypedDict):
     """
     offset: NotRequired[int]
     """The number of results to skip."""
+
+
+class ListBudgetsParams(TypedDict):
+    agent_id: NotRequired[str]
+    """
+    Only return the counters that this agent's calls may be charged to, including those of the
+    people who have connected it.
+    """
+    person_id: NotRequired[str]
+    """
+    Only return the counters that calls for this person may be charged to, including those of the
+    agents that they have connected.
+    """
+    resource: NotRequired[str]
+    """
+    Only return budgets that cover this resource, except those for all token requests. Accepts its
+    ID or its identifier.
+    """
+    tool: NotRequired[str]
+    """Only return budgets that cover this tool."""
+    policy_id: NotRequired[str]
+    """Only return this policy's budgets, even if it is inactive."""
+    limit: NotRequired[int]
+    """The maximum number of results to return."""
 
 
 class ListDeliveriesParams(TypedDict):
@@ -318,7 +378,49 @@ class ListIdentityProvidersParams(TypedDict):
     """The number of results to skip."""
 
 
+class ListMyActivityParams(TypedDict):
+    agent_id: NotRequired[str]
+    """Only return this agent's calls."""
+    resource: NotRequired[str]
+    """Only return calls to this resource. Accepts its ID or its identifier."""
+    tool: NotRequired[str]
+    """Only return calls to this tool. Case-sensitive."""
+    decision: NotRequired[ActivityDecision]
+    """Only return calls with this decision. The totals still count all four."""
+    from_: NotRequired[datetime | str]
+    """Only return calls at or after this time."""
+    to: NotRequired[datetime | str]
+    """Only return calls before this time."""
+    limit: NotRequired[int]
+    """The maximum number of results to return."""
+    starting_after: NotRequired[str]
+    """
+    A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+    even if that item has been deleted.
+
+    To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+    `offset`, this never skips items when the list changes.
+    """
+    offset: NotRequired[int]
+    """The number of results to skip."""
+
+
 class ListMyGrantsParams(TypedDict):
+    limit: NotRequired[int]
+    """The maximum number of results to return."""
+    starting_after: NotRequired[str]
+    """
+    A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
+    even if that item has been deleted.
+
+    To read a whole list, pass each page's `next_starting_after` until it is null. Unlike
+    `offset`, this never skips items when the list changes.
+    """
+    offset: NotRequired[int]
+    """The number of results to skip."""
+
+
+class ListMyResourcesParams(TypedDict):
     limit: NotRequired[int]
     """The maximum number of results to return."""
     starting_after: NotRequired[str]
@@ -590,6 +692,9 @@ Patterns: TypeAlias = Sequence[str]
 Per: TypeAlias = Literal["agent", "owner", "organization", "person"]
 
 
+Period: TypeAlias = Literal["day", "week", "month"]
+
+
 Permissions: TypeAlias = Sequence[
     Literal[
         "agents:read",
@@ -726,6 +831,7 @@ SearchKind: TypeAlias = Literal[
     "api_key",
     "policy",
     "resource",
+    "tool",
     "grant",
     "approval",
     "webhook",
@@ -796,7 +902,7 @@ class SimulatedPerson(TypedDict):
     """The person's roles. Defaults to `member`."""
 
 
-StatsDimension: TypeAlias = Literal["agent", "scope", "target", "policy", "tool"]
+StatsDimension: TypeAlias = Literal["agent", "scope", "resource", "policy", "tool"]
 
 
 StatsRanking: TypeAlias = Literal["issued", "denied", "calls", "evaluation_errors"]
@@ -1051,7 +1157,7 @@ class VerifyToken(TypedDict):
 
     authorization_details: NotRequired[AuthorizationDetails | None]
     """
-    The call that your service was asked to run. Only single-use tokens are bound to a call,
+    The call that the resource was asked to run. Only single-use tokens are bound to a call,
     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
     """
     environment: NotRequired[Environment | None]
@@ -1084,7 +1190,7 @@ class VerifyToken(TypedDict):
 class VerifyTokenParams(TypedDict):
     authorization_details: NotRequired[AuthorizationDetails | None]
     """
-    The call that your service was asked to run. Only single-use tokens are bound to a call,
+    The call that the resource was asked to run. Only single-use tokens are bound to a call,
     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
     """
     environment: NotRequired[Environment | None]
@@ -1234,6 +1340,12 @@ WebhookEvents: TypeAlias = Sequence[
 WebhookFormat: TypeAlias = Literal["standard", "slack", "teams"]
 
 
+WebhookGroups: TypeAlias = Sequence[str]
+
+
+WebhookResources: TypeAlias = Sequence[str]
+
+
 class AddAgentIdentityParams(TypedDict):
     claims: IdentityClaims
     """
@@ -1310,7 +1422,7 @@ class AllowRule(TypedDict):
     target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
 
@@ -1486,6 +1598,8 @@ class ConfiguredIssuer(TypedDict):
 class ConfiguredWebhook(TypedDict):
     """A webhook in a configuration."""
 
+    approver_groups: NotRequired[WebhookGroups | None]
+    """Of approvals, sends only those that need a reviewer in one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     enabled: NotRequired[bool | None]
@@ -1498,8 +1612,18 @@ class ConfiguredWebhook(TypedDict):
     """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
     include_arguments: NotRequired[bool | None]
     """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
+    include_self_confirmations: NotRequired[bool | None]
+    """
+    Whether to send the events of approvals that only the person the agent acts for must
+    confirm. Defaults to false.
+    """
     name: NotRequired[str | None]
     """The webhook's name. Required without `id`."""
+    resources: NotRequired[WebhookResources | None]
+    """
+    Sends only the events about these resources, given by name or ID, and those that are about
+    no particular resource. The filter follows a resource that is renamed or moved.
+    """
     url: NotRequired[str | None]
     """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
     url_env: NotRequired[str | None]
@@ -1509,24 +1633,24 @@ class ConfiguredWebhook(TypedDict):
 class ConsumeTokenParams(TypedDict):
     attempt_id: str
     """
-    A random string of at least 16 characters, new for each request that your service
+    A random string of at least 16 characters, new for each request that the resource
     receives. Reuse it only to retry an attempt whose response was lost.
     """
     authorization_details: NotRequired[AuthorizationDetails | None]
     """
-    The call that your service was asked to run. The token must be bound to the same call, or
+    The call that the resource was asked to run. The token must be bound to the same call, or
     to none if this is omitted.
     """
     environment: Environment
     """
-    The environment that your service belongs to. Take it from your configuration, never from
+    The environment that the resource belongs to. Take it from your configuration, never from
     the token.
     """
     max_staleness: NotRequired[int | None]
     """Has no effect, because a node without a lease cannot consume tokens."""
     organization_id: str
     """
-    The organization that your service belongs to. Take it from your configuration, never from
+    The organization that the resource belongs to. Take it from your configuration, never from
     the token, because any tenant can get a token for your URL.
     """
     required_scope: NotRequired[RequiredScopes | None]
@@ -1738,6 +1862,8 @@ class CreateTrustedIssuerParams(TypedDict):
 
 
 class CreateWebhookParams(TypedDict):
+    approver_groups: NotRequired[WebhookGroups | None]
+    """Of approvals, sends only those that need a reviewer in one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     events: NotRequired[WebhookEvents | None]
@@ -1756,8 +1882,18 @@ class CreateWebhookParams(TypedDict):
     Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
     Requires the `approvals:read` permission. Defaults to false.
     """
+    include_self_confirmations: NotRequired[bool | None]
+    """
+    Whether to send the events of approvals that only the person the agent acts for must
+    confirm. Defaults to false.
+    """
     name: NotRequired[str | None]
     """The webhook's name. Lists show its URL's host if it has none."""
+    resources: NotRequired[WebhookResources | None]
+    """
+    Sends only the events about these resources, given by name or ID, and those that are about
+    no particular resource. The filter follows a resource that is renamed or moved.
+    """
     url: str
     """The public HTTPS URL that receives the events."""
 
@@ -1819,7 +1955,7 @@ class DenyRule(TypedDict):
     target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
     tools: NotRequired[ToolPatterns]
@@ -1859,7 +1995,7 @@ class ExportAuditLogParams(TypedDict):
     """
     Only return events for this resource: token requests, calls, approvals, grants and
     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    `target_service`. Use `any` for tokens without a target.
+    `target_service`. Use `any` for tokens without a resource.
     """
     scope: NotRequired[str]
     """
@@ -1934,7 +2070,7 @@ class IssueTokenParams(TypedDict):
     may_act: NotRequired[str | None]
     """
     The ID of an agent that may exchange the token for its own. If omitted, only the agent
-    itself and the target resource can.
+    itself and its resource can.
     """
     scope: Scopes
     """
@@ -2000,8 +2136,15 @@ class ListApprovalsParams(TypedDict):
     """The number of results to skip."""
     status: NotRequired[ApprovalStatus]
     """Only return approvals with this status."""
+    decidable: NotRequired[bool]
+    """
+    `true` returns only the pending approvals that you can approve now, and `false` only the
+    others.
+    """
     agent_id: NotRequired[str]
     """Only return this agent's requests."""
+    person_id: NotRequired[str]
+    """Only return requests that an agent made for this person."""
     resource: NotRequired[str]
     """Only return requests for this resource: its ID, its URL, or any other `target_service`."""
     tool: NotRequired[str]
@@ -2057,7 +2200,7 @@ class ListAuditLogParams(TypedDict):
     """
     Only return events for this resource: token requests, calls, approvals, grants and
     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    `target_service`. Use `any` for tokens without a target.
+    `target_service`. Use `any` for tokens without a resource.
     """
     scope: NotRequired[str]
     """
@@ -2177,7 +2320,7 @@ class RequireApprovalRule(TypedDict):
     target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
     tools: NotRequired[ToolPatterns]
@@ -2232,7 +2375,7 @@ class ThrottleRule(TypedDict):
     """The model providers to match."""
     name: NotRequired[str]
     """
-    Only for `throttle`: identifies its counters, so that edits keep what was spent. Required
+    Only for `throttle`: names the budget, so that edits keep what was spent. Required
     in a call rule.
     """
     owners: NotRequired[Patterns]
@@ -2242,6 +2385,11 @@ class ThrottleRule(TypedDict):
     Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
     across all agents. With `person`, requests without a person are counted per agent.
     Defaults to `agent`, but is required in a call rule.
+    """
+    period: NotRequired[Period]
+    """
+    Only for `throttle`: resets the budget at the start of each day, week (on Monday) or month.
+    A budget needs either this or `window_seconds`.
     """
     resources: NotRequired[Patterns]
     """
@@ -2262,18 +2410,20 @@ class ThrottleRule(TypedDict):
     target_services: NotRequired[Patterns]
     """
     Only for token rules: patterns for the requested `target_service`. For a registered
-    resource, use `resources`. A request for `any` overlaps every target, but only `any` or
+    resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
     `*` covers it. URLs are normalized before comparison.
     """
+    time_zone: NotRequired[str]
+    """Only with `period`: the time zone whose midnight starts a period. Defaults to `UTC`."""
     tools: NotRequired[ToolPatterns]
     """
     The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
     they cannot `allow`, and priority does not apply to them.
     """
-    window_seconds: int
+    window_seconds: NotRequired[int]
     """
-    Only for `throttle`: the window length, in seconds. A window starts with its first
-    token.
+    Only for `throttle`, instead of `period`: the length of a window that starts with its
+    first request, in seconds.
     """
 
 
@@ -2312,6 +2462,8 @@ class Tool(TypedDict):
 
 
 class UpdateWebhookParams(TypedDict):
+    approver_groups: NotRequired[WebhookGroups | None]
+    """Of approvals, sends only those that need a reviewer in one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     enabled: NotRequired[bool]
@@ -2326,15 +2478,25 @@ class UpdateWebhookParams(TypedDict):
     Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
     Requires the `approvals:read` permission.
     """
+    include_self_confirmations: NotRequired[bool]
+    """
+    Whether to send the events of approvals that only the person the agent acts for must
+    confirm.
+    """
     name: NotRequired[str | None]
     """The webhook's name."""
+    resources: NotRequired[WebhookResources | None]
+    """
+    Sends only the events about these resources, given by name or ID, and those that are about
+    no particular resource. The filter follows a resource that is renamed or moved.
+    """
     url: NotRequired[str]
     """The public HTTPS URL that receives the events."""
 
 
 class Upstream(TypedDict):
     """
-    The service behind a resource, at which each person uses their own account. The type `api_key`
+    The API behind a resource, at which each person uses their own account. The type `api_key`
     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
     and either `client_id` or `registration_endpoint`.
     """
@@ -2426,7 +2588,7 @@ class ConfiguredResource(TypedDict):
     tools: NotRequired[Sequence[Tool] | None]
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
     upstream: NotRequired[Upstream | None]
-    """The service behind the resource, at which each person uses their own account."""
+    """The API behind the resource, at which each person uses their own account."""
 
 
 class CreateResourceParams(TypedDict):
@@ -2468,7 +2630,7 @@ class CreateResourceParams(TypedDict):
     tools: NotRequired[Sequence[Tool] | None]
     """The tools that can be called. Other tools are then denied. By default, any tool can be."""
     upstream: NotRequired[Upstream | None]
-    """The service behind the resource, at which each person uses their own account."""
+    """The API behind the resource, at which each person uses their own account."""
 
 
 Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
@@ -2525,7 +2687,7 @@ class UpdateResourceParams(TypedDict):
     """The tools that can be called. Replaces the existing tools. Null allows any tool."""
     upstream: NotRequired[Upstream | None]
     """
-    The service at which each person uses their own account. Replaces the existing one, and
+    The API at which each person uses their own account. Replaces the existing one, and
     revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
     """
 
