@@ -121,9 +121,10 @@ test("an open tab never follows a sign-in to another organization", async ({ pag
   await expect(page.getByText("a sign-in in another tab has replaced it")).toBeVisible();
 });
 
-test("a member lands on their grants and revokes one", async ({ page, api, node }) => {
+test("a member finds their grants and revokes one", async ({ page, api, node }) => {
   const token = await connect(page, api, "Member", await newResource(api, "diary"));
   await page.goto(`${node.url}/dashboard/`);
+  await page.getByRole("link", { name: "Your grants and sessions" }).click();
   await expect(region(page, "Your grants")).toContainText("host-of-Member can use diary on your behalf");
   await page.getByRole("button", { name: "Revoke host-of-Member" }).click();
   await page.getByRole("button", { name: "Revoke grant" }).click();

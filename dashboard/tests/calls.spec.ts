@@ -29,12 +29,14 @@ test("a reviewer sees the headline and every argument, and the feed says who app
     copies: "2",
     letter: `${"Dear customer,\n".repeat(200)}Bye`,
   };
-  expect(await call("refund", values, token)).toMatchObject({ decision: "pending" });
+  const { approval_id } = await call("refund", values, token);
   await page.context().clearCookies();
   await page.setViewportSize({ width: 380, height: 800 });
-  await visit("/approvals", { key });
+  await visit(`/approvals/${approval_id}`, { key });
   const card = page.getByRole("article", { name: "Request from Cursor" });
-  await expect(card.getByRole("heading")).toHaveText("Refund 4900 cents of order 8 at Payments, with 3 more arguments");
+  await expect(card.getByRole("heading", { level: 2 })).toHaveText(
+    "Refund 4900 cents of order 8 at Payments, with 3 more arguments",
+  );
   await expect(card.locator("mark")).toHaveText(["4900", "8"]);
   await expect(card).toContainText("Cursor unverified asks to make this call, on behalf of Dana.");
   for (const shown of ["iban12\\u{202e}34", 'copies"2"', "3,003 characters", "Dear customer,\\n Bye"])
@@ -47,11 +49,13 @@ test("a reviewer sees the headline and every argument, and the feed says who app
   await page.context().clearCookies();
   await page.goto(sam.sign_in_url);
   await page.getByRole("button").click();
-  // The button ignores a click if a late response has just moved it.
-  await expect(async () => {
-    await card.getByRole("button", { name: "Approve" }).click({ force: true });
-    await expect(card.getByRole("status")).toHaveText("approved", { timeout: 1_000 });
-  }).toPass();
+  await page.getByRole("button", { name: /^Refund 4900/ }).click();
+  const approve = card.getByRole("button", { name: "Approve" });
+  await card.getByText("Why it needs approval").scrollIntoViewIfNeeded();
+  await approve.click();
+  await expect(page.getByRole("dialog").getByRole("status")).toContainText(
+    "Approved. The agent can now retry its call.",
+  );
   expect(await call("refund", values, token)).toMatchObject({ decision: "allowed" });
   await page.context().clearCookies();
   await visit("/", { key });

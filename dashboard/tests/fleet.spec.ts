@@ -127,7 +127,7 @@ test("Back returns to the same filter, order, page and scroll position, and a ne
   await expect(region(page, "Selection")).toBeHidden();
 });
 
-test("the queue pages and filters, and namesakes differ in cards, pickers, search and sentences", async ({
+test("the inbox filters, and namesakes differ in rows, pickers, search and sentences", async ({
   page,
   api: root,
   visit,
@@ -138,18 +138,17 @@ test("the queue pages and filters, and namesakes differ in cards, pickers, searc
   await Promise.all(workers.map(ask));
   for (const mailer of mailers) await ask(mailer);
   const [sales = "", support = ""] = mailers.map(({ id, owner }) => `mailer (${owner} · …${id.slice(-5)})`);
-  const cards = page.getByRole("article");
-  await visit("/approvals", { key });
-  await expect(cards).toHaveCount(24);
-  await button(page, "Next").click();
-  await expect(cards).toContainText([sales, support]);
+  const requests = page.getByRole("region", { name: "Pending requests" }).getByRole("listitem");
+  await visit("/approvals?tab=pending", { key });
+  await expect(requests).toHaveCount(26);
+  await expect(requests).toContainText([sales, support]);
 
   const picker = page.getByPlaceholder("Agent", { exact: true });
   await picker.fill("mailer");
   await page.getByRole("option", { name: "mailer support" }).click();
   await expect(picker).toHaveValue(support);
-  await expect(cards).toHaveCount(1);
-  await expect(cards).toContainText(support);
+  await expect(requests).toHaveCount(1);
+  await expect(page.getByRole("article")).toContainText(support);
 
   await openTab(page, "Activity", "Audit log");
   for (const name of [sales, support]) await expect(page.getByRole("main")).toContainText(name);

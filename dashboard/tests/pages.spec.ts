@@ -83,7 +83,7 @@ async function requestsOf(page: Page) {
 /** Name lookups depend on the order of other responses, so a reload may not make them. */
 const NAME_LOOKUP = /^\/v1\/search\?q,limit$/;
 /** The requests that every page makes. */
-const SHELL_REQUESTS = /^\/(v1\/(session|me)\?|readyz|v1\/approvals\?status,limit,order$)/;
+const SHELL_REQUESTS = /^\/(v1\/(session|me)\?|readyz|v1\/approvals\?decidable,limit,order$)/;
 
 test.describe.configure({ timeout: 900_000 });
 
@@ -123,8 +123,8 @@ for (const [caller, colorScheme, tag] of [
 }
 
 for (const [caller, landing] of [
-  ["member", "Approvals"],
-  ["approver", "Approvals"],
+  ["member", "Overview"],
+  ["approver", "Overview"],
   ["auditor", "Overview"],
 ] satisfies [Caller, string][]) {
   test(`the ${caller} lands on "${landing}", and no sidebar page makes a rejected request`, async ({ page, visit }) => {

@@ -27,20 +27,6 @@ function partAt(json: string, start: number): string {
   return rest;
 }
 
-/** Returns the members of an object, or of a placeholder for a compact one, in order. Names and values are JSON. */
-export function membersOf(object: unknown): [name: string, value: string][] {
-  const json = stringify(object);
-  const members: [string, string][] = [];
-  let start = 1;
-  while (start < json.length - 1) {
-    const name = partAt(json, start);
-    const value = partAt(json, start + name.length + 1);
-    members.push([name, value]);
-    start += name.length + value.length + 2;
-  }
-  return members;
-}
-
 /** Replaces the arguments of each call in a node's response with a placeholder. */
 export function keepArguments(json: string): string {
   let kept = "";

@@ -1,4 +1,4 @@
-// The pending approvals of one agent, resource or tool, for its page.
+// The pending approvals of one agent, person, resource or tool, for its page.
 
 import { Link } from "@tanstack/react-router";
 import { EVERY, useGet } from "../api/hooks";
@@ -11,7 +11,7 @@ import { Requester, Synopsis } from "./request";
 
 const ROWS_MAX = 5;
 
-type Filter = { agent_id?: string; resource?: string; tool?: string };
+type Filter = { agent_id?: string; person_id?: string; resource?: string; tool?: string };
 
 /** Lists the oldest pending requests that match `filter`. Renders nothing if there are none. */
 export function PendingApprovals({ filter }: { filter: Filter }) {

@@ -5,9 +5,8 @@ import { Code, Text } from "@mantine/core";
 import { Fragment, type ReactNode } from "react";
 import { useName } from "../api/names";
 import type { Schema } from "../api/client";
-import { stringify } from "../api/verbatim";
-import { ArgumentList, type Arguments, InOrder } from "../ui/arguments";
-import { duration } from "../ui/format";
+import { ArgumentList, InOrder } from "../ui/arguments";
+import { count, duration } from "../ui/format";
 import { Name, qualifierOf, Target } from "../ui/name";
 import { Facts } from "../ui/page";
 import { Scopes, Status } from "../ui/status";
@@ -82,77 +81,78 @@ export function Synopsis({ of: { summary, request } }: { of: Approval }) {
   );
 }
 
-function Call({ detail: { type: _, ...members } }: { detail: Arguments }) {
-  const all = (members.arguments ?? members) as Arguments;
-  return (
-    <div className="action">
-      {stringify(all) !== "{}" ? <ArgumentList of={all} /> : <span className="dimmed">No arguments</span>}
-    </div>
-  );
-}
-
-/** Returns the target as ASCII and without URL credentials. Both Unicode and credentials can spoof a known service. */
+/** Returns the target as ASCII and without URL credentials. Both Unicode and credentials can spoof a known resource. */
 function escapeTarget(target: string): string {
   const url = URL.canParse(target) ? new URL(target) : null;
   if (url) url.username = url.password = "";
   return (url?.host ? url.href.replace(/\/$/, "") : target).replace(
     /[^!-~]/gu,
-    (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`,
+    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
 }
 
-function TargetService({ target }: { target: string }) {
+function Resource({ target }: { target: string }) {
   const name = useName(target, false);
-  if (target === "any") return <b className="danger">Any service</b>;
+  if (target === "any") return <b className="danger">Any resource</b>;
   if (!name || !target.includes(":")) return <b>{escapeTarget(target)}</b>;
   return (
     <>
-      <Target target={target} />
-      <div className="dimmed">{escapeTarget(target).replace(/^https:\/\//, "")}</div>
+      <Target target={target} /> <span className="dimmed">{escapeTarget(target).replace(/^https:\/\//, "")}</span>
     </>
+  );
+}
+
+/** Says who asks, and for whom. */
+export function Asks({ of, isOpen }: { of: Approval; isOpen: boolean }) {
+  const { tool, request } = of;
+  return (
+    <div>
+      <Requester of={of} /> {isOpen ? "asks" : "asked"} {tool ? "to make this call" : "for a token"}
+      {request.subject && (
+        <>
+          , on behalf of <Name id={request.subject} name={request.subject_name} />
+        </>
+      )}
+      .
+    </div>
   );
 }
 
 /** Sorts wildcard scopes last, closest to the buttons. */
 const widestLast = (scopes: string[]) => scopes.toSorted((a, b) => Number(a.endsWith("*")) - Number(b.endsWith("*")));
 
-/** Shows what the tool's declaration adds to the arguments. */
-function Declared({ of: { amounts, assumed_arguments } }: { of: Approval }) {
-  const assumed = assumed_arguments?.map(({ path, value }) => [path, JSON.parse(value)]);
+function Call({ of, tool }: { of: Approval; tool: string }) {
   return (
     <>
-      {amounts?.map(({ path, text }) => (
-        <div key={path}>
-          <Untrusted text={path} /> is <b>{text}</b>
-        </div>
-      ))}
-      {assumed && (
-        <div className="action">
-          <span className="dimmed">Assumed defaults, for arguments that the agent left out</span>
-          <ArgumentList of={Object.fromEntries(assumed)} />
-        </div>
+      <div className="callee">
+        {of.tool_title && (
+          <>
+            <Untrusted text={of.tool_title} />{" "}
+          </>
+        )}
+        <Scopes scopes={[tool]} /> at <Resource target={of.request.target_service} />
+        {of.argument_count > 1 && <span className="dimmed"> · {count(of.argument_count, "value")}</span>}
+      </div>
+      {of.arguments.length > 0 ? (
+        <ArgumentList of={of.arguments} />
+      ) : (
+        <div className="dimmed no-arguments">No arguments</div>
       )}
     </>
   );
 }
 
-export function Requested({ of, title }: { of: Approval; title: string }) {
+/** Shows everything that an approval would allow. */
+export function Requested({ of, title }: { of: Approval; title?: string }) {
   const { request, tool, client, agent } = of;
-  const {
-    authorization_details: [call] = [],
-    target_service,
-    scope,
-    ttl,
-    single_use,
-    may_act,
-    parent_token_id,
-  } = request;
+  const { target_service, scope, ttl, single_use, may_act, parent_token_id } = request;
   // The client may have delegated its token. Without that, all registered clients share the agent `unverified`.
   const isOtherAgent = client && agent?.name !== (client.verified ? client.name : "unverified");
   const facts = {
-    Tool: tool && <Scopes scopes={[tool]} />,
-    [tool ? "Resource" : "Target service"]: <TargetService target={target_service} />,
-    [scope.length === 1 ? "Scope" : "Scopes"]: <Scopes scopes={widestLast(scope)} most={scope.length} />,
+    Resource: !tool && <Resource target={target_service} />,
+    [scope.length === 1 ? "Scope" : "Scopes"]: (!tool || ttl !== null) && (
+      <Scopes scopes={widestLast(scope)} most={scope.length} />
+    ),
     Agent: isOtherAgent && <Name id={request.agent_id} name={agent?.name} owner={agent?.owner} />,
     "Valid for": !tool && ttl && `${duration(ttl)}, ${single_use ? "single use" : "reusable"}`,
     "Derived from": !tool && parent_token_id && <Name id={parent_token_id} />,
@@ -160,12 +160,9 @@ export function Requested({ of, title }: { of: Approval; title: string }) {
   };
   return (
     <div className="requested">
-      <Text fw={600} mb={8}>
-        {title}
-      </Text>
-      {call && <Call detail={call} />}
-      <Declared of={of} />
-      <Facts facts={facts} />
+      {title && <Text fw={600}>{title}</Text>}
+      {tool && <Call of={of} tool={tool} />}
+      {Object.values(facts).some(Boolean) && <Facts facts={facts} />}
     </div>
   );
 }

@@ -1,170 +1,200 @@
-// The approve and deny buttons.
+// The bar that approves or denies the request above it.
 
-import { Button, SimpleGrid, Text, Textarea } from "@mantine/core";
-import { useForm } from "@mantine/form";
-import { type RefObject, useCallback, useEffect, useRef, useState } from "react";
-import type { Action } from "../api/client";
-import { useChange } from "../api/hooks";
+import { ActionIcon, Button, Text, TextInput } from "@mantine/core";
+import { IconArrowDown, IconMessage } from "@tabler/icons-react";
+import { type FormEvent, type MouseEvent, type ReactNode, useState } from "react";
+import { flushSync } from "react-dom";
 import { useIdentity } from "../api/session";
-import { ApiForm, closeDialog, openDialog, orNull } from "../ui/form";
-import { Failure } from "../ui/loaded";
-import { Scopes } from "../ui/status";
-import { type Approval, Requester } from "./request";
+import { Message } from "../ui/untrusted";
+import type { Decision, Report } from "./decisions";
+import { isTyping, useShortcuts } from "./keys";
+import type { Approval } from "./request";
+import { type Sight, useDeliberateClick } from "./sight";
 
-/** How long the approve button must stay in place before it accepts a click. */
-const STEADY_MS = 700;
+/** Shows a shortcut inside its button, which announces it through `aria-keyshortcuts`. */
+export const Key = ({ children }: { children: ReactNode }) => (
+  <kbd className="key" aria-hidden>
+    {children}
+  </kbd>
+);
 
-export const approval =
-  (id: string, comment = ""): Action<Approval> =>
-  (api) =>
-    api.POST("/v1/approvals/{id}/approve", { params: { path: { id } }, body: comment ? { comment } : undefined });
+/** Returns whether the caller may deny a request: with the permission, or because it names them. */
+export function useCanDeny({ request, requirements }: Approval) {
+  const { person, permissions } = useIdentity();
+  if (permissions.includes("approvals:write")) return true;
+  if (!person) return false;
 
-/**
- * Tracks whether an element has stayed in place for a moment. Incoming requests shift the queue, and a click meant for
- * one request must never approve another.
- */
-function useSteady(element: RefObject<HTMLElement | null>) {
-  const last = useRef({ place: "", since: 0 });
-  const [isSteady, setSteady] = useState(false);
-  const measure = useCallback(() => {
-    const { x = 0, y = 0 } = element.current?.getBoundingClientRect() ?? {};
-    const place = String([x + scrollX, y + scrollY].map((it) => Math.round(it / 8)));
-    if (place !== last.current.place) last.current = { place, since: performance.now() };
-    const steady = performance.now() - last.current.since >= STEADY_MS;
-    setSteady(steady);
-    return steady;
-  }, [element]);
-  useEffect(() => {
-    const timer = setInterval(measure, 100);
-    return () => clearInterval(timer);
-  }, [measure]);
-  return { isSteady, measure };
+  const groups = requirements.flatMap(({ approvers }) => approvers.groups ?? []);
+  return request.subject === person.id || groups.some((group) => person.groups.includes(group));
 }
 
-/** Returns whether the caller can deny a request and, as far as the client can tell, why they cannot approve it. */
-export function useReviewEligibility({ request, requirements, waiting_for, asked_by, reviews, stale }: Approval) {
-  const { person, key_id, permissions } = useIdentity();
-  const me = person?.id ?? key_id ?? "";
-  const isSubject = request.subject === me;
-  const isReviewer = permissions.includes("approvals:write");
-  const isIn = (groups: string[]) => groups.some((group) => person?.groups.includes(group));
-
-  // Only the node knows whether a person's groups replace the permission, so it has the last word.
-  const whyNot = ({ subject, groups }: Approval["requirements"][number]["approvers"]) => {
-    if (subject) return !isSubject && "Only the person the agent is acting for can confirm this request.";
-    if (!groups && !isReviewer) return "You need the approvals:write permission to approve.";
-    if (asked_by.includes(me)) return "You are a party to this request, so someone else must approve it.";
-    return !!groups && !isIn(groups) && "You are not in any group that can approve this request.";
-  };
-  const open = requirements.filter(({ missing, approved_by }) => missing > 0 && !approved_by.includes(me));
-  const reasons = open.map(({ approvers }) => whyNot(approvers));
-  const canHelp = reasons.includes(false);
-  const blockers: [boolean, string][] = [
-    [stale, "The agent or its tool changed after this request, so it is stale. The agent must send a new one."],
-    [
-      !canHelp && reviews.some(({ by }) => by === me),
-      `Your review is recorded. It is still waiting for ${waiting_for}.`,
-    ],
-    [!canHelp, [...new Set(reasons)].join(" ")],
-  ];
-
-  const isNamed = isSubject || requirements.some(({ approvers }) => isIn(approvers.groups ?? []));
-  return { canDeny: isNamed || isReviewer, blocker: blockers.find(([applies]) => applies)?.[1] };
+/** Says what will still stand in the way after the caller approves, if anything. */
+export function caveatOf({ obstacle, requirements, waiting_for }: Approval): string | null {
+  const missing = requirements.reduce((sum, requirement) => sum + requirement.missing, 0);
+  return obstacle ?? (missing > 1 ? `It is waiting for ${waiting_for}.` : null);
 }
 
-function DenialForm({ of, onDone }: { of: Approval; onDone: (denied: Approval) => void }) {
-  const { id, tool, request } = of;
-  const form = useForm({ initialValues: { reason: "" } });
+const NOTES = {
+  deny: {
+    label: "Reason (optional)",
+    description:
+      "The agent sees it and the audit log keeps it, so leave out personal data. A denial lasts for an hour.",
+    submit: "Deny request",
+  },
+  approve: {
+    label: "Comment",
+    description: "The audit log keeps it, so leave out personal data.",
+    submit: "Approve with comment",
+  },
+};
+
+type NoteProps = { verb: Decision["verb"]; onSubmit: (note: string) => void; onCancel: () => void };
+
+function NoteForm({ verb, onSubmit, onCancel }: NoteProps) {
+  const { label, description, submit } = NOTES[verb];
+  const [note, setNote] = useState("");
+  const click = useDeliberateClick(() => onSubmit(note.trim()));
+
+  function onFormSubmit(event: FormEvent) {
+    event.preventDefault();
+    onSubmit(note.trim());
+  }
+
   return (
-    <ApiForm
-      form={form}
-      action={({ reason }) =>
-        (api) =>
-          api.POST("/v1/approvals/{id}/deny", { params: { path: { id } }, body: { reason: orNull(reason.trim()) } })
-        }
-      submit="Deny request"
-      onDone={(denied: Approval) => {
-        closeDialog();
-        onDone(denied);
-      }}
-    >
-      <Text component="div">
-        <Requester of={of} /> {tool ? "cannot make this call to" : "will not get a token with"}{" "}
-        <Scopes scopes={tool ? [tool] : request.scope} most={4} />. The denial lasts for an hour.
-      </Text>
-      <Textarea
-        label="Reason"
-        description="Optional. The agent sees it, and the audit log records it permanently, so do not include personal data."
-        data-autofocus
-        {...form.getInputProps("reason")}
+    <form className="note-form" onSubmit={onFormSubmit}>
+      <TextInput
+        autoFocus
+        label={label}
+        description={description}
+        autoComplete="off"
+        // On a phone, Escape would otherwise close the whole request.
+        data-mantine-stop-propagation
+        value={note}
+        onChange={(event) => setNote(event.currentTarget.value)}
+        onKeyDown={(event) => {
+          if (event.key === "Escape") onCancel();
+          if (event.key === "Enter" && event.repeat) event.preventDefault();
+        }}
       />
-    </ApiForm>
+      <div className="buttons">
+        <Button variant="default" onClick={onCancel} aria-keyshortcuts="Escape" rightSection={<Key>Esc</Key>}>
+          Cancel
+        </Button>
+        <Button
+          color={verb === "deny" ? "red.9" : undefined}
+          aria-keyshortcuts="Enter"
+          rightSection={<Key>Enter</Key>}
+          {...click}
+        >
+          {submit}
+        </Button>
+      </div>
+    </form>
   );
 }
 
-export const deny = (of: Approval, onDone: (denied: Approval) => void = () => {}) =>
-  openDialog("Deny this request?", <DenialForm of={of} onDone={onDone} />);
+type Props = {
+  of: Approval;
+  sight: Sight;
+  /** Whether the request can still be decided. */
+  isOpen: boolean;
+  /** What has happened to the request, if it is more than waiting. */
+  report?: Report;
+  onDecide: (decision: Decision) => void;
+};
 
-type Props = { of: Approval; isOpen: boolean; onDecision: (answered: Approval) => void };
+export function Review({ of, sight, isOpen, report, onDecide }: Props) {
+  const canDeny = useCanDeny(of) && isOpen;
+  const canApprove = of.cannot_approve === null && isOpen;
+  const [noting, setNoting] = useState<Decision["verb"]>();
+  const [ignored, setIgnored] = useState<string>();
 
-/**
- * The buttons stay mounted after a decision and are never `disabled`, so they keep focus and the card keeps its height.
- */
-export function ReviewButtons({ of, isOpen, onDecision }: Props) {
-  const { canDeny, blocker } = useReviewEligibility(of);
-  const button = useRef<HTMLButtonElement>(null);
-  const { isSteady, measure } = useSteady(button);
-  const change = useChange<Approval>();
-  const [comment, setComment] = useState("");
-  const canApprove = isOpen && !blocker && !change.isPending;
-  const off = (isOff: boolean) => (isOff ? { "aria-disabled": true, "data-disabled": true } : {});
+  function approve(note: string, isByKey: boolean) {
+    if (canApprove && !sight.reveal({ isByKey })) flushSync(() => onDecide({ verb: "approve", note }));
+  }
+
+  /** Returns whether a keystroke was meant for this request. Says why if it was not. */
+  function accepts(event: KeyboardEvent): boolean {
+    if (event.repeat || noting) return false;
+
+    if (sight.predates(event)) {
+      setIgnored("You pressed that key before this request appeared, so it was ignored.");
+      return false;
+    }
+    if (isTyping(event)) {
+      setIgnored("You seem to be typing, so that key was ignored.");
+      return false;
+    }
+    setIgnored(undefined);
+    return true;
+  }
+
+  useShortcuts(sight.scroller, {
+    a: (event) => accepts(event) && approve("", true),
+    c: (event) => accepts(event) && canApprove && setNoting("approve"),
+    d: (event) => accepts(event) && canDeny && setNoting("deny"),
+  });
+  const approveClick = useDeliberateClick((event: MouseEvent) => sight.predates(event) || approve("", false));
+
+  function closeNote() {
+    setNoting(undefined);
+    sight.scroller.current?.focus({ preventScroll: true });
+  }
+
+  function submitNote(note: string) {
+    if (noting === "approve") approve(note, false);
+    else flushSync(() => onDecide({ verb: "deny", note }));
+  }
+
+  const caveat = isOpen && (of.cannot_approve ?? caveatOf(of));
   return (
-    <>
-      {canDeny && (
-        <details>
-          <summary className="dimmed">Add a comment</summary>
-          <Textarea
-            aria-label="Comment"
-            description="It is saved if you approve. The audit log records it permanently, so do not include personal data."
-            value={comment}
-            readOnly={!canApprove}
-            onChange={(event) => setComment(event.currentTarget.value)}
-            // The queue would take a typed "a" for its shortcut.
-            onKeyDown={(event) => event.stopPropagation()}
-          />
-        </details>
-      )}
-      {canDeny && (
-        <SimpleGrid cols={2} spacing="xs">
-          <Button
-            variant="default"
-            h={42}
-            aria-keyshortcuts="d"
-            {...off(!isOpen)}
-            onClick={() => isOpen && deny(of, onDecision)}
-          >
+    <div className="review" data-more={(isOpen && sight.hasMore) || undefined}>
+      <div role="status" className="remarks">
+        {report && (
+          <Text data-tone={report.tone}>
+            <Message text={report.sentence} />
+          </Text>
+        )}
+        {caveat && (
+          <Text data-tone={of.cannot_approve ? "neutral" : "waiting"}>
+            <Message text={caveat} />
+          </Text>
+        )}
+        {isOpen && ignored && <Text data-tone="neutral">{ignored}</Text>}
+        {canApprove && sight.hasMore && <Text data-tone="waiting">This request continues below.</Text>}
+      </div>
+      {isOpen && noting && <NoteForm verb={noting} onSubmit={submitNote} onCancel={closeNote} />}
+      {(canDeny || canApprove) && !noting && (
+        <div className="buttons">
+          {canApprove && (
+            <ActionIcon
+              variant="subtle"
+              color="gray"
+              size={36}
+              aria-label="Add a comment"
+              title="Add a comment (C)"
+              aria-keyshortcuts="c"
+              onClick={() => setNoting("approve")}
+            >
+              <IconMessage size={18} aria-hidden />
+            </ActionIcon>
+          )}
+          <Button variant="default" aria-keyshortcuts="d" rightSection={<Key>D</Key>} onClick={() => setNoting("deny")}>
             Deny…
           </Button>
-          <Button
-            ref={button}
-            h={42}
-            aria-keyshortcuts="a"
-            {...off(!canApprove)}
-            aria-disabled={!canApprove || !isSteady}
-            onClick={() =>
-              canApprove && measure() && change.mutate(approval(of.id, comment.trim()), { onSuccess: onDecision })
-            }
-          >
-            Approve
-          </Button>
-        </SimpleGrid>
+          {canApprove && (
+            <Button
+              variant={sight.hasMore ? "default" : "filled"}
+              aria-keyshortcuts="a"
+              leftSection={sight.hasMore && <IconArrowDown size={16} aria-hidden />}
+              rightSection={<Key>A</Key>}
+              {...approveClick}
+            >
+              {sight.hasMore ? "Read on" : "Approve"}
+            </Button>
+          )}
+        </div>
       )}
-      {isOpen && blocker && (
-        <Text c="dimmed" size="xs" role="status">
-          {blocker}
-        </Text>
-      )}
-      {change.error && <Failure error={change.error} title="Could not approve the request." />}
-    </>
+    </div>
   );
 }

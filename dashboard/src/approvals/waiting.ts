@@ -1,14 +1,22 @@
 // The longest-waiting approval requests.
 
-import { type GetOptions, useGet } from "../api/hooks";
+import { EVERY, type GetOptions, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 
-/**
- * Loads the `limit` oldest pending requests, oldest first, and the total count. A person without the permission gets
- * those that name them.
- */
-export function useOldest(limit: number, every: GetOptions["every"]) {
+/** Every person can list the approvals that name them. */
+function useCanList() {
   const can = useCan();
-  const enabled = can("approvals:read") || can("person");
-  return useGet("/v1/approvals", { query: { status: "pending", limit, order: "asc" } }, { enabled, every });
+  return can("approvals:read") || can("person");
+}
+
+/** Loads the `limit` oldest pending requests, oldest first, and the total count. */
+export function useOldest(limit: number, every: GetOptions["every"]) {
+  const query = { status: "pending", limit, order: "asc" } as const;
+  return useGet("/v1/approvals", { query }, { enabled: useCanList(), every });
+}
+
+/** Loads the oldest request in the caller's inbox, and how many it holds. */
+export function useWaiting() {
+  const query = { decidable: true, limit: 1, order: "asc" } as const;
+  return useGet("/v1/approvals", { query }, { enabled: useCanList(), every: EVERY.often });
 }

@@ -5,7 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { RuleRows } from "../policies/sentence";
 import type { Rule } from "../policies/rules";
 import { ActionMenu } from "../ui/actions";
-import { ArgumentList } from "../ui/arguments";
+import { RecordedArguments } from "../ui/arguments";
 import { Id } from "../ui/copy";
 import { Quote } from "../ui/untrusted";
 import { number } from "../ui/format";
@@ -118,8 +118,8 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
         {intent && <Quote text={intent} />}
         {(isDenial(event) || event.event === "approval.requested") && <Cause event={event} log={log} />}
         {"arguments" in event.data && (
-          <Panel title="Recorded arguments" description="Only those that the resource lists, each up to 128 bytes.">
-            <ArgumentList of={argumentsOf(event)} />
+          <Panel title="Audited arguments" description="Only those that the resource lists, each up to 128 bytes.">
+            <RecordedArguments of={argumentsOf(event)} />
           </Panel>
         )}
         {changes && (

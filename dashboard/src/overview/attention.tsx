@@ -22,7 +22,7 @@ import { useCan } from "../api/session";
 import { callRulesAt, normalized } from "../policies/applying";
 import type { Rule } from "../policies/rules";
 import { WarningText } from "../policies/warnings";
-import { useWaiting } from "../shell/navigation";
+import { useOldest } from "../approvals/waiting";
 import { blockedCallsOf, callsOf, GROUPS_MAX, type Stats, useStats } from "../stats/stats";
 import { NeedsAttention } from "../ui/attention";
 import { Untrusted } from "../ui/untrusted";
@@ -62,7 +62,7 @@ function Item({
 function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
   if (!oldest) return [];
   return [
-    <Item key="approvals" icon={IconClock} verb="Review" link={{ to: "/approvals" }}>
+    <Item key="approvals" icon={IconClock} verb="Review" link={{ to: "/approvals", search: { tab: "pending" } }}>
       <b>{count(total, "request")}</b>{" "}
       {total === 1 ? "has been awaiting approval" : "are awaiting approval, the oldest"} for{" "}
       <Time at={oldest.created_at} form="span" />
@@ -307,7 +307,7 @@ export function Attention() {
 
   const sources = [
     rowsOf("the node", useGet("/readyz"), warnings),
-    rowsOf("the approvals", useWaiting(), approvals),
+    rowsOf("the approvals", useOldest(1, EVERY.often), approvals),
     rowsOf(
       "the evaluation errors",
       useStats({ group_by: "policy", order_by: "evaluation_errors", limit: ROWS_MAX + 1 }),

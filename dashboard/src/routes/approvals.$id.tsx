@@ -1,16 +1,19 @@
 // The approval detail page.
 
-import { SimpleGrid, Stack } from "@mantine/core";
-import { createFileRoute } from "@tanstack/react-router";
+import { Button, SimpleGrid } from "@mantine/core";
+import { createFileRoute, Link } from "@tanstack/react-router";
 import { useState } from "react";
-import { refresh } from "../api/cache";
+import { cache } from "../api/cache";
 import { EVERY, useGet } from "../api/hooks";
-import { ReviewButtons } from "../approvals/review";
-import { ApprovalStatus, Card, useRecent } from "../approvals/card";
-import { ApprovalMenu } from "../approvals/menu";
+import { type Decision, type Outcome, reportOf, reportOfOutcome, sendDecisions } from "../approvals/decisions";
+import { RequestPane } from "../approvals/pane";
+import { useRecent } from "../approvals/recent";
 import { type Approval, requesterOf } from "../approvals/request";
+import { ApprovalStatus } from "../approvals/status";
+import { useWaiting } from "../approvals/waiting";
 import { History } from "../audit/events";
 import { Untrusted, Quote } from "../ui/untrusted";
+import { number } from "../ui/format";
 import { Name } from "../ui/name";
 import { ObjectPage } from "../ui/object";
 import { Facts, Page, Panel } from "../ui/page";
@@ -31,12 +34,57 @@ function LoadedApproval() {
   );
 }
 
+function Request({ approval }: { approval: Approval }) {
+  const { id, status, stale } = approval;
+  const [outcome, setOutcome] = useState<Outcome>();
+  const recent = useRecent();
+
+  function settle(_: string, settled: Outcome) {
+    if (settled.state === "done") cache.setQueryData(["/v1/approvals/{id}", { path: { id } }], settled.approval);
+    setOutcome(settled);
+  }
+
+  function decide(decision: Decision) {
+    setOutcome({ state: "sending" });
+    void sendDecisions([id], decision, settle);
+  }
+
+  // After a decision, the polled approval says what became of it.
+  const isPending = status === "pending" && !stale;
+  const ending = isPending && !outcome ? undefined : reportOf(approval);
+  return (
+    <div className="request-page">
+      <RequestPane
+        approval={approval}
+        isOpen={status === "pending" && outcome?.state !== "sending"}
+        report={outcome && outcome.state !== "done" ? reportOfOutcome(outcome) : ending}
+        recent={recent}
+        onDecide={decide}
+      />
+    </div>
+  );
+}
+
+/** Leads to the inbox, if it holds any other request. */
+function ToInbox({ from }: { from: Approval }) {
+  const { data } = useWaiting();
+  const isInInbox = from.status === "pending" && from.cannot_approve === null;
+  const others = (data?.total ?? 0) - Number(isInInbox || data?.data[0]?.id === from.id);
+  if (others < 1) return null;
+  return (
+    <Button
+      variant="default"
+      visibleFrom={isInInbox ? "sm" : undefined}
+      renderRoot={(props) => <Link {...props} to="/approvals" />}
+    >
+      Review {number(others)} more
+    </Button>
+  );
+}
+
 function ApprovalPage({ approval }: { approval: Approval }) {
   const { id, status, agent, waiting_for, asked_by, reviews, reason, answered_at, answered_by, expires_at, token_id } =
     approval;
-  const recent = useRecent();
-  // Keep the buttons after the request is resolved, so they keep focus.
-  const [wasOpen] = useState(status === "pending");
   const model = [agent?.model_provider, agent?.model_name].filter(Boolean).join(" ");
   const facts = {
     "Requested by":
@@ -72,18 +120,15 @@ function ApprovalPage({ approval }: { approval: Approval }) {
       parent={parent}
       id={id}
       badges={<ApprovalStatus of={approval} />}
+      actions={<ToInbox from={approval} />}
     >
+      <Request approval={approval} />
+      {reason && <Quote text={reason} source="The reviewer's reason" />}
       <SimpleGrid cols={{ base: 1, md: 2 }} style={{ alignItems: "start" }}>
-        <Card approval={approval} recent={recent} menu={<ApprovalMenu of={approval} inRow />}>
-          {wasOpen && <ReviewButtons of={approval} isOpen={status === "pending"} onDecision={refresh} />}
-        </Card>
-        <Stack gap="md">
-          {reason && <Quote text={reason} source="The reviewer's reason" />}
-          <Panel title="Review">
-            <Facts facts={facts} />
-          </Panel>
-          <History id={id} />
-        </Stack>
+        <Panel title="Review">
+          <Facts facts={facts} />
+        </Panel>
+        <History id={id} />
       </SimpleGrid>
     </Page>
   );

@@ -2,10 +2,13 @@
 
 import { Text } from "@mantine/core";
 import { createFileRoute, Link } from "@tanstack/react-router";
-import { ApprovalStatus } from "../approvals/card";
+import type { ComponentProps } from "react";
+import { useCan } from "../api/session";
+import { EmptyInbox, NonePending } from "../approvals/empty";
+import { ApprovalStatus } from "../approvals/status";
 import { ApprovalFilters, useApprovalFilter } from "../approvals/filters";
 import { ApprovalMenu } from "../approvals/menu";
-import { Queue } from "../approvals/queue";
+import { Inbox } from "../approvals/inbox";
 import { type Approval, Headline, requesterOf } from "../approvals/request";
 import { Nothing } from "../ui/empty";
 import { ChoiceFilter } from "../ui/filters";
@@ -57,6 +60,8 @@ const COLUMNS: Column<Approval>[] = [
   { title: "", cell: (approval) => <ApprovalMenu of={approval} inRow /> },
 ];
 
+const NO_MATCHES = "No requests match these filters.";
+
 const STATUSES = [
   { value: "pending", label: "Pending" },
   { value: "approved", label: "Approved, not yet consumed" },
@@ -66,11 +71,11 @@ const STATUSES = [
   { value: "expired", label: "Expired" },
 ];
 
-function Approvals() {
+function AllRequests() {
   const status = Route.useSearch().status as Approval["status"] | undefined;
   const { filter, isFiltered } = useApprovalFilter();
-  const none = status || isFiltered ? "No requests match these filters." : "No recent requests needed approval.";
-  const all = (
+  const none = status || isFiltered ? NO_MATCHES : "No recent requests needed approval.";
+  return (
     <>
       <ApprovalFilters>
         <ChoiceFilter param="status" label="Status" choices={STATUSES} />
@@ -87,16 +92,29 @@ function Approvals() {
       </Text>
     </>
   );
+}
+
+function FilteredInbox({ query, empty }: ComponentProps<typeof Inbox>) {
+  const { filter, isFiltered } = useApprovalFilter();
   return (
-    <Page
-      title="Approvals"
-      description="Tool calls and token requests that a policy holds until a person reviews them."
-      actions={<NotifySlack />}
-    >
+    <>
+      <ApprovalFilters />
+      <Inbox query={{ ...query, ...filter }} empty={isFiltered ? <Nothing>{NO_MATCHES}</Nothing> : empty} />
+    </>
+  );
+}
+
+function Approvals() {
+  const canReadAll = useCan()("approvals:read");
+  const inbox = <FilteredInbox query={{ decidable: true }} empty={<EmptyInbox />} />;
+  const pending = <FilteredInbox query={{ status: "pending" }} empty={<NonePending />} />;
+  return (
+    <Page title="Approvals" actions={<NotifySlack />}>
       <PageTabs
         tabs={[
-          { value: "pending", label: "Pending", content: <Queue /> },
-          { value: "all", label: "All requests", content: all },
+          { value: "inbox", label: "Inbox", content: inbox },
+          canReadAll && { value: "pending", label: "All pending", content: pending },
+          { value: "all", label: "History", content: <AllRequests /> },
         ]}
       />
     </Page>

@@ -3,18 +3,14 @@
 import { Badge, NavLink } from "@mantine/core";
 import { Link, useLocation } from "@tanstack/react-router";
 import { useEffect, useRef } from "react";
-import { EVERY } from "../api/hooks";
-import { useOldest } from "../approvals/waiting";
+import { useWaiting } from "../approvals/waiting";
 import { pageAt, type Section, useSections } from "./pages";
-
-/** Loads the oldest pending approval and the pending count. */
-export const useWaiting = () => useOldest(1, EVERY.often);
 
 function Waiting() {
   const { data, error } = useWaiting();
   if (!error && !data?.total) return null;
   return (
-    <Badge className="status" data-tone="waiting" title={error ? "Could not load the approvals" : "Pending"}>
+    <Badge className="status" data-tone="waiting" title={error ? "Could not load the approvals" : "Waiting for you"}>
       {error ? "?" : data?.total}
     </Badge>
   );
@@ -47,7 +43,8 @@ export function Navigation({ onChoose }: { onChoose: () => void }) {
 
 /** Links to the current section's pages. An object's page has a breadcrumb instead. */
 export function SectionTabs() {
-  const path = usePath();
+  // An open call is a pane beside its list, which must not move.
+  const path = usePath().replace(/^\/activity\/.*/, "/activity");
   const section = useSections().find(({ pages }) => pages.some(({ to }) => to === path));
 
   // On a phone, the current tab may lie beyond the edge of the screen.

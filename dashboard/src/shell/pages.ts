@@ -32,7 +32,7 @@ const SECTIONS: Section[] = [
   {
     title: "Overview",
     icon: IconLayoutDashboard,
-    pages: [{ title: "Overview", to: "/", needs: ["audit:read"], isHiddenFromOperators: true }],
+    pages: [{ title: "Overview", to: "/", needs: ["audit:read", "person"], isHiddenFromOperators: true }],
   },
   {
     title: "Cluster",

@@ -1,78 +1,71 @@
 // A call's arguments. The agent controls all of this text, so distinct values never look alike.
 
 import { Fragment } from "react";
-import { membersOf, stringify } from "../api/verbatim";
+import type { Schema } from "../api/client";
+import { stringify } from "../api/verbatim";
 import "./arguments.css";
 import { count } from "./format";
+import { Status } from "./status";
 import { Untrusted, visible } from "./untrusted";
 
 export type Arguments = Record<string, unknown>;
 
-/** A longer value gets a box of its own, so that it cannot push the other arguments out of sight. */
-const INLINE_MAX = 200;
-
-function isValidJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/** Returns a JSON value unquoted, unless it could be mistaken for a different value. */
-function literal(json: string): string {
-  const value: unknown = JSON.parse(json);
-  const isPlain = typeof value === "string" && /^(?!\s)[^"\\]+(?<!\s)$/.test(value) && !isValidJson(value);
-  return isPlain ? value : json;
-}
+/** A row as the node lays it out, already escaped. An audited argument has only the first few fields. */
+type Argument = Pick<Schema<"Argument">, "path" | "text"> & Partial<Schema<"Argument">>;
 
 /** Forces left-to-right order, so a right-to-left character cannot reorder the digits of an amount. */
 export const InOrder = ({ text }: { text: string }) => <bdo dir="ltr">{visible(text)}</bdo>;
 
-function Argument({ name, json }: { name: string; json: string }) {
-  const text = literal(json);
-  const isLong = text.length > INLINE_MAX;
-  return (
-    <div>
-      <dt>
-        <InOrder text={name} />
-      </dt>
-      {isLong ? (
-        <LongValue text={text} length={[...(json.startsWith('"') ? JSON.parse(json) : text)].length} />
-      ) : (
-        <dd>
-          <b>
-            <InOrder text={text} />
-          </b>
+function Value({ argument: { text, amount, long, lines = 1, characters = 0, assumed } }: { argument: Argument }) {
+  const value = <bdo dir="ltr">{text}</bdo>;
+  const mark = assumed && (
+    <span title="The agent left this out. The rules assume the tool's declared default.">
+      {" "}
+      <Status status="assumed default" tone="waiting" />
+    </span>
+  );
+
+  if (long) {
+    return (
+      <>
+        <dd className="dimmed">
+          {lines > 1 && `${count(lines, "line")}, `}
+          {count(characters, "character")}
+          {amount && `, ${amount}`}
+          {mark}
         </dd>
-      )}
-    </div>
-  );
-}
-
-/** Breaks lines after each escaped newline, which stays visible. */
-function LongValue({ text, length }: { text: string; length: number }) {
-  const lines = visible(text).replace(/\\./g, (it) => (it === "\\n" ? `${it}\n` : it));
+        <dd className="long-value">{value}</dd>
+      </>
+    );
+  }
   return (
-    <>
-      <dd className="dimmed">{count(length, "character")}</dd>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
-      <dd className="long-value" tabIndex={0}>
-        <bdo dir="ltr">{lines}</bdo>
-      </dd>
-    </>
+    <dd>
+      <b>{amount ? <bdo dir="ltr">{amount}</bdo> : value}</b>
+      {amount && <span className="dimmed"> ({value})</span>}
+      {mark}
+    </dd>
   );
 }
 
-/** Lists every argument in full. */
-export const ArgumentList = ({ of }: { of: Arguments }) => (
+/** Shows every row in full, in the given order. */
+export const ArgumentList = ({ of }: { of: Argument[] }) => (
   <dl className="facts arguments">
-    {membersOf(of).map(([name, json]) => (
-      <Argument key={name} name={literal(name)} json={json} />
+    {[...of.entries()].map(([index, argument]) => (
+      <div key={index} data-note={argument.note || undefined}>
+        <dt>
+          <bdo dir="ltr">{argument.path}</bdo>
+        </dt>
+        <Value argument={argument} />
+      </div>
     ))}
   </dl>
 );
+
+/** Shows the arguments that an audit event recorded, each as JSON. */
+export function RecordedArguments({ of }: { of: Arguments }) {
+  const rows = Object.entries(of).map(([path, value]) => ({ path: visible(path), text: visible(stringify(value)) }));
+  return <ArgumentList of={rows} />;
+}
 
 /** Shows `cents 4900, note "late"` within a sentence. Strings are quoted, so that none can pose as another pair. */
 export const ArgumentPairs = ({ of }: { of: Arguments }) =>

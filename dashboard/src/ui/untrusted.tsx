@@ -1,7 +1,7 @@
 // Renders untrusted text from tenants and agents, which must not reorder, hide or displace the text around it.
 
 import { Code, Text } from "@mantine/core";
-import { createElement, Fragment } from "react";
+import { type ElementType, Fragment } from "react";
 
 // Control characters, spaces other than U+0020, invisible characters, and stacked combining marks.
 const HIDDEN = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|(?<=\p{M}{3})\p{M}/gu;
@@ -31,13 +31,18 @@ const MESSAGE_MAX = 1_000;
 /** Shows a server message, which may quote untrusted text. Backticked spans render as code. */
 export function Message({ text }: { text: string }) {
   // After the split, code spans are at the odd indexes.
-  const parts = (text.length > MESSAGE_MAX ? [text] : text.split(/`([^`]+)`/)).map((part, index) =>
-    createElement(index % 2 ? Code : Fragment, null, <Untrusted text={part} most={MESSAGE_MAX} />),
-  );
-  return createElement(Fragment, null, ...parts);
+  const parts = text.length > MESSAGE_MAX ? [text] : text.split(/`([^`]+)`/);
+  return [...parts.entries()].map(([index, part]) => {
+    const Wrapper: ElementType = index % 2 ? Code : Fragment;
+    return (
+      <Wrapper key={index}>
+        <Untrusted text={part} most={MESSAGE_MAX} />
+      </Wrapper>
+    );
+  });
 }
 
-/** Quotes text written by another party. Place it above the facts, and never next to a button. */
+/** Quotes text written by another party. In a request, it follows the facts, so that it cannot displace them. */
 export function Quote({ text, source = "The agent's own words, unverified" }: { text: string; source?: string }) {
   return (
     <figure className="quote">

@@ -1,0 +1,74 @@
+// One request in full: the agent's stated intent first, then the facts, then the buttons.
+
+import { Title } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
+import { useLayoutEffect } from "react";
+import { Time } from "../ui/time";
+import { Quote, visible } from "../ui/untrusted";
+import type { Decision, Report } from "./decisions";
+import { Grounds } from "./grounds";
+import { ApprovalMenu } from "./menu";
+import type { Recent } from "./recent";
+import { type Approval, Asks, Headline, Requested, requesterLabelOf } from "./request";
+import { Review } from "./review";
+import { useSight } from "./sight";
+
+type Props = {
+  approval: Approval;
+  /** Whether the request can still be decided. */
+  isOpen: boolean;
+  report?: Report;
+  recent?: Recent;
+  /** Set if the user opened it, so it takes the focus and scrolls into view. */
+  takesFocus?: boolean;
+  onDecide: (decision: Decision) => void;
+};
+
+/** Must be keyed by the approval's ID, since it tracks how much of that request has been on screen. */
+export function RequestPane({ approval, isOpen, report, recent, takesFocus = false, onDecide }: Props) {
+  const { id, summary, request, created_at, expires_at } = approval;
+  const sight = useSight();
+  const { scroller, content } = sight;
+
+  useLayoutEffect(() => {
+    if (!takesFocus) return;
+    scroller.current?.focus({ preventScroll: true });
+    scroller.current?.parentElement?.scrollIntoView({ block: "nearest" });
+  }, [takesFocus, scroller]);
+
+  const offer = summary || request.single_use ? "You are allowing exactly this, once" : "You are allowing";
+  return (
+    <article
+      className="request-pane"
+      data-open={isOpen || undefined}
+      aria-label={`Request from ${visible(requesterLabelOf(approval))}`}
+    >
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
+      <div ref={scroller} className="request-body" tabIndex={0} data-autofocus>
+        <div ref={content} className="request-main">
+          <div>
+            <div className="request-times">
+              <Link className="quiet" to="/approvals/$id" params={{ id }}>
+                <span>
+                  Requested <Time at={created_at} />
+                </span>
+              </Link>
+              {isOpen && (
+                <span>
+                  · expires <Time at={expires_at} />
+                </span>
+              )}
+              <ApprovalMenu of={approval} inRow />
+            </div>
+            <Title order={2}>{summary ? <Headline parts={summary} /> : "A token request"}</Title>
+            <Asks of={approval} isOpen={isOpen} />
+          </div>
+          <Requested of={approval} title={isOpen ? offer : "What it requested"} />
+          {request.intent && <Quote text={request.intent} />}
+        </div>
+        <Grounds of={approval} recent={recent} />
+      </div>
+      <Review of={approval} sight={sight} isOpen={isOpen} report={report} onDecide={onDecide} />
+    </article>
+  );
+}
