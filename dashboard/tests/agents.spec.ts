@@ -1,6 +1,8 @@
 // The overview, search and agents. Tests named after a user's question start at the overview and count clicks.
 
-import { Api, expect, find, region, test } from "./node";
+import { spawnSync } from "node:child_process";
+import { dirname, resolve } from "node:path";
+import { Api, BINARY, expect, find, region, test } from "./node";
 
 // The demo picks its routines at random, so it guarantees only one of the five denials that flag mailer.
 test.beforeAll(async ({ node, playwright }) => {
@@ -14,7 +16,7 @@ test("Is anything wrong, or waiting for me?", async ({ page, visit, clicks }) =>
   await visit();
   const attention = region(page, "Needs attention");
   await expect(attention).toContainText(/\d+ requests are awaiting approval/);
-  await expect(attention).toContainText(/mailer was denied \d+ times.* by Sales writes nothing/);
+  await expect(attention).toContainText(/mailer was denied \d+ tokens.* by Sales writes nothing/);
   await expect(attention).toContainText("Deliveries to siem.acme.example have been failing");
   expect(clicks()).toBe(0);
 });
@@ -27,7 +29,7 @@ test("What did mailer do today, what can it do now, and which scopes does it nev
   await visit();
   await region(page, "Needs attention").getByRole("link", { name: "mailer" }).click();
   await expect(region(page, "Tokens requested")).toContainText(/[1-9]\d* issued · [1-9]\d* denied/);
-  await expect(region(page, "Recent activity")).toContainText("mailer");
+  await expect(region(page, "Recent events")).toContainText("mailer");
   await expect(region(page, "Rules that may apply to this agent")).toContainText("Sales writes nothing");
   const scopes = region(page, "Allowed scopes").getByRole("listitem");
   await expect(scopes.filter({ hasText: "mail.send" })).toContainText(/\d+ requests?/);
@@ -66,23 +68,29 @@ test("a pasted secret is found, and never appears in a URL", async ({ page, api,
   expect(urls.filter((url) => url.includes(key) || url.includes(agent.secret_key))).toEqual([]);
 });
 
-test("onboarding guides a new organization from its first agent to a policy", async ({ page, api, visit }) => {
-  await visit("/", { key: await api.newOrganization("Newcomers") });
-  const [steps, dialog] = [region(page, "First steps"), page.getByRole("dialog")];
-  await expect(steps).toContainText(new URL(page.url()).origin);
-  await steps.getByRole("button", { name: "New agent" }).click();
-  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("first");
-  await dialog.getByLabel("Owner").fill("platform");
-  await dialog.getByRole("button", { name: "Create agent" }).click();
-  await expect(dialog).toContainText("sk_live_");
-  await dialog.getByRole("button", { name: "Done" }).click();
-  await page.getByRole("link", { name: "Overview" }).click();
-  await steps.getByRole("button", { name: "Issue token" }).click();
-  await dialog.getByLabel("Scopes").first().fill("mail.send");
-  await page.keyboard.press("Enter");
-  await dialog.getByRole("button", { name: "Issue token" }).click();
-  await expect(dialog).toContainText("rai_live_");
-  await dialog.getByRole("button", { name: "Done" }).click();
-  await steps.getByRole("button", { name: "I have verified it" }).click();
-  await expect(steps.getByRole("link", { name: "New policy" })).toBeVisible();
+test("the checklist's own snippets lead a new organization to an approved call", async ({ page, api, node, visit }) => {
+  const key = await api.newOrganization("Newcomers");
+  await visit("/", { key });
+  const steps = region(page, "First steps");
+
+  // Each snippet runs in a shell of its own, which has only the key.
+  const env = { PATH: `${dirname(resolve(BINARY))}:${process.env.PATH}`, AUTHRAI_KEY: key };
+  async function follow(step: string, status = 0) {
+    await expect(steps).toContainText(step);
+    const code = await steps.getByRole("figure", { name: "the commands for this step" }).locator("pre").innerText();
+    expect(code).toContain(node.url);
+    const result = spawnSync("bash", ["-ec", code], { env, encoding: "utf8" });
+    expect(result.status, result.stderr).toBe(status);
+    await page.reload();
+  }
+
+  await follow("Create a sample of each");
+  await steps.getByRole("button", { name: "Create it for me" }).click();
+  await follow("ask whether it may refund", 75);
+  await follow("Trying this alone?");
+  await follow("Repeat it");
+  await steps.getByRole("link", { name: "See the call" }).click();
+  await expect(page.getByRole("list", { name: "Calls" })).toContainText(
+    /allowed.*149\.00 EUR.*Approved by sample-reviewer/,
+  );
 });

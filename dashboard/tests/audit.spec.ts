@@ -22,12 +22,12 @@ test("two clicks show why a request was denied, with the rule as it was at the t
   await expect(api.post("/tokens", { agent_id: agent.id, scope: ["nest.leave"] })).rejects.toThrow("policy_denied");
   await api.send("PATCH", `/policies/${policy.id}`, { rules: rules.slice(0, 1) });
   await visit("/", { key });
-  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Activity" }).click();
+  await page.getByRole("link", { name: "1 denied" }).click();
   await page.getByRole("button", { name: "Pause updates" }).press("Enter");
   const denial = page.getByRole("listitem").filter({ hasText: "night-owl was denied" });
   await denial.getByRole("link", { name: "Details" }).click();
   const cause = page.getByRole("region", { name: "Why it was denied" });
-  await expect(cause).toContainText("The 2nd rule of Quiet nests denied this request.");
+  await expect(cause).toContainText("Rule 2 of Quiet nests denied this request.");
   await expect(cause).toContainText("nest.* is denied for agents of birds");
   await expect(cause).toContainText("It has since changed.");
   expect(clicks()).toBeLessThanOrEqual(2);

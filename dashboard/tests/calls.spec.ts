@@ -59,8 +59,8 @@ test("a reviewer sees the headline and every argument, and the feed says who app
   expect(await call("refund", values, token)).toMatchObject({ decision: "allowed" });
   await page.context().clearCookies();
   await visit("/", { key });
-  await expect(region(page, "Activity")).toContainText(
-    "Cursor (unverified), for Dana, was allowed to call refund (cents 4900, order 8) at Payments, approved by Sam",
+  await expect(region(page, "Calls")).toContainText(
+    /allowed\s*refund at Payments.*Approved by Sam.*“Cursor” unverified for Dana/,
   );
 });
 
@@ -96,7 +96,7 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   await expect(cause).toContainText("The 1st rule of Refunds denied this call for exceeding its budget.");
   await expect(cause).toContainText(/Calls to refund at Payments.*It still applies\./);
   await cause.getByRole("link", { name: "Refunds" }).click();
-  await expect(region(page, "Budgets")).toContainText(/clerk\s*40,000 of 50,000\s*daily · resets in 23 hours/);
+  await expect(region(page, "Budgets")).toContainText(/daily\s*40,000 of 50,000\s*clerk · resets in 23 hours/);
   await expect(region(page, "Calls denied in the last 7 days")).toContainText("1 call");
   await page.getByRole("link", { name: "Simulate a request" }).click();
   await pick(page, "Agent", /clerk/);
@@ -113,12 +113,12 @@ test("the overview counts calls apart from tokens, and flags an agent whose call
   for (const cents of [50_000, 1, 2, 3, 4]) await call("refund", { cents });
   await call("wipe", {});
   await visit("/", { key });
-  await expect(region(page, "Tool calls").getByRole("img")).toHaveAccessibleName(/^1 call allowed and 5 denied/);
-  await expect(region(page, "Tokens").getByRole("img")).toHaveAccessibleName(/^1 token issued and 0 denied/);
+  await expect(region(page, "Calls").getByRole("img")).toHaveAccessibleName(/^1 call allowed and 5 denied/);
+  await expect(region(page, "Tokens requested").getByRole("img")).toHaveAccessibleName(/^1 token issued and 0 denied/);
   const attention = region(page, "Needs attention");
   await expect(attention).toContainText("clerk was denied 5 calls in the last 24 hours, 4 for exceeding a budget");
   await attention.getByRole("link", { name: "Inspect" }).click();
-  await expect(region(page, "Events")).toContainText("clerk was denied wipe");
+  await expect(page.getByRole("list", { name: "Calls" }).getByRole("listitem").first()).toContainText("throttled");
 });
 
 test("a rule that cannot be evaluated needs attention, and its event names the argument", async ({

@@ -11,7 +11,7 @@ test("out-of-scope requests and wrong secrets are flagged on the overview", asyn
   expect((await fetch(new URL("/oauth/token", page.url()), { method: "POST", body })).status).toBe(401);
   await page.reload();
   const attention = region(page, "Needs attention");
-  await expect(attention).toContainText(/prowler was denied 20 times.*not allowed to have/);
+  await expect(attention).toContainText(/prowler was denied 20 tokens.*not allowed to have/);
   await expect(attention).toContainText("A wrong secret or signature was sent for prowler 1 time");
   await attention.getByRole("link", { name: "prowler" }).first().click();
   await expect(region(page, "Tokens requested")).toContainText("20 denied");

@@ -200,7 +200,7 @@ for (const [spelling, name] of [
 test("the first page is small and loads only from the node", async ({ page, node, visit }) => {
   await visit();
   await untilLoaded(page);
-  await expect(page.getByRole("region", { name: "Tokens" }).getByRole("img")).toBeVisible();
+  await expect(page.getByRole("region", { name: "Calls" }).getByRole("img", { name: /calls allowed/ })).toBeVisible();
   const loaded = await loadedBy(page);
   expect(loaded.filter(({ name }) => !name.startsWith(node.url))).toEqual([]);
   const files = loaded.filter(({ name }) => name.includes("/dashboard/"));

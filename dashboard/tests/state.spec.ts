@@ -1,7 +1,7 @@
 // The dashboard stays accurate: about its environment and its figures, and when the node freezes or the browser's
 // clock is wrong.
 
-import { expect, region, test } from "./node";
+import { expect, test } from "./node";
 
 const DAY_MS = 86_400_000;
 
@@ -19,21 +19,6 @@ test("test mode shows on the page, in dialogs and in the tab's title", async ({ 
   await page.getByRole("button", { name: "New agent" }).first().click();
   await expect(page.getByRole("dialog")).toBeVisible();
   await expect(page.getByText("Test mode")).toHaveCount(0);
-});
-
-test("paused and revoked agents are not counted as active", { tag: "@nightly" }, async ({ page, api, visit }) => {
-  const key = await api.newOrganization("Counted");
-  const tenant = api.as(key);
-  const busy = async (name: string) => {
-    const { id } = await tenant.post("/agents", { name, owner: "tests" });
-    await tenant.post("/tokens", { agent_id: id, scope: ["db.read"], ttl: 3600 });
-    return id;
-  };
-  await busy("active");
-  await tenant.send("PATCH", `/agents/${await busy("paused")}`, { status: "paused" });
-  await tenant.send("DELETE", `/agents/${await busy("revoked")}`);
-  await visit("/", { key });
-  await expect(region(page, "Tokens")).toContainText("Now: 1 active agent ");
 });
 
 test("a frozen node is not shown as ready", async ({ page, node, visit }) => {

@@ -1,15 +1,17 @@
-// An agent's overview tab: recent activity and current access.
+// An agent's overview tab: its calls, budgets and pending approvals, and then its access and tokens.
 
 import { Group, Stack, Text } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
+import { RecentCalls } from "../activity/calls";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { Events } from "../audit/events";
 import { Actor } from "../audit/sentence";
+import { PendingApprovals } from "../approvals/pending";
+import { Budgets } from "../budgets/meters";
 import { RuleBadge, RuleSentence } from "../policies/sentence";
 import { Requests } from "../stats/chart";
 import { type Stats, useStats } from "../stats/stats";
-import { BusiestTools } from "../stats/tools";
 import { Nothing } from "../ui/empty";
 import { Untrusted } from "../ui/untrusted";
 import { count } from "../ui/format";
@@ -20,26 +22,26 @@ import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
 import { useAuthFailures } from "./failures";
 import type { Agent } from "./fields";
-import { LiveTokens } from "./tokens";
 
 export function AgentSummary({ agent }: { agent: Agent }) {
   const can = useCan();
   const { id } = agent;
   const aside = (
     <>
+      <Budgets filter={{ agent_id: id }} />
+      <PendingApprovals filter={{ agent_id: id }} />
       <About agent={agent} />
       <AllowedScopes agent={agent} />
     </>
   );
   return (
     <Columns aside={aside}>
-      <Requests filter={{ agent_id: id }} />
-      <BusiestTools agent_id={id} />
-      <LiveTokens id={id} />
+      <RecentCalls filter={{ agent_id: id }} />
       {can("policies:read") && agent.status !== "revoked" && <Rules id={id} />}
+      <Requests filter={{ agent_id: id }} search={{ agent_id: id }} />
       {can("audit:read") && (
         <Panel
-          title="Recent activity"
+          title="Recent events"
           action={
             <Link to="/audit" search={{ agent_id: id }}>
               Audit log

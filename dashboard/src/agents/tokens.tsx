@@ -1,7 +1,6 @@
 // An agent's active tokens, and the tokens delegated from them.
 
 import { Text } from "@mantine/core";
-import { Link } from "@tanstack/react-router";
 import { useQuery } from "@tanstack/react-query";
 import { EVERY, get, PAGE_MAX, type Params } from "../api/hooks";
 import { useCan } from "../api/session";
@@ -44,11 +43,7 @@ export function LiveTokens({ id }: { id: string }) {
   const tokens = useTokensOf(id);
   if (!tokens.isEnabled) return null;
   const total = tokens.data?.own.total;
-  const all = total ? (
-    <Link to="/agents/$id" params={{ id }} search={{ tab: "tokens" }}>
-      All {number(total)}
-    </Link>
-  ) : undefined;
+  const all = total !== undefined && <span className="dimmed">{number(total)} active</span>;
   return (
     <Panel title="Active and delegated tokens" action={all}>
       <Loaded query={tokens} what="the tokens">

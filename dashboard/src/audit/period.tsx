@@ -18,6 +18,31 @@ const short = (at: string) =>
 const local = (at?: string) =>
   isTime(at) ? new Date(Date.parse(at) - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : "";
 
+/** Describes a range of times, or returns an empty string if it has neither end. */
+export const rangeText = (from?: string, to?: string) =>
+  [isTime(from) && `From ${short(from)}`, isTime(to) && `${from ? "until" : "Until"} ${short(to)}`]
+    .filter(Boolean)
+    .join(" ");
+
+export function RangeFields({ from, to, onChange }: { from?: string; to?: string; onChange: (times: Search) => void }) {
+  const field = (label: string, param: "from" | "to", at?: string) => (
+    <TextInput
+      type="datetime-local"
+      label={label}
+      defaultValue={local(at)}
+      onChange={({ target }) =>
+        onChange({ [param]: isTime(target.value) ? new Date(target.value).toISOString() : undefined })
+      }
+    />
+  );
+  return (
+    <>
+      {field("From", "from", from)}
+      {field("Until", "to", to)}
+    </>
+  );
+}
+
 export function TimeFilter() {
   const { from, to } = useSearch({ from: "__root__" });
   const [isOpen, setOpen] = useState(false);
@@ -27,19 +52,6 @@ export function TimeFilter() {
     setOpen(false);
     void set({ from: seconds ? new Date(serverNow() - seconds * 1_000).toISOString() : undefined, to: undefined });
   };
-  const field = (label: string, param: "from" | "to", at?: string) => (
-    <TextInput
-      type="datetime-local"
-      label={label}
-      defaultValue={local(at)}
-      onChange={({ target }) =>
-        set({ [param]: isTime(target.value) ? new Date(target.value).toISOString() : undefined })
-      }
-    />
-  );
-  const text = [isTime(from) && `From ${short(from)}`, isTime(to) && `${from ? "until" : "Until"} ${short(to)}`]
-    .filter(Boolean)
-    .join(" ");
   return (
     <Popover opened={isOpen} onChange={setOpen} position="bottom-start" shadow="md" trapFocus returnFocus>
       <Popover.Target>
@@ -49,7 +61,7 @@ export function TimeFilter() {
           leftSection={<IconCalendar size={15} />}
           onClick={() => setOpen(!isOpen)}
         >
-          {text || "Any time"}
+          {rangeText(from, to) || "Any time"}
         </Button>
       </Popover.Target>
       <Popover.Dropdown>
@@ -61,8 +73,7 @@ export function TimeFilter() {
               </Button>
             ))}
           </SimpleGrid>
-          {field("From", "from", from)}
-          {field("Until", "to", to)}
+          <RangeFields from={from} to={to} onChange={set} />
         </Stack>
       </Popover.Dropdown>
     </Popover>

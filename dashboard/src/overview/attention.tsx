@@ -23,7 +23,7 @@ import { callRulesAt, normalized } from "../policies/applying";
 import type { Rule } from "../policies/rules";
 import { WarningText } from "../policies/warnings";
 import { useOldest } from "../approvals/waiting";
-import { blockedCallsOf, callsOf, GROUPS_MAX, type Stats, useStats } from "../stats/stats";
+import { BY_AGENT, blockedCallsOf, callsOf, GROUPS_MAX, type Stats, useStats } from "../stats/stats";
 import { NeedsAttention } from "../ui/attention";
 import { Untrusted } from "../ui/untrusted";
 import { count, number, words } from "../ui/format";
@@ -71,21 +71,20 @@ function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
 }
 
 function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] }) {
-  const filter = { agent_id: key, group_by: "policy", order_by: "denied", limit: 1 } as const;
-  const policy = useStats(filter, "24h", { extra: "the denying policies" }).data?.groups[0];
   const query = { agent_id: key, event: "token.denied", order: "desc", limit: 20 } as const;
   const latest = useGet("/v1/audit", { query }, { extra: "the latest denials" }).data?.data;
   const isProbing = latest?.some((it) => it.event === "token.denied" && it.data.rejected === "scope");
+  const policy = latest?.[0]?.policy_id;
   return (
     <Item
       icon={IconAlertTriangle}
       verb="Inspect"
       link={{ to: "/audit", search: { agent_id: key, event: "token.denied" } }}
     >
-      <Name id={key} /> was denied <b>{count(denied, "time")}</b> in the last 24 hours
-      {policy && policy.denied > 0 && (
+      <Name id={key} /> was denied <b>{count(denied, "token")}</b> in the last 24 hours
+      {policy && (
         <>
-          {policy.denied < denied && `, ${count(policy.denied, "time")}`} by <Name id={policy.key} />
+          , most recently by <Name id={policy} />
         </>
       )}
       {isProbing && ". It requested scopes it is not allowed to have"}
@@ -101,8 +100,11 @@ const authFailures = ({ data, complete }: Schema<"AgentAuthFailures">) =>
     </Item>
   ));
 
-const denials = ({ groups }: Stats) =>
-  groups.filter(({ denied }) => denied >= DENIALS_MIN).map((agent) => <Denials key={agent.key} agent={agent} />);
+const denials = ({ groups }: Pick<Stats, "groups">) =>
+  groups
+    .filter(({ denied }) => denied >= DENIALS_MIN)
+    .toSorted((a, b) => b.denied - a.denied)
+    .map((agent) => <Denials key={agent.key} agent={agent} />);
 
 const blockedCalls = ({ groups }: Stats) =>
   groups
@@ -113,7 +115,13 @@ const blockedCalls = ({ groups }: Stats) =>
         key={`calls ${agent.key}`}
         icon={IconAlertTriangle}
         verb="Inspect"
-        link={{ to: "/audit", search: { agent_id: agent.key, event: ALL_DENIALS } }}
+        link={{
+          to: "/activity",
+          search: {
+            agent_id: agent.key,
+            decision: agent.calls_throttled > agent.calls_denied ? "throttled" : "denied",
+          },
+        }}
       >
         <Name id={agent.key} /> was denied <b>{count(blockedCallsOf(agent), "call")}</b> in the last 24 hours
         {agent.calls_throttled > 0 &&
@@ -266,7 +274,7 @@ function truncated<Data>(rows: (data: Data) => ReactNode[], others: string, link
 const LISTS = {
   errors: truncated(evaluationErrors, "policies could not be evaluated", { to: "/policies" }),
   denials: truncated(denials, "agents were denied repeatedly", { to: "/audit", search: { event: "token.denied" } }),
-  calls: truncated(blockedCalls, "agents had calls denied", { to: "/audit", search: { event: ALL_DENIALS } }),
+  calls: truncated(blockedCalls, "agents had calls denied", { to: "/activity" }),
   authFailures: truncated(authFailures, "agents had failed authentications", { to: "/agents" }),
   webhooks: truncated(webhooks, "webhooks are not receiving events", { to: "/webhooks" }),
   domains: truncated(domains, "domains have lost their verification", { to: "/domains" }),
@@ -301,6 +309,28 @@ function useUnenforced(policies: Schema<"Policy">[] = []) {
   return rowsOf("the calls", stats, (stats) => unenforced(stats, resources.data.data, policies));
 }
 
+/** Returns the rows that come from the last day's counts. Asks for other rankings only if the totals call for them. */
+function useCountedRows() {
+  const byAgent = useStats(BY_AGENT);
+  const { totals, groups = [], groups_total = 0 } = byAgent.data ?? {};
+
+  const hasErrors = Boolean(totals?.evaluation_errors);
+  const byErrors = useStats({ group_by: "policy", order_by: "evaluation_errors", limit: ROWS_MAX + 1 }, "24h", {
+    enabled: hasErrors,
+  });
+
+  const mayOmitDenials = groups.length < groups_total && (totals?.denied ?? 0) >= DENIALS_MIN;
+  const byDenials = useStats({ group_by: "agent", order_by: "denied", limit: ROWS_MAX + 1 }, "24h", {
+    enabled: mayOmitDenials,
+  });
+
+  return [
+    rowsOf("the denials", byAgent, LISTS.calls),
+    rowsOf("the evaluation errors", byErrors, LISTS.errors),
+    mayOmitDenials ? rowsOf("the denied tokens", byDenials, LISTS.denials) : LISTS.denials({ groups }),
+  ];
+}
+
 export function Attention() {
   const can = useCan();
   const allPolicies = useAll("/v1/policies", { enabled: can("policies:read") });
@@ -308,13 +338,7 @@ export function Attention() {
   const sources = [
     rowsOf("the node", useGet("/readyz"), warnings),
     rowsOf("the approvals", useOldest(1, EVERY.often), approvals),
-    rowsOf(
-      "the evaluation errors",
-      useStats({ group_by: "policy", order_by: "evaluation_errors", limit: ROWS_MAX + 1 }),
-      LISTS.errors,
-    ),
-    rowsOf("the denials", useStats({ group_by: "agent", order_by: "denied", limit: ROWS_MAX + 1 }), LISTS.denials),
-    rowsOf("the denied calls", useStats({ group_by: "agent", order_by: "calls", limit: GROUPS_MAX }), LISTS.calls),
+    ...useCountedRows(),
     rowsOf("the failed authentications", useAuthFailures(), LISTS.authFailures),
     rowsOf("the webhooks", useAll("/v1/webhooks", { enabled: can("webhooks:read") }), LISTS.webhooks),
     rowsOf("the domains", useAll("/v1/domains", { enabled: can("domains:read") }), LISTS.domains),

@@ -1,10 +1,13 @@
-// The person detail page: their profile, and the hosts and agents acting on their behalf.
+// The person detail page: the calls made for them, their profile, and the hosts and agents acting on their behalf.
 
 import { Button } from "@mantine/core";
 import { Link, useNavigate } from "@tanstack/react-router";
+import { RecentCalls, usePreloadActivity } from "../activity/calls";
 import { useGet } from "../api/hooks";
 import { useCan, useIdentity } from "../api/session";
+import { PendingApprovals } from "../approvals/pending";
 import { History } from "../audit/events";
+import { Budgets } from "../budgets/meters";
 import { GrantList } from "../grants/list";
 import { TokenList } from "../tokens/list";
 import { Nothing } from "../ui/empty";
@@ -23,6 +26,8 @@ const PARENT = { title: "People", to: "/people" } as const;
 
 export function PersonPage({ id }: { id: string }) {
   const query = useGet("/v1/people/{id}", { path: { id } });
+  const filter = { person_id: id };
+  usePreloadActivity(filter);
   return (
     <ObjectPage query={query} id={id} parent={PARENT} noun="person" gone="The person was erased, or the ID is wrong.">
       {(person) => (
@@ -34,7 +39,16 @@ export function PersonPage({ id }: { id: string }) {
           description={person.email && <Untrusted text={person.email} />}
           actions={<Actions person={person} />}
         >
-          <Columns aside={<About person={person} />}>
+          <Columns
+            aside={
+              <>
+                <Budgets filter={filter} />
+                <PendingApprovals filter={filter} />
+                <About person={person} />
+              </>
+            }
+          >
+            <RecentCalls filter={filter} />
             <Acting id={id} />
             <History id={id} />
           </Columns>
@@ -106,7 +120,7 @@ function About({ person }: { person: Person }) {
       action={
         mayAudit && (
           <Link to="/audit" search={{ actor: person.id }}>
-            Activity
+            Their changes
           </Link>
         )
       }

@@ -2,9 +2,12 @@
 
 import { Button, Code, Stack, Text } from "@mantine/core";
 import { Link, Navigate, useNavigate } from "@tanstack/react-router";
+import { RecentCalls, usePreloadActivity } from "../activity/calls";
 import { EVERY, useGet } from "../api/hooks";
 import { useCan, useIdentity } from "../api/session";
 import { History } from "../audit/events";
+import { PendingApprovals } from "../approvals/pending";
+import { Budgets } from "../budgets/meters";
 import { GrantList } from "../grants/list";
 import { Json, Snippet } from "../ui/copy";
 import { Variants } from "../ui/variants";
@@ -23,7 +26,7 @@ import { AllowedPeople } from "./people";
 import { variables, verifying } from "./snippets";
 import { CallRules, Tools } from "./tools";
 import { Upstream } from "./upstream";
-import { Users } from "./usage";
+import { BusiestAgents } from "../stats/agents";
 import { Requests } from "../stats/chart";
 
 const PARENT = { title: "Resources", to: "/resources" } as const;
@@ -53,6 +56,7 @@ function ById({ id }: { id: string }) {
   const can = useCan();
   const navigate = useNavigate();
   const query = useGet("/v1/resources/{id}", { path: { id } });
+  usePreloadActivity({ resource: id });
   return (
     <ObjectPage
       query={query}
@@ -125,15 +129,18 @@ function Overview({ resource }: { resource: Resource }) {
     <Columns
       aside={
         <>
+          <Budgets filter={{ resource: resource.id }} />
+          <PendingApprovals filter={{ resource: resource.id }} />
           {about}
-          {useCan()("audit:read") && <Users url={resource.identifier} />}
+          <BusiestAgents filter={{ target_service: resource.identifier }} />
         </>
       }
     >
-      <Requests filter={{ target_service: resource.identifier }} />
+      <RecentCalls filter={{ resource: resource.id }} />
       <Upstream resource={resource} />
       <Tools resource={resource} />
       <CallRules resource={resource} />
+      <Requests filter={{ target_service: resource.identifier }} search={{ resource: resource.id }} />
       <Panel title="Scopes">
         <Rows>
           {resource.scopes.map(({ name, description }) => (

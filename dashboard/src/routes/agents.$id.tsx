@@ -2,19 +2,19 @@
 
 import { Alert, Button } from "@mantine/core";
 import { createFileRoute } from "@tanstack/react-router";
+import { usePreloadActivity } from "../activity/calls";
 import { AgentMenu, pauseAgent, resumeAgent, revokeAgent } from "../agents/actions";
 import { Credentials } from "../agents/credentials";
 import type { Agent } from "../agents/fields";
 import { AgentSettings } from "../agents/settings";
 import { AgentSummary, By } from "../agents/summary";
-import { useTokensOf } from "../agents/tokens";
+import { LiveTokens } from "../agents/tokens";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { Events } from "../audit/events";
 import { issueToken } from "../tokens/actions";
 import { TokenList } from "../tokens/list";
 import { Untrusted } from "../ui/untrusted";
-import { number } from "../ui/format";
 import { ObjectPage } from "../ui/object";
 import { Page, PageTabs } from "../ui/page";
 import { Status } from "../ui/status";
@@ -27,6 +27,7 @@ const PARENT = { title: "Agents", to: "/agents" } as const;
 function LoadedAgent() {
   const { id } = Route.useParams();
   const agent = useGet("/v1/agents/{id}", { path: { id } });
+  usePreloadActivity({ agent_id: id });
   const gone = "It was revoked some time ago, or belongs to the other environment.";
   return (
     <ObjectPage query={agent} id={id} parent={PARENT} noun="agent" gone={gone}>
@@ -39,7 +40,6 @@ function AgentPage({ agent }: { agent: Agent }) {
   const can = useCan();
   const { id, status, description, revoked_at } = agent;
   const mayChange = can("agents:write") && status !== "revoked";
-  const tokens = useTokensOf(id);
   const actions = (
     <>
       {can("tokens:issue") && status === "active" && (
@@ -91,12 +91,17 @@ function AgentPage({ agent }: { agent: Agent }) {
           { value: "overview", label: "Overview", content: <AgentSummary agent={agent} /> },
           can("tokens:read") && {
             value: "tokens",
-            label: <>Tokens {tokens.isSuccess && <Status status={number(tokens.data.own.total)} tone="neutral" />}</>,
-            content: <TokenList query={{ agent_id: id }} />,
+            label: "Tokens",
+            content: (
+              <>
+                <LiveTokens id={id} />
+                <TokenList query={{ agent_id: id }} />
+              </>
+            ),
           },
           can("audit:read") && {
-            value: "activity",
-            label: "Activity",
+            value: "audit",
+            label: "Audit log",
             content: (
               <div className="panel">
                 <Events filter={{ agent_id: id }} />

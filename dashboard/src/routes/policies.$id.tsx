@@ -5,7 +5,7 @@ import { createFileRoute, Link } from "@tanstack/react-router";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { PolicyMenu, togglePolicy } from "../policies/actions";
-import { Budgets } from "../policies/budgets";
+import { Budgets } from "../budgets/meters";
 import { Decisions, Denials, PolicyHistory } from "../policies/history";
 import { useSampleCall } from "../policies/resources";
 import { hasStage, type Policy, stageOf } from "../policies/rules";
@@ -99,7 +99,7 @@ function PolicyPage({ policy }: { policy: Policy }) {
         >
           <RuleRows rules={rules} marked={rule ? Number(rule) : undefined} />
         </Panel>
-        <Budgets policy={policy} />
+        {is_active && rules.some(({ effect }) => effect === "throttle") && <Budgets filter={{ policy_id: id }} />}
         <PolicyHistory id={id} />
         <Decisions id={id} />
       </Columns>

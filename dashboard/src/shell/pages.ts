@@ -53,6 +53,7 @@ const SECTIONS: Section[] = [
     title: "Activity",
     icon: IconActivity,
     pages: [
+      { title: "Calls", to: "/activity", needs: ["audit:read"], isHiddenFromOperators: true },
       { title: "Audit log", to: "/audit", needs: ["audit:read"] },
       { title: "Tokens", to: "/tokens", needs: ["tokens:read"] },
     ],

@@ -23,6 +23,7 @@ const KINDS: Record<Schema<"SearchResult">["kind"], string> = {
   api_key: "API key",
   policy: "Policy",
   resource: "Resource",
+  tool: "Tool",
   grant: "Grant",
   approval: "Approval",
   webhook: "Webhook",
@@ -33,7 +34,11 @@ const KINDS: Record<Schema<"SearchResult">["kind"], string> = {
   organization: "Organization",
 };
 
-export default function Search({ onClose }: { onClose: () => void }) {
+/** A tool has no ID of its own. Its result has its resource's. */
+const linkTo = ({ kind, id, name }: Pick<Schema<"SearchResult">, "kind" | "id" | "name">) =>
+  kind === "tool" ? ({ to: "/resources/$id/tools/$tool", params: { id, tool: name } } as const) : pageOf(id);
+
+export function Search({ onClose }: { onClose: () => void }) {
   const navigate = useNavigate();
   const [typed, setTyped] = useState("");
   const [q] = useDebouncedValue(typed.trim(), 150);
@@ -60,6 +65,8 @@ export default function Search({ onClose }: { onClose: () => void }) {
       attributes={{ content: { "aria-label": "Search" } }}
     >
       <Spotlight.Search
+        // The dialog would focus it a moment later, and lose the first letters.
+        autoFocus
         aria-label="Search"
         placeholder="Search, or paste any ID, token or key"
         leftSection={<IconSearch size={18} />}
@@ -69,27 +76,27 @@ export default function Search({ onClose }: { onClose: () => void }) {
         }}
       />
       <Spotlight.ActionsList>
+        {pages.map(({ title, to }) => (
+          <Spotlight.Action key={to} className="found" onClick={() => navigate({ to }).then(onClose)}>
+            <span className="kind">Page</span>
+            <b className="text">{title}</b>
+          </Spotlight.Action>
+        ))}
         {results.map(({ id, kind, name, detail, status }) => (
           <Spotlight.Action
-            key={id}
+            key={`${kind} ${id} ${name}`}
             className="found"
-            onClick={() => navigate(pageOf(id) ?? { to: "/" }).then(onClose)}
+            onClick={() => navigate(linkTo({ id, kind, name }) ?? { to: "/" }).then(onClose)}
           >
             <span className="kind">{KINDS[kind]}</span>
             <span className="text">
               <b>
                 <Untrusted text={name} />
               </b>
-              <Qualifier id={id} name={name} owner={null} />{" "}
+              {kind !== "tool" && <Qualifier id={id} name={name} owner={null} />}{" "}
               <span className="detail">{detail && <Untrusted text={detail} most={120} />}</span>
             </span>
             {status && <Status status={status} />}
-          </Spotlight.Action>
-        ))}
-        {pages.map(({ title, to }) => (
-          <Spotlight.Action key={to} className="found" onClick={() => navigate({ to }).then(onClose)}>
-            <span className="kind">Page</span>
-            <b className="text">{title}</b>
           </Spotlight.Action>
         ))}
         {typed.trim() && remark && (

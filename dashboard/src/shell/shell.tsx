@@ -4,7 +4,6 @@ import { AppShell, Burger, Group, Kbd, Text, UnstyledButton } from "@mantine/cor
 import { useDisclosure, useHotkeys } from "@mantine/hooks";
 import { IconLock, IconSearch } from "@tabler/icons-react";
 import { Outlet, useLocation } from "@tanstack/react-router";
-import { lazy, Suspense } from "react";
 import { useCan, useIdentity } from "../api/session";
 import { Dialogs, hasDialog } from "../ui/dialog";
 import { Empty } from "../ui/empty";
@@ -15,9 +14,8 @@ import { Logo } from "./logo";
 import { Navigation, SectionTabs } from "./navigation";
 import { type PageEntry, pageAt, useCanOpen } from "./pages";
 import { BackgroundErrors } from "./background-errors";
+import { Search } from "./search";
 import { EnvironmentMenu, Health, TestBanner } from "./state";
-
-const Search = lazy(() => import("./search"));
 
 export function Shell() {
   const identity = useIdentity();
@@ -73,7 +71,7 @@ export function Shell() {
           </div>
         </AppShell.Main>
       </AppShell>
-      <Suspense>{isSearching && <Search onClose={search.close} />}</Suspense>
+      {isSearching && <Search onClose={search.close} />}
       <Dialogs />
     </>
   );

@@ -1,19 +1,22 @@
 // Charts: requests over time, and top groups.
 
 import { Progress, Select, Text } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import { useCan } from "../api/session";
 import { Nothing } from "../ui/empty";
 import { count, number } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Panel } from "../ui/page";
-import { useParam } from "../ui/params";
+import { type Search, useParam } from "../ui/params";
 import { exact } from "../ui/time";
 import { Bars } from "./bars";
-import { PERIODS, type Period, type Stats, type StatsFilter, useDefaultPeriod, useStats } from "./stats";
+import { PERIODS, type Period, periodOf, type Stats, type StatsFilter, useChartStats } from "./stats";
 
 /** What the bars count, and the word for those that were not denied. */
 const WORDS = { token: ["token", "issued"], call: ["call", "allowed"] } as const;
+
+export const CHART_HEIGHT = 104;
 
 type ChartProps = { stats: Stats; of?: keyof typeof WORDS; height: number };
 
@@ -37,9 +40,8 @@ export function Chart({ stats, of = "token", height }: ChartProps) {
 
 /** Returns the period selected in the URL, and the field that changes it. */
 export function usePeriod(size: "xs" | "sm" = "sm"): [Period, ReactNode] {
-  const [chosen = "", choose] = useParam("period");
-  const usual = useDefaultPeriod();
-  const period = Object.hasOwn(PERIODS, chosen) ? (chosen as Period) : usual;
+  const [chosen, choose] = useParam("period");
+  const period = periodOf(chosen);
   const data = Object.entries(PERIODS).map(([value, { label }]) => ({ value, label }));
   const width = size === "xs" ? 136 : 160;
   return [
@@ -57,21 +59,29 @@ export function usePeriod(size: "xs" | "sm" = "sm"): [Period, ReactNode] {
   ];
 }
 
-/** A panel charting the requests that match `filter`, for callers who can read the audit log. */
-export function Requests({ filter, title = "Tokens requested" }: { filter: StatsFilter; title?: string }) {
-  const [period, field] = usePeriod("xs");
-  const stats = useStats(filter, period);
+/** A panel charting the token requests that match `filter`, for callers who can read the audit log. */
+export function Requests({ filter, search }: { filter: StatsFilter; search?: Search }) {
+  const [period] = usePeriod();
+  const stats = useChartStats(filter, period);
   if (!useCan()("audit:read")) return null;
-  const { issued, denied } = stats.data?.totals ?? {};
-  const totals = issued !== undefined && denied !== undefined && (
-    <Text c="dimmed">
-      {number(issued)} issued · {number(denied)} denied
+
+  const counts = stats.data?.totals;
+  const totals = counts && (
+    <Text c="dimmed" component="div">
+      {number(counts.issued)} issued ·{" "}
+      {counts.denied > 0 ? (
+        <Link to="/audit" search={{ ...search, event: "token.denied" }}>
+          {number(counts.denied)} denied
+        </Link>
+      ) : (
+        "0 denied"
+      )}
     </Text>
   );
   return (
-    <Panel title={title} badge={totals} action={field}>
-      <Loaded query={stats} what="the counts" height={130}>
-        {(stats) => <Chart stats={stats} height={130} />}
+    <Panel title="Tokens requested" badge={totals} action={<span className="dimmed">{PERIODS[period].label}</span>}>
+      <Loaded query={stats} what="the counts" height={CHART_HEIGHT}>
+        {(stats) => <Chart stats={stats} height={CHART_HEIGHT} />}
       </Loaded>
     </Panel>
   );

@@ -15,6 +15,9 @@ export type Counts = Stats["totals"];
 /** The most groups that one request returns. */
 export const GROUPS_MAX = 500;
 
+/** The overview's counts. Its panels share this one request. */
+export const BY_AGENT = { group_by: "agent", order_by: "calls", limit: GROUPS_MAX } as const;
+
 export const callsOf = (it: Counts) => it.calls_allowed + it.calls_held + it.calls_denied + it.calls_throttled;
 export const blockedCallsOf = (it: Counts) => it.calls_denied + it.calls_throttled;
 
@@ -24,16 +27,34 @@ export function mapCounts(stats: Stats, map: (it: Counts) => Partial<Counts>): S
   return { ...stats, totals: mapped(stats.totals), series: stats.series.map(mapped), groups: stats.groups.map(mapped) };
 }
 
-/** Selectable periods, with their total length and bar interval in seconds. */
+/** Selectable periods, with their greatest length and bar interval in seconds. */
 export const PERIODS = {
   "5m": { label: "Last 5 minutes", length: 300, interval: 5 },
   "1h": { label: "Last hour", length: 3_600, interval: 60 },
+  today: { label: "Today", length: 86_400, interval: 1_800 },
   "24h": { label: "Last 24 hours", length: 86_400, interval: 1_800 },
   "7d": { label: "Last 7 days", length: 7 * 86_400, interval: 10_800 },
   "30d": { label: "Last 30 days", length: 30 * 86_400, interval: 43_200 },
 };
 
 export type Period = keyof typeof PERIODS;
+
+export const DEFAULT_PERIOD: Period = "24h";
+
+/** Returns the period that a URL parameter names, or the default. */
+export const periodOf = (param = ""): Period => (Object.hasOwn(PERIODS, param) ? (param as Period) : DEFAULT_PERIOD);
+
+/** Returns the words that end a sentence about a period: "today" or "in the last hour". */
+export const during = (period: Period) =>
+  period === "today" ? "today" : `in the ${PERIODS[period].label.toLowerCase()}`;
+
+/** Returns when a period starts: at local midnight, or at a round time, so that bars do not shift between polls. */
+export function startOf(period: Period): string {
+  if (period === "today") return new Date(new Date(serverNow()).setHours(0, 0, 0, 0)).toISOString();
+
+  const { length, interval } = PERIODS[period];
+  return new Date(Math.ceil((serverNow() / 1_000 - length) / interval) * interval * 1_000).toISOString();
+}
 
 /** Loads the audit log's earliest issued token and the total number issued. */
 export function useFirstToken({ enabled = true } = {}) {
@@ -45,29 +66,33 @@ export function useFirstToken({ enabled = true } = {}) {
   );
 }
 
-/**
- * Returns 24 hours, or a shorter period covering a new organization's whole history, which would otherwise be one bar.
- */
-export function useDefaultPeriod(): Period {
-  const first = useFirstToken().data?.data[0];
-  const age = first ? (serverNow() - Date.parse(first.at)) / 1_000 : Infinity;
-  return (["5m", "1h"] as const).find((period) => age < PERIODS[period].length - PERIODS[period].interval) ?? "24h";
-}
-
-/**
- * Loads the counts if the caller can read them. The period starts at a round time, so bars do not shift between polls.
- */
-export function useStats(filter: StatsFilter, period: Period = "24h", { enabled = true, extra }: GetOptions = {}) {
+/** Loads the counts if the caller can read them. */
+export function useStats(filter: StatsFilter, period = DEFAULT_PERIOD, { enabled = true, extra }: GetOptions = {}) {
   const { length, interval } = PERIODS[period];
   const mayRead = useCan()("audit:read");
-  const from = () => new Date(Math.ceil((serverNow() / 1_000 - length) / interval) * interval * 1_000).toISOString();
   return useQuery({
     queryKey: ["/v1/stats", filter, period],
-    queryFn: () => get("/v1/stats", { query: { ...filter, from: from(), interval } }),
+    queryFn: () => get("/v1/stats", { query: { ...filter, from: startOf(period), interval } }),
     refetchInterval: length > 3_600 ? EVERY.seldom : EVERY.often,
     enabled: enabled && mayRead,
     meta: { extra },
   });
+}
+
+/**
+ * Loads the counts for a chart. A new organization's whole history would be one bar, so its chart zooms in on a
+ * shorter period that has the same counts.
+ */
+export function useChartStats(filter: StatsFilter, period: Period) {
+  const first = useFirstToken().data?.data[0];
+  const since = first ? Date.parse(first.at) : 0;
+  const covers = (candidate: Period) => Date.parse(startOf(candidate)) <= since;
+  const zoom = covers(period) ? (["5m", "1h"] as const).find(covers) : undefined;
+
+  const whole = useStats(filter, period);
+  const ungrouped = { ...filter, group_by: undefined, order_by: undefined, limit: undefined };
+  const zoomed = useStats(ungrouped, zoom, { enabled: zoom !== undefined });
+  return zoom && !zoomed.isPending ? zoomed : whole;
 }
 
 const RANKINGS = { issued: (it: Counts) => it.issued, denied: (it: Counts) => it.denied, calls: callsOf };

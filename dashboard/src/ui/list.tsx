@@ -110,23 +110,12 @@ type PageOptions<Path extends ListPath> = {
 const hashOf = (text: string) => [...text].reduce((hash, it) => (hash * 31 + it.charCodeAt(0)) % 1_679_609, 0);
 
 /**
- * Loads one page of a list. The cursors that lead to it are stored in the URL, under a name derived from `path` and
- * `params`, so each list on a page has its own and other filters start at the first page.
+ * Returns the cursor of a list's current page. The cursors that lead to it are stored in the URL, under a name derived
+ * from `list`, so each list on a page has its own and other filters start at the first page.
  */
-export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
-  const { path, params, what, size = 25, every = EVERY.often } = options;
-  const list = JSON.stringify([path, params]);
+export function useCursors(list: string) {
   const [visited, setVisited] = useParam(CURSORS + hashOf(list).toString(36));
   const cursors = visited?.split(" ") ?? [];
-  const own = (params as { query?: object } | undefined)?.query;
-  const query = {
-    ...((path as string) === "/v1/audit" && { order: "desc" }),
-    limit: size,
-    ...own,
-    starting_after: cursors.at(-1),
-  };
-  const page = useGet(path, { ...params, query } as never, { every });
-  const { total = null, searched, has_more, next_starting_after } = (page.data ?? {}) as Partial<Paged<unknown>>;
   const button = (label: string, isEnabled: boolean | undefined, to: unknown[]) => {
     const go = ({ currentTarget }: MouseEvent) => {
       const all = currentTarget.closest(".paged");
@@ -139,17 +128,35 @@ export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
       </Button>
     );
   };
-  const pager = (has_more || visited) && (
-    <Group gap="xs" mt="sm">
-      <Text c="dimmed" size="sm" mr="auto">
-        Page {cursors.length + 1}
-        {total !== null && ` · ${totalOf({ total, searched }, what, what)}`}
-      </Text>
-      {button("Previous", cursors.length > 0, cursors.slice(0, -1))}
-      {button("Next", has_more, [...cursors, next_starting_after])}
-    </Group>
-  );
-  return { page, pager, list, cursor: query.starting_after };
+
+  const pagerOf = ({ total = null, searched, has_more, next_starting_after }: Partial<Paged<unknown>>, what: string) =>
+    (has_more || visited) && (
+      <Group gap="xs" mt="sm">
+        <Text c="dimmed" size="sm" mr="auto">
+          Page {cursors.length + 1}
+          {total !== null && ` · ${totalOf({ total, searched }, what, what)}`}
+        </Text>
+        {button("Previous", cursors.length > 0, cursors.slice(0, -1))}
+        {button("Next", has_more, [...cursors, next_starting_after])}
+      </Group>
+    );
+  return { cursor: cursors.at(-1), pagerOf };
+}
+
+/** Loads one page of a list. */
+export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
+  const { path, params, what, size = 25, every = EVERY.often } = options;
+  const list = JSON.stringify([path, params]);
+  const { cursor, pagerOf } = useCursors(list);
+  const own = (params as { query?: object } | undefined)?.query;
+  const query = {
+    ...((path as string) === "/v1/audit" && { order: "desc" }),
+    limit: size,
+    ...own,
+    starting_after: cursor,
+  };
+  const page = useGet(path, { ...params, query } as never, { every });
+  return { page, pager: pagerOf((page.data ?? {}) as Partial<Paged<unknown>>, what), list, cursor };
 }
 
 export type PagesProps<Path extends ListPath> = PageOptions<Path> & {
@@ -157,7 +164,7 @@ export type PagesProps<Path extends ListPath> = PageOptions<Path> & {
   empty: ReactNode;
 };
 
-const UNSEARCHED = "No matches on this page. Each page searches only part of the list, so try the next one.";
+export const UNSEARCHED = "No matches on this page. Each page searches only part of the list, so try the next one.";
 
 /** Each list's last height. Its placeholder reserves as much, so Back can restore the scroll position. */
 const heights = new Map<string, number>();

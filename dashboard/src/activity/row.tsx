@@ -1,0 +1,132 @@
+// One call in a list: its decision, tool, audited arguments, reason and caller.
+
+import { Link, useLocation } from "@tanstack/react-router";
+import { Fragment, type MouseEvent } from "react";
+import { useName } from "../api/names";
+import { useCan } from "../api/session";
+import { number } from "../ui/format";
+import { Mention, Name, Target } from "../ui/name";
+import type { Search } from "../ui/params";
+import { Status } from "../ui/status";
+import { Time } from "../ui/time";
+import { Message, Untrusted, visible } from "../ui/untrusted";
+import type { Call, CallFilter } from "./query";
+
+export const DecisionBadge = ({ call: { decision } }: { call: Call }) => (
+  <Status status={decision} tone={decision === "throttled" ? "bad" : undefined} />
+);
+
+export const Reviewers = ({ call }: { call: Call }) =>
+  call.reviewed_by.map((id, index) => (
+    <Fragment key={id}>
+      {index > 0 && ", "}
+      <Name id={id} />
+    </Fragment>
+  ));
+
+/** Says why a call was decided that way, unless it was simply allowed. */
+export function Reason({ call }: { call: Call }) {
+  if (call.decision === "allowed" && call.reviewed_by.length > 0) {
+    return (
+      <>
+        Approved by <Reviewers call={call} />.
+      </>
+    );
+  }
+  return call.reason && <Message text={call.reason} />;
+}
+
+/** Shows the agent. Unverified MCP clients share one agent, and each chooses its own name. */
+export function Caller({ call: { agent_id, client_name, is_client_unverified } }: { call: Call }) {
+  const agent = useName(agent_id, false);
+  if (!client_name || !is_client_unverified) return <Name id={agent_id} />;
+
+  // The client may have delegated its token to another agent.
+  return (
+    <>
+      {agent !== "unverified" && (
+        <>
+          <Name id={agent_id} /> via{" "}
+        </>
+      )}
+      “<Mention name={client_name} />” <Status status="unverified" tone="waiting" />
+    </>
+  );
+}
+
+/** Forces left-to-right order, so that a right-to-left character cannot reorder the digits of an amount. */
+export const Value = ({ text }: { text: string }) => <bdo dir="ltr">{visible(text)}</bdo>;
+
+/** Each argument has its own box, so that no value can pose as another argument. */
+const Arguments = ({ call }: { call: Call }) =>
+  call.arguments.map(({ path, text, amount }) => (
+    <span key={path} className="argument" title={visible(`${path}: ${text}`)}>
+      <span className="dimmed">
+        <Value text={path} />
+      </span>{" "}
+      <Value text={amount ?? text} />{" "}
+    </span>
+  ));
+
+/** Makes a click anywhere in a row follow the row's link. */
+function openRow({ target, currentTarget }: MouseEvent<HTMLElement>) {
+  if ((target as Element).closest("a") || getSelection()?.toString()) return;
+  currentTarget.querySelector<HTMLElement>("a.tool")?.click();
+}
+
+type Props = {
+  call: Call;
+  /** What all rows have in common, which is left out. */
+  known: CallFilter;
+  /** The parameters of the list that appears next to the call's details. */
+  search?: Search;
+};
+
+export function CallRow({ call, known, search }: Props) {
+  const { id, at, count, person_id, target_service } = call;
+  const hasDetails = useCan()("audit:read");
+  const isBeside = useLocation({ select: ({ pathname }) => pathname.startsWith("/activity") });
+  const tool = call.tool ? <Untrusted text={call.tool} /> : "Various tools";
+  return (
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the keyboard reaches the row's link.
+    <li onClick={openRow}>
+      <div className="decision">
+        <DecisionBadge call={call} />
+      </div>
+      <div className="call">
+        <div className="line">
+          <span>
+            {hasDetails ? (
+              <Link className="tool" to="/activity/$id" params={{ id }} search={search} resetScroll={!isBeside}>
+                {tool}
+              </Link>
+            ) : (
+              <span className="tool">{tool}</span>
+            )}
+            {!known.resource && target_service && (
+              <>
+                <span className="dimmed"> at </span>
+                <Target target={target_service} />
+              </>
+            )}
+          </span>{" "}
+          <Arguments call={call} />
+          {count > 1 && <b className="repeats">{number(count)} times</b>}
+        </div>
+        <div className="reason">
+          <Reason call={call} />
+        </div>
+      </div>
+      <div className="who">
+        {!known.agent_id && <Caller call={call} />}{" "}
+        {person_id && !known.person_id && (
+          <span className="person">
+            <span className="dimmed">for </span>
+            <Name id={person_id} />
+          </span>
+        )}
+      </div>
+      <Time at={at} />
+    </li>
+  );
+}
