@@ -39,7 +39,7 @@ test("a reviewer sees the headline and every argument, and the feed says who app
   );
   await expect(card.locator("mark")).toHaveText(["4900", "8"]);
   await expect(card).toContainText("Cursor unverified asks to make this call, on behalf of Dana.");
-  for (const shown of ["iban12\\u{202e}34", 'copies"2"', "3,003 characters", "Dear customer,\\n Bye"])
+  for (const shown of ['iban"12\\u202e34"', 'copies"2"', "3,003 characters", "Dear customer, Bye"])
     await expect(card).toContainText(shown);
   await expect(card).not.toContainText(/token|valid for/i);
   await expect(card.getByText("unverified")).toHaveCount(1);
@@ -85,15 +85,12 @@ test("a resource counts its tools' calls, which lead to their events, the budget
   ]);
 
   await region(page, "Tools").getByRole("link", { name: "refund" }).click();
-  const events = region(page, "Events").getByRole("listitem");
-  await expect(events).toHaveText([
-    /clerk was denied refund/,
-    /was allowed to call refund \(cents\s20000, order\s"8, cents 1"\)/,
-    /was allowed to call refund/,
-  ]);
-  await events.first().getByRole("link", { name: "Details" }).click();
+  const calls = page.getByRole("list", { name: "Calls" }).getByRole("listitem");
+  await expect(calls).toHaveText([/^throttled.*clerk/, /^allowed.*order 8, cents 1/, /^allowed/]);
+  await calls.first().click();
+  await page.getByRole("link", { name: /^Event \d/ }).click();
   const cause = region(page, "Why it was denied");
-  await expect(cause).toContainText("The 1st rule of Refunds denied this call for exceeding its budget.");
+  await expect(cause).toContainText("Rule 1 of Refunds denied this call for exceeding its budget.");
   await expect(cause).toContainText(/Calls to refund at Payments.*It still applies\./);
   await cause.getByRole("link", { name: "Refunds" }).click();
   await expect(region(page, "Budgets")).toContainText(/daily\s*40,000 of 50,000\s*clerk · resets in 23 hours/);
@@ -113,7 +110,7 @@ test("the overview counts calls apart from tokens, and flags an agent whose call
   for (const cents of [50_000, 1, 2, 3, 4]) await call("refund", { cents });
   await call("wipe", {});
   await visit("/", { key });
-  await expect(region(page, "Calls").getByRole("img")).toHaveAccessibleName(/^1 call allowed and 5 denied/);
+  await expect(region(page, "Calls").getByRole("img", { name: /^1 call allowed and 5 denied/ })).toBeVisible();
   await expect(region(page, "Tokens requested").getByRole("img")).toHaveAccessibleName(/^1 token issued and 0 denied/);
   const attention = region(page, "Needs attention");
   await expect(attention).toContainText("clerk was denied 5 calls in the last 24 hours, 4 for exceeding a budget");
@@ -140,17 +137,6 @@ test("a rule that cannot be evaluated needs attention, and its event names the a
   await expect(cause).not.toContainText(rule.message);
 });
 
-test("a budget's editor and meter show amounts in the argument's unit", async ({ page, api: root, visit }) => {
-  const { key, api, resource, policy, call } = await shop(root, BUDGET);
-  await api.send("PATCH", `/resources/${resource.id}`, { tools: [{ ...TOOLS[0], units: { cents: "EUR/100" } }] });
-  await call("refund", { cents: 14_900 });
-
-  await visit(`/policies/${policy.id}`, { key });
-  await expect(region(page, "Budgets")).toContainText("149.00 EUR of 500.00 EUR");
-  await page.getByRole("link", { name: "Edit" }).click();
-  await expect(region(page, "1st rule")).toContainText("The limit is 500.00 EUR.");
-});
-
 test("a resource that only verifies tokens needs attention until it asks about a call", async ({
   page,
   api: root,
@@ -169,36 +155,23 @@ test("a resource that only verifies tokens needs attention until it asks about a
   await expect(page.getByText("Nothing needs your attention.")).toBeVisible();
 });
 
-test("a call template needs a resource", async ({ page, api: root, visit }) => {
-  const { key, api, call } = await shop(root);
-  await visit("/policies/new?template=approve-amount", { key });
-  await page.getByRole("button", { name: "Create policy" }).click();
-  await expect(page.getByText("Name the resource that runs these tools.")).toBeVisible();
-  expect((await api.get("/policies")).total).toBe(0);
-  await pick(page, "Resources", "Payments");
-  await page.getByRole("button", { name: "Create policy" }).click();
-  await expect(region(page, "Rules")).toContainText("Calls to refund at Payments need approval");
-  const decisions = [];
-  for (const cents of [10_000, 10_001, -1, "5"]) decisions.push((await call("refund", { cents })).decision);
-  expect(decisions).toEqual(["allowed", "pending", "pending", "pending"]);
-});
-
-test("a resource's templates use the tools and arguments that it declares", async ({ page, api: root, visit }) => {
-  test.slow();
+test("a resource's templates exempt its read tools, and its tool list shows the result", async ({
+  page,
+  api: root,
+  visit,
+}) => {
   const { key, api } = await shop(root);
   const bank = await api.post("/resources", BANK);
   const sentences = {
-    "Approve a tool": "Calls to transfer at Bank, Inc. need approval",
     "Approve every write": "Calls to any tool outside bank.read at Bank, Inc. need approval",
-    "Approve above an amount": "call.arguments.amount > 10000",
-    "Daily budget": "a total call.arguments.amount of 50,000",
-    "Allow only these tools": "Calls to any tool other than balance at Bank, Inc. are denied",
+    "Allow only some tools": "Calls to any tool other than balance at Bank, Inc. are denied",
   };
 
   for (const [name, sentence] of Object.entries(sentences)) {
     await visit(`/resources/${bank.id}`, { key });
-    // The table above the button loads twice: for 24 hours, and then for the organization's short history.
-    await expect(region(page, "Tools")).toContainText(/Last (5 minutes|hour).*transfer/);
+    // The button moves until the lists above it have loaded.
+    await expect(region(page, "Tools")).toContainText("transfer");
+    await expect(page.getByRole("status", { name: /^Loading/ })).toHaveCount(0);
     await page.getByRole("button", { name: "Add a rule" }).click();
     await page.getByRole("menuitem", { name }).click();
     await page.getByRole("button", { name: "Create policy" }).click();
@@ -207,7 +180,7 @@ test("a resource's templates use the tools and arguments that it declares", asyn
 
   await visit(`/resources/${bank.id}`, { key });
   const row = (tool: string) => region(page, "Tools").getByRole("row", { name: tool });
-  await expect(row("transfer")).toContainText("budget");
+  await expect(row("transfer")).toContainText("approval");
   await expect(row("balance")).toContainText("None");
   await expect(row("close_account")).toContainText("hidden");
 });
@@ -223,7 +196,11 @@ test("the editor shows the checker's errors at their fields, before and after sa
   const { id } = await api.post("/policies", { name: "Transfers", rules: [rule] });
   await visit(`/policies/${id}/edit`, { key });
 
+  await page.getByRole("button", { name: "Edit as code" }).click();
   const condition = page.getByRole("textbox", { name: "Condition" });
+  await condition.pressSequentially("amo");
+  await page.getByRole("option", { name: /^call\.arguments\.amount.*EUR/ }).click();
+  await expect(condition).toHaveText("call.arguments.amount");
   await condition.fill("call.arguments.amuont > 100");
   await expect(condition).toHaveAccessibleDescription(/amuont.*amount/);
   await expect(condition).not.toHaveAccessibleDescription(/column/);
@@ -254,12 +231,13 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
   ];
   const { id } = await api.post("/policies", { name: "Mixed up", rules, is_active: true });
   await visit(`/policies/${id}/edit`, { key });
-  const rule = region(page, "1st rule");
+  const rule = region(page, "Rule 1");
   await rule.getByRole("radio", { name: "Tool calls" }).check();
-  await expect(rule.getByText(/Single-use token|Signature|Target services|^Scopes$|^Allow$/)).toHaveCount(0);
-  await pick(page, "Tools", "refund");
+  await expect(rule.getByText(/Single-use token|Signature|Resources by URL|^Scopes$|^Allow$/)).toHaveCount(0);
+  await pick(page, "Tools", /^refund/);
   await rule.getByText("Deny", { exact: true }).click();
   await rule.getByLabel("Message to the caller").fill("Ask a colleague");
+  await rule.getByRole("button", { name: "Edit as code" }).click();
   const condition = rule.getByRole("textbox", { name: "Condition" });
   await condition.pressSequentially("request.");
   await expect(page.getByRole("option", { name: /request\.delegation\.depth/ })).toBeVisible();
@@ -283,9 +261,10 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
   await expect(simulator.getByRole("status")).toContainText("allowed");
 
   await page.getByRole("button", { name: "Save changes" }).click();
+  await page.getByRole("button", { name: "Save anyway" }).click();
   await expect(region(page, "Rules")).toBeVisible();
   expect((await api.get(`/policies/${id}`)).rules).toEqual([
-    { effect: "deny", tools: ["refund"], condition: "call.arguments.cents > 100", message: "Ask a colleague" },
+    { ...REFUNDS, effect: "deny", condition: "call.arguments.cents > 100", message: "Ask a colleague" },
   ]);
 });
 
@@ -314,7 +293,7 @@ test("a tool is added and edited on its own, and has a page whatever its name", 
   await dialog.getByRole("button", { name: "Save" }).click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("..");
   await page.reload();
-  await expect(region(page, "Arguments").getByRole("row", { name: "order" })).toContainText("recorded");
+  await expect(region(page, "Arguments").getByRole("row", { name: "order" })).toContainText("audited");
 
   const added = { name: "..", scope: SCOPE, summary: "Void {order}", audit_arguments: ["order"] };
   expect((await api.get(`/resources/${resource.id}`)).tools).toEqual([...TOOLS, added]);

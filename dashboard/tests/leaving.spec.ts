@@ -78,7 +78,7 @@ test("a dialog asks before it drops edits, and only then", async ({ page, visit 
   await goBack(page);
   await button(page, "Discard changes").click();
   await expect(dialog).toBeHidden();
-  await expect(page).toHaveTitle(/^Grants/);
+  await expect(page).toHaveTitle(/^API keys/);
 });
 
 test("a form on a page asks before it drops edits, until they are saved", async ({ page, api, visit }) => {
@@ -98,6 +98,7 @@ test("a form on a page asks before it drops edits, until they are saved", async 
   await expect(page).toHaveTitle(/^Policies/);
 
   await page.getByRole("link", { name: "New policy" }).click();
+  await page.getByRole("link", { name: "Deny a scope" }).click();
   await field.fill("Half done");
   await policies.first().click();
   await button(page, "Discard changes").click();

@@ -28,12 +28,14 @@ test("What would this new rule have changed? The editor replays both form and YA
   await visit();
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Policies" }).click();
   await page.getByRole("link", { name: "New policy" }).click();
+  await page.getByRole("link", { name: "Deny a scope" }).click();
   await page.getByRole("textbox", { name: "Name", exact: true }).fill("Short sorting");
   await page.getByLabel("Scopes", { exact: true }).first().fill("shelf.sort");
   await page.keyboard.press("Enter");
   const replay = page.getByRole("region", { name: "What this would have changed" });
   await expect(replay).toContainText(/3 of [\d,]+ requests would have been denied/);
 
+  await page.getByRole("button", { name: "Edit as code" }).press("Enter");
   const condition = page.getByRole("textbox", { name: "Condition" });
   await condition.fill("request.t");
   await condition.press("t");
@@ -42,7 +44,7 @@ test("What would this new rule have changed? The editor replays both form and YA
   await expect(replay).not.toContainText("would have been");
   await condition.fill("request.ttl > 600");
   await expect(replay).toContainText(/2 of [\d,]+ requests would have been denied/);
-  expect(clicks()).toBe(2);
+  expect(clicks()).toBe(3);
 
   await page.getByRole("radiogroup", { name: "View" }).getByText("YAML").click();
   const yaml = page.getByRole("textbox", { name: "The policy as YAML" });
@@ -52,7 +54,9 @@ test("What would this new rule have changed? The editor replays both form and YA
   await yaml.fill("{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}");
   await expect(replay).toContainText(/1 of [\d,]+ requests would have been denied/);
   await page.getByRole("button", { name: "Create policy" }).click();
-  await expect(page.getByRole("region", { name: "Rules" })).toContainText("shelf.sort is denied if request.ttl < 600");
+  await expect(page.getByRole("region", { name: "Rules" })).toContainText(
+    "shelf.sort is denied if the token's lifetime is below 10 minutes",
+  );
 });
 
 test("the editor overwrites someone else's change only after showing it", async ({ page, api, visit }) => {
@@ -74,11 +78,12 @@ test("a new policy can share its name with saved ones, and replaces none of them
   await api.as(key).post("/policies", saved);
   await api.as(key).post("/policies", saved);
 
-  await visit("/policies/new", { key });
+  await visit("/policies/new?template=deny-scope", { key });
+  await page.getByLabel("Scopes", { exact: true }).first().fill("new");
   await page.getByRole("textbox", { name: "Name", exact: true }).fill(saved.name);
   await expect(region(page, "What this would have changed")).toContainText("No requests could be replayed.");
   await page.getByRole("button", { name: "Create policy" }).click();
-  await expect(region(page, "Rules")).toContainText("Every request is denied");
+  await expect(region(page, "Rules")).toContainText("new is denied");
   expect((await api.as(key).get("/policies")).data).toMatchObject([{ name: saved.name }, saved, saved]);
 });
 
@@ -109,7 +114,7 @@ test("the editor saves an emergency denial at the event quota", async ({ page, a
   await exhaustEventQuota(api);
 
   await visit(`/policies/${id}/edit`, { key });
-  await region(page, "1st rule").getByText("Deny", { exact: true }).click();
+  await region(page, "Rule 1").getByText("Deny", { exact: true }).click();
   const priority = page.getByRole("textbox", { name: "Priority" });
   await priority.fill("7");
   await page.getByRole("button", { name: "Save changes" }).click();
@@ -119,9 +124,10 @@ test("the editor saves an emergency denial at the event quota", async ({ page, a
   await page.getByRole("button", { name: "Save changes" }).click();
   await expect(region(page, "Rules")).toContainText("db.write is denied");
 
-  await visit("/policies/new", { key });
-  await page.getByRole("textbox", { name: "Name", exact: true }).fill("Lockdown");
+  await visit("/policies/new?template=stop", { key });
   await page.getByRole("button", { name: "Create policy" }).click();
+  await expect(page.getByRole("dialog")).toContainText(/denies every token request.*denies every tool call/);
+  await page.getByRole("button", { name: "Save anyway" }).click();
   await expect(region(page, "Rules")).toContainText("Every request is denied");
 });
 
@@ -140,16 +146,17 @@ test("text that was typed but not picked stays in the rule, and a rule that matc
   const key = await api.newOrganization("Typists");
   const agent = await api.as(key).post("/agents", { name: "typist", owner: "office" });
   await api.as(key).post("/tokens", { agent_id: agent.id, scope: ["keys.press"] });
-  await visit("/policies/new", { key });
+  await visit("/policies/new?template=deny-scope", { key });
+  await page.getByLabel("Scopes", { exact: true }).first().fill("*");
   await page.getByRole("textbox", { name: "Name", exact: true }).fill("No typing");
   await page.getByLabel("Owners", { exact: true }).first().fill("ofice");
   await page.getByLabel("Agents", { exact: true }).first().fill("typist");
   const typo = '"ofice" matches no agent';
-  await expect(page.getByRole("note")).toContainText(typo);
+  await expect(page.getByRole("note").filter({ hasText: typo })).toBeVisible();
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("No typing");
   const { data } = await api.as(key).get("/policies");
-  expect(data[0].rules).toEqual([{ effect: "deny", agents: ["typist"], owners: ["ofice"] }]);
+  expect(data[0].rules).toEqual([{ effect: "deny", scopes: ["*"], agents: ["typist"], owners: ["ofice"] }]);
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Overview" }).click();
   await expect(page.getByRole("region", { name: "Needs attention" })).toContainText(typo);
 

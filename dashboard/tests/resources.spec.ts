@@ -103,7 +103,7 @@ test("an edit that takes a tool out of a rule says so", async ({ page, api: root
   await page.getByRole("dialog").getByLabel("Required scope").first().click();
   await page.getByRole("option", { name: "bank.read" }).click();
   await button(page, "Save").click();
-  await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of the deny rule/s);
+  await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of rule 1 \(deny\)/s);
 });
 
 test("a resource shows its upstream, and an edit keeps it", async ({ page, api: root, visit }) => {

@@ -107,7 +107,7 @@ function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: s
         return (
           <Stack gap="xs">
             <div>
-              The {ruleName(index)} of <RuleLink id={policy} name={now?.name ?? oldName} rule={index} />{" "}
+              {ruleName(index)} of <RuleLink id={policy} name={now?.name ?? oldName} rule={index} />{" "}
               {verdictOf(event, old)}
             </div>
             {rule && (

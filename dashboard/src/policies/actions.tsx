@@ -3,8 +3,10 @@
 import { useNavigate } from "@tanstack/react-router";
 import { useCan } from "../api/session";
 import { ActionMenu, confirm, titled } from "../ui/actions";
+import { draftOf } from "./draft";
 import type { Policy } from "./rules";
 import { RuleRows } from "./sentence";
+import { broadRules, Impact } from "./sweeping";
 
 /** Describes an action's consequence and lists the affected rules. */
 const consequence = (text: string, { rules }: Policy) => (
@@ -19,9 +21,18 @@ export function togglePolicy(policy: Policy) {
   const verb = is_active ? "Deactivate" : "Activate";
   confirm({
     title: titled(verb, name),
-    body: consequence(
-      is_active ? "These rules stop applying until you reactivate the policy." : "These rules will apply again.",
-      policy,
+    size: "lg",
+    body: (
+      <>
+        {consequence(
+          is_active ? "These rules stop applying until you reactivate the policy." : "These rules start to apply.",
+          policy,
+        )}
+        <Impact
+          broad={broadRules(undefined, draftOf({ ...policy, is_active: !is_active }))}
+          change={{ action: "update", id, policy: { is_active: !is_active } }}
+        />
+      </>
     ),
     label: verb,
     action: (api) => api.PATCH("/v1/policies/{id}", { params: { path: { id } }, body: { is_active: !is_active } }),

@@ -1,104 +1,124 @@
-// Templates for call rules. The server rejects a rule that names an unknown tool or argument, so they use those that
-// the resource declares.
+// Templates for call rules, and the defaults that follow from a rule's tools. A template leaves the tool and the
+// amount to the user: it never guesses what to restrict.
 
 import type { Schema } from "../api/client";
+import { read } from "./conditions/read";
+import { BLANK_ROW, write } from "./conditions/rows";
+import { costCode, costSubjects, coverageOf, withSubject } from "./conditions/subjects";
+import type { Draft } from "./draft";
 import type { Rule } from "./rules";
 
 type Resource = Schema<"Resource">;
-type Tool = Schema<"Tool">;
 
-export type Template = { name: string; rules: [Rule] };
+/** Where a new rule applies, as far as that is known. */
+export type Place = { resource?: Resource; tool?: string };
 
-/** Stands in for a resource that is not chosen yet, or that lists no tools. */
-const EXAMPLE_TOOLS: Tool[] = [
-  { name: "delete_file", scope: "files.write" },
-  { name: "refund", scope: "refunds", units: { cents: "EUR/100" } },
-  { name: "search", scope: "files.read" },
-  { name: "read_file", scope: "files.read" },
-];
+export type Template = {
+  title: string;
+  /** One sentence on what it does. */
+  example: string;
+  /** Set if it covers a whole resource, which must be chosen first. */
+  isForResource?: boolean;
+  draft: (place: Place) => Partial<Draft> & Pick<Draft, "rules">;
+};
 
-/** How many tools a template names, well below the server's limit for a list. */
-const NAMED_MAX = 10;
+/** The server's limit for a list in a rule. */
+const PATTERNS_MAX = 64;
 
 const isReadScope = (scope: string) => /(^|[.:])read$/.test(scope);
 
-type Property = { type?: unknown; properties?: Record<string, Property> };
+const readingTools = (resource?: Resource) => resource?.tools?.filter(({ scope }) => isReadScope(scope)) ?? [];
 
-/** Returns whether a budget can charge the argument at `path`. */
-function isAmount({ input_schema }: Tool, path: string): boolean {
-  if (!/^[a-z_]\w*(\.[a-z_]\w*)*$/i.test(path)) return false;
-  if (!input_schema) return true;
+/** An omitted exception exempts nothing. */
+const exceptions = (names: string[]) => (names.length ? [...new Set(names)].slice(0, PATTERNS_MAX) : undefined);
 
-  let property: Property | undefined = input_schema;
-  for (const name of path.split(".")) property = property?.properties?.[name];
-  return property?.type === "integer";
-}
+export const dailyPeriod = (): Partial<Rule> => ({
+  period: "day",
+  time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
+});
 
-/** Finds the first integer argument that has a unit. */
-function findAmount(tools: Tool[]) {
-  for (const tool of tools) {
-    const path = Object.keys(tool.units ?? {}).find((candidate) => isAmount(tool, candidate));
-    if (path) return { tool: tool.name, argument: `call.arguments.${path}` };
-  }
-  return undefined;
-}
+/** Fills in what follows from a rule's tools: the amount that it tests or charges, and its budget's name. */
+export function withDefaults(rule: Rule, resources: Resource[]): Rule {
+  const [tool] = rule.tools ?? [];
+  if (!tool) return rule;
 
-const template = (name: string, rule: Rule): Template => ({ name, rules: [rule] });
+  const coverage = coverageOf(rule, resources);
+  const amount = rule.tools?.includes("*") ? undefined : costSubjects(coverage).find(({ unit }) => unit);
+  const filled = { ...rule };
 
-/**
- * Returns the templates that suit `resource`, by key. Without one, their `resources` are empty. The server rejects
- * that, so the policy cannot be saved until the user chooses one.
- */
-export function callTemplates(resource?: Resource): Record<string, Template> {
-  const resources = resource ? [resource.name] : [];
-  const tools = resource?.tools?.filter(({ hidden }) => !hidden) ?? EXAMPLE_TOOLS;
-  const [first] = tools;
-  if (!first) return {};
-
-  const reads = tools.filter(({ scope }) => isReadScope(scope));
-  const write = tools.find(({ scope }) => !isReadScope(scope));
-  const amount = findAmount(tools);
-
-  const templates: Record<string, Template> = {};
-  templates["approve-tool"] = template("Approve a tool", {
-    effect: "require_approval",
-    resources,
-    tools: [(write ?? first).name],
-  });
-
-  // A scope exempts only listed tools.
-  if (write && reads.length > 0 && resource?.tools !== null) {
-    templates["approve-writes"] = template("Approve every write", {
-      effect: "require_approval",
-      resources,
-      tools: ["*"],
-      except_scopes: [...new Set(reads.map(({ scope }) => scope))].slice(0, NAMED_MAX),
-    });
+  const [row, ...others] = read(rule.condition)?.flat() ?? [];
+  if (amount && row?.path.length === 0 && others.length === 0) {
+    filled.condition = write([[withSubject(row, amount.path, coverage)]]);
   }
 
-  if (amount) {
-    templates["approve-amount"] = template("Approve above an amount", {
-      effect: "require_approval",
-      resources,
-      tools: [amount.tool],
-      condition: `${amount.argument} < 0 || ${amount.argument} > 10000`,
-    });
+  if (rule.effect === "throttle") {
+    filled.name ??= `${tool.replace(/[_.-]?\*/g, "").slice(0, 80) || "calls"}-budget`;
+    if (amount && rule.limit === undefined) filled.cost ??= costCode(amount);
   }
-
-  templates.budget = template("Daily budget", {
-    effect: "throttle",
-    name: "daily-budget",
-    resources,
-    ...(amount ? { tools: [amount.tool], cost: amount.argument, limit: 50_000 } : { tools: ["*"], limit: 1_000 }),
-    window_seconds: 86_400,
-    per: "agent",
-  });
-
-  templates["only-tools"] = template("Allow only these tools", {
-    effect: "deny",
-    resources,
-    tools: ["*"],
-    except_tools: (reads.length ? reads : [first]).slice(0, NAMED_MAX).map(({ name }) => name),
-  });
-  return templates;
+  return filled;
 }
+
+function forTool(rule: Rule): Template["draft"] {
+  return ({ resource, tool }) => {
+    const placed = { ...rule, resources: resource && [resource.name], tools: tool ? [tool] : [] };
+    return { rules: [withDefaults(placed, resource ? [resource] : [])] };
+  };
+}
+
+export const CALL_TEMPLATES: Record<string, Template> = {
+  "approve-amount": {
+    title: "Approve above an amount",
+    example: "Refunds above 100 EUR need approval from finance.",
+    draft: forTool({ effect: "require_approval", condition: write([[{ ...BLANK_ROW, operator: "above" }]]) }),
+  },
+  "approve-tool": {
+    title: "Approve a tool",
+    example: "Every call to a risky tool waits for a reviewer.",
+    draft: forTool({ effect: "require_approval" }),
+  },
+  budget: {
+    title: "Set a budget",
+    example: "Each agent can refund 500 EUR a day.",
+    draft: forTool({ effect: "throttle", per: "agent", ...dailyPeriod() }),
+  },
+  "deny-calls": {
+    title: "Deny some calls",
+    example: "No email goes to an address outside the company.",
+    draft: forTool({ effect: "deny", condition: write([[BLANK_ROW]]) }),
+  },
+  "deny-tool": {
+    title: "Deny a tool",
+    example: "No agent can delete a repository.",
+    draft: forTool({ effect: "deny" }),
+  },
+  "approve-writes": {
+    title: "Approve every write",
+    example: "Only a resource's read tools run without a reviewer.",
+    isForResource: true,
+    draft: ({ resource }) => ({
+      rules: [
+        {
+          effect: "require_approval",
+          resources: resource ? [resource.name] : [],
+          tools: ["*"],
+          except_scopes: exceptions(readingTools(resource).map(({ scope }) => scope)),
+        },
+      ],
+    }),
+  },
+  "only-tools": {
+    title: "Allow only some tools",
+    example: "All other tools of a resource are denied, including new ones.",
+    isForResource: true,
+    draft: ({ resource }) => ({
+      rules: [
+        {
+          effect: "deny",
+          resources: resource ? [resource.name] : [],
+          tools: ["*"],
+          except_tools: exceptions(readingTools(resource).map(({ name }) => name)),
+        },
+      ],
+    }),
+  },
+};

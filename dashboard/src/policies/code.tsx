@@ -63,9 +63,10 @@ type Props = {
   marks: Mark[];
   /** Hides the label and the list of errors, for a page that shows its own. */
   isBare?: boolean;
+  hidesLabel?: boolean;
 };
 
-export function CodeField({ ref, label, description, language, value, onChange, marks, isBare }: Props) {
+export function CodeField({ ref, label, description, language, value, onChange, marks, isBare, hidesLabel }: Props) {
   const id = useId();
   const parent = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
@@ -124,7 +125,7 @@ export function CodeField({ ref, label, description, language, value, onChange, 
       id={id}
       label={label}
       labelElement="div"
-      labelProps={{ display: isBare ? "none" : undefined }}
+      labelProps={{ display: isBare || hidesLabel ? "none" : undefined }}
       description={description}
       error={!isValid && !isBare && errors}
       errorProps={{ role: "alert" }}

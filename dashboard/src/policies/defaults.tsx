@@ -20,7 +20,7 @@ const SETTINGS: [(settings: Settings) => boolean, State, State][] = [
     (it) => it.default_effect === "deny",
     {
       badge: "allow",
-      text: "Requests that no rule decides are allowed. An agent requesting its own token gets only its allowed scopes. People need access to the resource, and a token exchange for a different target needs a rule.",
+      text: "Requests that no rule decides are allowed. An agent requesting its own token gets only its allowed scopes. People need access to the resource, and a token exchange for a different resource needs a rule.",
       button: "Allow by default",
       body: { default_effect: "allow" },
     },
@@ -35,14 +35,14 @@ const SETTINGS: [(settings: Settings) => boolean, State, State][] = [
     (it) => it.verify_requires_target,
     {
       badge: "lenient",
-      text: "If a verification specifies no target service, a token for any service is accepted.",
-      button: "Make target optional",
+      text: "If a verification names no resource, a token for any resource is accepted.",
+      button: "Make resource optional",
       body: { verify_requires_target: false },
     },
     {
       badge: "strict",
-      text: "A token for a specific service is valid only if the verification specifies that service.",
-      button: "Require target",
+      text: "A token for a specific resource is valid only if the verification names that resource.",
+      button: "Require resource",
       body: { verify_requires_target: true },
     },
   ],

@@ -1,19 +1,13 @@
 // A policy draft, in the canonical form the editor compares and prints.
 
 import type { Schema } from "../api/client";
-import type { Rule } from "./rules";
+import type { Effect, Rule } from "./rules";
 
 export type Draft = { name: string; description: string | null; priority: number; is_active: boolean; rules: Rule[] };
 export type Change = Schema<"PolicyChange">;
 export type FieldError = Schema<"FieldError">;
 
-export const BLANK: Draft = {
-  name: "",
-  description: null,
-  priority: 100,
-  is_active: true,
-  rules: [{ effect: "deny" }],
-};
+export const DEFAULT_PRIORITY = 100;
 
 /** The shape a value needs for the forms to render it: a primitive, a list or an object. */
 type Shape = "string" | "number" | "boolean" | RegExp | [Shape] | { [member: string]: Shape };
@@ -117,16 +111,40 @@ export const textOf = (rule: Rule) => JSON.stringify(tidy(rule));
 export const draftOf = (policy: Partial<Draft>): Draft => ({
   name: policy.name ?? "",
   description: policy.description || null,
-  priority: policy.priority ?? BLANK.priority,
+  priority: policy.priority ?? DEFAULT_PRIORITY,
   is_active: policy.is_active ?? true,
   rules: (policy.rules ?? []).map(tidy),
 });
 
+const NAME_MAX = 100;
+
+const NAME_STARTS: Record<Effect, string> = {
+  deny: "Deny",
+  require_approval: "Approve",
+  throttle: "Budget for",
+  allow: "Allow",
+};
+
+/** Suggests a name from a draft's first rule, such as "Approve some refund calls at Payments". */
+export function suggestedName({ rules: [rule] }: Draft): string {
+  const patterns = rule?.tools ?? rule?.scopes ?? ["*"];
+  if (!rule || patterns.length === 0) return "";
+
+  const words = [
+    NAME_STARTS[rule.effect],
+    (rule.condition || rule.except_tools || rule.except_scopes) && "some",
+    !patterns.includes("*") && patterns.join(", "),
+    rule.tools ? "calls" : "tokens",
+    rule.resources?.length === 1 && `at ${rule.resources[0]}`,
+  ];
+  return [...words.filter(Boolean).join(" ")].slice(0, NAME_MAX).join("").trim();
+}
+
 /** Returns the errors under `prefix`, with field paths made relative to it. */
-export const below = (fieldErrors: FieldError[], prefix: string): FieldError[] =>
+export const below = <Item extends FieldError>(fieldErrors: Item[], prefix: string): Item[] =>
   fieldErrors
     .filter(({ field }) => field.startsWith(prefix))
-    .map((it) => ({ ...it, field: it.field.slice(prefix.length) }));
+    .map((error) => ({ ...error, field: error.field.slice(prefix.length) }));
 
 /** Returns the first error for a field or one of its elements. */
 export const errorFor = (fieldErrors: FieldError[], name: string) =>

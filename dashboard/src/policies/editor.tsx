@@ -4,6 +4,7 @@
 import { Button, SegmentedControl, Stack, Text } from "@mantine/core";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
+import { flushSync } from "react-dom";
 import { type Action, fieldErrorsOf, type Schema } from "../api/client";
 import { useChange } from "../api/hooks";
 import { useCan } from "../api/session";
@@ -13,14 +14,16 @@ import { useUnsaved } from "../ui/dialog";
 import { changed, notify } from "../ui/form";
 import { Failure } from "../ui/loaded";
 import { Columns, Page, Panel } from "../ui/page";
-import { below, type Change, type Draft, differences, draftOf, POLICY } from "./draft";
+import { below, type Change, type Draft, differences, draftOf, POLICY, suggestedName } from "./draft";
+import { findingsOf } from "./findings";
+import { gapsOf } from "./gaps";
 import "./policies.css";
 import { PolicyForm } from "./policy-form";
 import { DRAFT_PATH, useDraftPlan } from "./queries";
 import { ReplayPanel } from "./replay";
-import type { Policy } from "./rules";
+import { type Policy, ruleName } from "./rules";
 import { DraftSimulator } from "./simulator";
-import { TemplateMenu } from "./templates";
+import { broadRules, useCautiousSave } from "./sweeping";
 import { DraftWarnings } from "./warnings";
 import { fromYaml, toYaml, YamlField } from "./yaml";
 
@@ -39,6 +42,27 @@ function saveAction(draft: Draft, base: Policy | undefined): Action<Policy> {
 
   const body = { ...patchOf(base, draft), revision: base.revision };
   return (api) => api.PATCH("/v1/policies/{id}", { params: { path: { id: base.id } }, body });
+}
+
+/** Returns whether saving `draft` over `saved` can change any decision. */
+function affectsDecisions(draft: Draft, saved: Policy | undefined): boolean {
+  if (!saved) return draft.is_active;
+
+  const patch = patchOf(saved, draft);
+  return (draft.is_active || saved.is_active) && ["rules", "priority", "is_active"].some((field) => field in patch);
+}
+
+/** Says what the first incomplete rule lacks, if there is one. */
+function firstGap({ rules }: Draft): string | undefined {
+  for (const [index, rule] of rules.entries()) {
+    const messages = gapsOf(rule).map(({ message }) => message);
+    if (messages.length) return `${ruleName(index)} is incomplete. ${messages.join(" ")}`;
+  }
+  return undefined;
+}
+
+function focusFirstError() {
+  document.querySelector<HTMLElement>("main :is([aria-invalid=true], [data-invalid] .cm-content)")?.focus();
 }
 
 /** Holds the draft, plus its text while the YAML view is open. `draft` is undefined if that text does not parse. */
@@ -63,52 +87,76 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
   const isDirty = JSON.stringify(draft) !== JSON.stringify(base ? draftOf(base) : start);
   useUnsaved(() => isDirty);
 
+  const gap = draft && firstGap(draft);
+  const [marksGaps, setMarksGaps] = useState(false);
+  if (marksGaps && !gap) setMarksGaps(false);
+
   // Names do not affect decisions. A fixed one avoids requests while the name is typed, and lets an unnamed draft be
   // replayed.
-  const unnamed = draft && { ...draft, name: policy?.name ?? "this draft", description: policy?.description ?? null };
-  const changes = unnamed && [changeTo(unnamed, policy)];
+  const complete = gap ? undefined : draft;
+  const unnamed = complete && {
+    ...complete,
+    name: policy?.name ?? "this draft",
+    description: policy?.description ?? null,
+  };
+  const change = unnamed && changeTo(unnamed, policy);
   const canCheck = useCan()("policies:read");
   const check = useDraftPlan(canCheck ? unnamed : undefined, policy?.id);
 
   const save = useChange<Policy>();
+  const snapshot = JSON.stringify([draft, base]);
   const [sent, setSent] = useState<string>();
-  const saveError = sent === JSON.stringify([draft, base]) ? save.error : null;
+  const saveError = sent === snapshot ? save.error : null;
   const error = saveError ?? check.error;
   const fieldErrors = below(fieldErrorsOf(error), saveError ? "" : `configuration.${DRAFT_PATH}`);
   const isInPlace =
     fieldErrors.length > 0 &&
-    (text !== undefined || fieldErrors.every(({ field }) => !/^rules(\[\d+\])?$/.test(field)));
+    (text !== undefined || fieldErrors.every(({ field }) => /^(rules\[\d+\]|name|description)/.test(field)));
 
   const navigate = useNavigate();
-  const action = draft && saveAction(draft, base);
-  const submit = () => {
+  const action = complete && saveAction({ ...complete, name: complete.name || suggestedName(complete) }, base);
+
+  function send() {
     if (!action) return;
 
-    setSent(JSON.stringify([draft, base]));
+    setSent(snapshot);
     save.mutate(action, {
       onSuccess({ id, is_active }) {
         notify(is_active ? "Policy saved. It now applies on every node." : "Policy saved as inactive.");
         void navigate({ to: "/policies/$id", params: { id }, ignoreBlocker: true });
       },
     });
-  };
+  }
+
+  const cautious = useCautiousSave({
+    snapshot,
+    broad: complete ? broadRules(policy && draftOf(policy), complete) : [],
+    change: complete && affectsDecisions(complete, policy) ? change : undefined,
+    save: send,
+  });
+
+  function submit() {
+    if (!gap) return cautious.start();
+
+    flushSync(() => setMarksGaps(true));
+    focusFirstError();
+  }
 
   const actions = (
     <>
-      {!base && <TemplateMenu />}
       <SegmentedControl
         aria-label="View"
         data={[{ value: "Form", label: "Form", disabled: !draft }, "YAML"]}
         value={text === undefined ? "Form" : "YAML"}
         onChange={show}
       />
-      <Button onClick={submit} loading={save.isPending} disabled={!draft || (base && !isDirty)}>
-        {base ? "Save changes" : "Create policy"}
-      </Button>
       <ActionMenu of="the draft" items={[]} json={draft} read={action} />
     </>
   );
-  const trials = { changes, isValid: check.isSuccess, isInvalid: !draft || check.isError };
+  const trials = { changes: change && [change], isValid: check.isSuccess, isInvalid: !complete || check.isError };
+  const warnings = check.data?.warnings ?? [];
+  // The form shows a rule's warnings in place.
+  const unplaced = warnings.filter(({ path }) => text !== undefined || !path.startsWith(`${DRAFT_PATH}rules[`));
   return (
     <Page
       title={base ? `Edit ${base.name}` : "New policy"}
@@ -129,7 +177,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
         aside={
           canCheck ? (
             <div className="trials">
-              <DraftWarnings warnings={check.data?.warnings} />
+              <DraftWarnings warnings={unplaced} />
               <ReplayPanel {...trials} />
               <DraftSimulator {...trials} rule={draft?.rules[0]} />
             </div>
@@ -139,7 +187,12 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
         }
       >
         {text === undefined ? (
-          <PolicyForm draft={formed} onChange={setFormed} fieldErrors={fieldErrors} />
+          <PolicyForm
+            draft={formed}
+            onChange={setFormed}
+            findings={findingsOf(fieldErrors, warnings)}
+            marksGaps={marksGaps}
+          />
         ) : (
           <YamlField
             label="The policy as YAML"
@@ -150,6 +203,14 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
           />
         )}
       </Columns>
+      <div className="save-bar">
+        <Button onClick={submit} loading={save.isPending || cautious.isWaiting} disabled={!draft || (base && !isDirty)}>
+          {base ? "Save changes" : "Create policy"}
+        </Button>
+        <Text size="sm" role="status" className={marksGaps || error ? "danger" : "dimmed"}>
+          {gap ?? (saveError ? "Not saved. See the error above." : isInPlace && "The draft has an error.")}
+        </Text>
+      </div>
     </Page>
   );
 }

@@ -1,25 +1,31 @@
 // Rule fields that are specific to one effect.
 
-import { Checkbox, NumberInput, Select, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
+import { Checkbox, Select, Stack, Text, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
-import { amount, budgetUnit } from "../resources/units";
-import { visible } from "../ui/untrusted";
-import { ExpressionField } from "./condition";
+import { EVERY, PAGE_MAX, useGet } from "../api/hooks";
+import { useCan } from "../api/session";
+import { BudgetFields } from "./budget-fields";
+import type { Coverage } from "./conditions/subjects";
 import { Pairs, SecondsField, StringListField, unlessEmpty } from "./fields";
-import { useResources } from "./resources";
+import { type Finding, findingProps } from "./findings";
 import type { Effect, Rule } from "./rules";
 
-/** A rule, a setter for its fields, and the server's error for each field. */
-export type Fields = { rule: Rule; set: (fields: Partial<Rule>) => void; error: (field: string) => string | undefined };
+/** A rule, a setter for its fields, the tools that it covers, and the findings about each field. */
+export type Fields = {
+  rule: Rule;
+  set: (fields: Partial<Rule>) => void;
+  coverage: Coverage;
+  findings: (field: keyof Rule) => Finding[];
+};
 
-const Allow = ({ rule, set, error }: Fields) => (
+const Allow = ({ rule, set, findings }: Fields) => (
   <Pairs>
     <SecondsField
       label="Maximum lifetime"
       otherwise="Any"
       value={rule.max_ttl}
       onChange={(max_ttl) => set({ max_ttl })}
-      error={error("max_ttl")}
+      {...findingProps(findings("max_ttl"))}
     />
     <Text c="dimmed" size="xs" mt={{ sm: 28 }}>
       Requests for a longer lifetime do not match this rule. It does not shorten tokens.
@@ -27,84 +33,21 @@ const Allow = ({ rule, set, error }: Fields) => (
   </Pairs>
 );
 
-const Message = ({ rule, set, error }: Fields) => (
+const Message = ({ rule, set, findings }: Fields) => (
   <TextInput
     label="Message to the caller"
     placeholder="Optional"
-    description="Tell the model why, or what to do instead."
     value={rule.message ?? ""}
     onChange={({ target }) => set({ message: target.value || undefined })}
-    error={error("message")}
+    {...findingProps(findings("message"), "Tell the model why, or what to do instead.")}
   />
 );
 
-/** Says what a budget's limit amounts to, if its cost has a unit. */
-function LimitInUnit({ rule }: { rule: Rule }) {
-  const unit = budgetUnit(rule, useResources());
-  if (!unit || typeof rule.limit !== "number") return null;
-  return (
-    <Text c="dimmed" size="xs">
-      The limit is {visible(amount(rule.limit, unit))}.
-    </Text>
-  );
-}
-
-const Throttle = (fields: Fields) => {
-  const { rule, set, error } = fields;
-  return (
-    <>
-      <Limit {...fields} />
-      {rule.cost && <LimitInUnit rule={rule} />}
-      {rule.tools && (
-        <ExpressionField kind="cost" value={rule.cost} onChange={(cost) => set({ cost })} error={error("cost")} />
-      )}
-      <Pairs>
-        <TextInput
-          label="Counter name"
-          placeholder={rule.tools ? "Such as daily-refunds" : "Optional"}
-          description="Edits keep what was spent under this name."
-          value={rule.name ?? ""}
-          onChange={({ target }) => set({ name: target.value || undefined })}
-          error={error("name")}
-        />
-        <Message {...fields} />
-      </Pairs>
-    </>
-  );
-};
-
-const Limit = ({ rule, set, error }: Fields) => (
-  <SimpleGrid cols={{ base: 1, sm: 3 }} verticalSpacing="sm">
-    <NumberInput
-      label={rule.tools ? "Limit" : "Token limit"}
-      hideControls
-      allowDecimal={false}
-      allowNegative={false}
-      thousandSeparator=","
-      value={rule.limit ?? ""}
-      onChange={(limit) => set({ limit: limit === "" ? undefined : Number(limit) })}
-      error={error("limit")}
-    />
-    <SecondsField
-      label="Window"
-      value={rule.window_seconds}
-      onChange={(window_seconds) => set({ window_seconds })}
-      error={error("window_seconds")}
-    />
-    <Select
-      label="Counted for"
-      allowDeselect={false}
-      data={[
-        { value: "agent", label: "Each agent" },
-        { value: "person", label: "Each person" },
-        { value: "owner", label: "Each owner" },
-        { value: "organization", label: "All agents together" },
-      ]}
-      value={rule.per ?? (rule.tools ? null : "agent")}
-      onChange={(per) => set({ per: per as Rule["per"] })}
-      error={error("per")}
-    />
-  </SimpleGrid>
+const Budget = (fields: Fields) => (
+  <>
+    <BudgetFields {...fields} />
+    <Message {...fields} />
+  </>
 );
 
 const APPROVERS = [
@@ -114,12 +57,24 @@ const APPROVERS = [
   { value: "subject", label: "The person the agent is acting for" },
 ];
 
-function Approval({ rule, set, error }: Fields) {
+/** Returns the groups of the first page of people, as suggestions. */
+function useGroups(): string[] {
+  const options = { enabled: useCan()("people:read"), every: EVERY.never, extra: "the suggested groups" };
+  const people = useGet("/v1/people", { query: { limit: PAGE_MAX } }, options).data?.data ?? [];
+  return [...new Set(people.flatMap(({ groups }) => groups))].toSorted();
+}
+
+function Approval({ rule, set, findings }: Fields) {
   const approvers = rule.approvers ?? {};
-  const choose = (who: string | null) =>
+  const groups = useGroups();
+  const remarks = findingProps(findings("approvers"));
+
+  function choose(who: string | null) {
     set({
       approvers: who === "subject" ? { subject: true } : { ...approvers, subject: undefined, count: Number(who) },
     });
+  }
+
   return (
     <Pairs>
       <Select
@@ -128,25 +83,26 @@ function Approval({ rule, set, error }: Fields) {
         data={APPROVERS}
         value={approvers.subject ? "subject" : String(approvers.count ?? 1)}
         onChange={choose}
-        error={error("approvers") ?? error("approvers.count") ?? error("approvers.subject")}
-      />
-      <SecondsField
-        label="Request expires after"
-        otherwise={3_600}
-        value={rule.approval_ttl}
-        onChange={(approval_ttl) => set({ approval_ttl })}
-        error={error("approval_ttl")}
+        {...(approvers.subject && remarks)}
       />
       {!approvers.subject && (
         <StringListField
           label="Reviewer groups"
           placeholder="Anyone who can approve"
+          data={groups}
           value={approvers.groups ?? []}
-          onChange={(groups) => set({ approvers: { ...approvers, groups: unlessEmpty(groups) } })}
-          error={error("approvers.groups")}
+          onChange={(chosen) => set({ approvers: { ...approvers, groups: unlessEmpty(chosen) } })}
+          {...remarks}
         />
       )}
-      <Stack gap={8} justify="end">
+      <SecondsField
+        label="Request expires after"
+        otherwise={3_600}
+        value={rule.approval_ttl}
+        onChange={(approval_ttl) => set({ approval_ttl })}
+        {...findingProps(findings("approval_ttl"))}
+      />
+      <Stack gap={8} justify="end" pb={8}>
         {!rule.tools && (
           <Checkbox
             label="Single-use token"
@@ -170,6 +126,6 @@ function Approval({ rule, set, error }: Fields) {
 export const OWN_FIELDS: Record<Effect, (fields: Fields) => ReactNode> = {
   deny: Message,
   require_approval: Approval,
-  throttle: Throttle,
+  throttle: Budget,
   allow: Allow,
 };

@@ -67,11 +67,12 @@ type SecondsProps = {
   onChange: (seconds: number | undefined) => void;
   /** What applies when the field is empty: a number of seconds, or placeholder text. */
   otherwise?: number | string;
-  error?: string;
+  description?: ReactNode;
+  error?: ReactNode;
 };
 
 /** A duration in seconds, entered in a unit the user picks. */
-export function SecondsField({ label, value, onChange, otherwise, error }: SecondsProps) {
+export function SecondsField({ label, value, onChange, otherwise, description, error }: SecondsProps) {
   const shown = value ?? (typeof otherwise === "number" ? otherwise : 60);
   const [chosen, choose] = useState<Unit>();
   const unit = [chosen ?? [], Object.keys(UNITS) as Unit[]].flat().find((it) => shown % UNITS[it] === 0) ?? "seconds";
@@ -91,6 +92,7 @@ export function SecondsField({ label, value, onChange, otherwise, error }: Secon
         placeholder={typeof otherwise === "number" ? String(Number((otherwise / UNITS[unit]).toFixed(3))) : otherwise}
         value={amount}
         onChange={(typed) => set(typed, unit)}
+        description={description}
         error={error}
       />
       <Select

@@ -1,24 +1,30 @@
-// The form view of a draft: its name, priority and rules.
+// The form view of a draft: its rules, and then its name and priority.
 
-import { Button, Group, NumberInput, Paper, Stack, Switch, Textarea, TextInput } from "@mantine/core";
+import { Button, Group, NumberInput, Stack, Switch, Textarea, TextInput } from "@mantine/core";
 import { IconPlus } from "@tabler/icons-react";
 import { useState } from "react";
 import { ActionMenu } from "../ui/actions";
-import { BLANK, below, type Draft, type FieldError, errorFor } from "./draft";
+import { Panel } from "../ui/page";
+import { below, DEFAULT_PRIORITY, type Draft, suggestedName } from "./draft";
+import { type Finding, findingProps, isAbout } from "./findings";
 import { RuleForm } from "./rule-form";
 import { type Rule, ruleName } from "./rules";
 
 /** With more rules than this, only one form is expanded and the others collapse to their sentences. */
 const FORMS_MAX = 2;
 
-type Props = { draft: Draft; onChange: (draft: Draft) => void; fieldErrors: FieldError[] };
+type Props = { draft: Draft; onChange: (draft: Draft) => void; findings: Finding[]; marksGaps: boolean };
 
-/** Returns a new rule. After a call rule, it starts with the same tools and resources. */
+/** Returns a new rule. It is of the same kind as the last one, and selects nothing yet. */
 function ruleAfter(last?: Rule): Rule {
-  return { effect: "deny", ...(last?.tools && { tools: last.tools, resources: last.resources }) };
+  return last?.tools ? { effect: "deny", tools: [], resources: last.resources } : { effect: "deny", scopes: [] };
 }
 
-export function PolicyForm({ draft, onChange, fieldErrors }: Props) {
+function findingsAbout(index: number, findings: Finding[]): Finding[] {
+  return below(findings, `rules[${index}]`).map((finding) => ({ ...finding, field: finding.field.replace(/^\./, "") }));
+}
+
+export function PolicyForm({ draft, onChange, findings, marksGaps }: Props) {
   const set = (fields: Partial<Draft>) => onChange({ ...draft, ...fields });
   const { rules } = draft;
   const [opened, open] = useState<number | undefined>(0);
@@ -34,56 +40,18 @@ export function PolicyForm({ draft, onChange, fieldErrors }: Props) {
       next !== undefined && { label: "Move down", onClick: () => splice(index, 2, next, rule) },
       rules.length > 1 && { label: "Remove", danger: true, onClick: () => splice(index, 1) },
     ];
-    return <ActionMenu inRow of={`the ${ruleName(index)}`} items={items} />;
+    return <ActionMenu inRow of={ruleName(index)} items={items} />;
   };
   return (
     <>
-      <Paper className="panel">
-        <Stack gap="sm">
-          <Group align="start" gap="md">
-            <TextInput
-              label="Name"
-              flex="3 1 220px"
-              value={draft.name}
-              onChange={({ target }) => set({ name: target.value })}
-              error={errorFor(fieldErrors, "name")}
-            />
-            <NumberInput
-              label="Priority"
-              description={rules.every((it) => it.tools) ? "Call rules ignore it." : "The highest priority wins."}
-              flex="1 1 140px"
-              allowDecimal={false}
-              allowNegative={false}
-              hideControls
-              defaultValue={draft.priority}
-              placeholder={String(BLANK.priority)}
-              onChange={(typed) => set({ priority: typed === "" ? BLANK.priority : Number(typed) })}
-              error={errorFor(fieldErrors, "priority")}
-            />
-          </Group>
-          <Textarea
-            label="Description"
-            placeholder="Why this policy exists"
-            mt={{ sm: -12 }}
-            rows={2}
-            value={draft.description ?? ""}
-            onChange={({ target }) => set({ description: target.value || null })}
-            error={errorFor(fieldErrors, "description")}
-          />
-          <Switch
-            label="Active"
-            checked={draft.is_active}
-            onChange={({ target }) => set({ is_active: target.checked })}
-          />
-        </Stack>
-      </Paper>
       {[...rules.entries()].map(([index, rule]) => (
         <RuleForm
           key={index}
           index={index}
           rule={rule}
           onChange={(changed) => splice(index, 1, changed)}
-          fieldErrors={below(fieldErrors, `rules[${index}].`)}
+          findings={findingsAbout(index, findings)}
+          marksGaps={marksGaps}
           fold={
             rules.length > FORMS_MAX
               ? { isOpen: index === opened, toggle: () => open(index === opened ? undefined : index) }
@@ -100,6 +68,54 @@ export function PolicyForm({ draft, onChange, fieldErrors }: Props) {
       >
         Add a rule
       </Button>
+      <Details draft={draft} onChange={onChange} findings={findings} />
     </>
+  );
+}
+
+function Details({ draft, onChange, findings }: Omit<Props, "marksGaps">) {
+  const set = (fields: Partial<Draft>) => onChange({ ...draft, ...fields });
+  const about = (name: keyof Draft) => findings.filter((finding) => isAbout(finding, name));
+  return (
+    <Panel title="Policy">
+      <Stack gap="sm">
+        <Group align="start" gap="md">
+          <TextInput
+            label="Name"
+            flex="3 1 220px"
+            placeholder={suggestedName(draft)}
+            value={draft.name}
+            onChange={({ target }) => set({ name: target.value })}
+            {...findingProps(about("name"))}
+          />
+          {draft.rules.some(({ tools }) => !tools) && (
+            <NumberInput
+              label="Priority"
+              flex="1 1 140px"
+              allowDecimal={false}
+              allowNegative={false}
+              hideControls
+              defaultValue={draft.priority}
+              placeholder={String(DEFAULT_PRIORITY)}
+              onChange={(typed) => set({ priority: typed === "" ? DEFAULT_PRIORITY : Number(typed) })}
+              {...findingProps(about("priority"), "The highest priority wins.")}
+            />
+          )}
+        </Group>
+        <Textarea
+          label="Description"
+          placeholder="Why this policy exists"
+          rows={2}
+          value={draft.description ?? ""}
+          onChange={({ target }) => set({ description: target.value || null })}
+          {...findingProps(about("description"))}
+        />
+        <Switch
+          label="Active"
+          checked={draft.is_active}
+          onChange={({ target }) => set({ is_active: target.checked })}
+        />
+      </Stack>
+    </Panel>
   );
 }

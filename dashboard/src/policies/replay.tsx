@@ -1,9 +1,10 @@
 // Replays the last week's token requests and calls against unsaved changes.
 
 import { Button, List, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { type ReactNode, useState } from "react";
-import type { Schema } from "../api/client";
+import { type Schema, send } from "../api/client";
 import { useCan } from "../api/session";
 import { count, number } from "../ui/format";
 import { Loaded } from "../ui/loaded";
@@ -24,12 +25,25 @@ export type DraftChanges = { changes: Change[] | undefined; isValid: boolean; is
 /** Requests replayed automatically after each pause in typing. The server's limit is ten times higher. */
 const QUICK_LIMIT = 10_000;
 const GROUPS_SHOWN = 5;
+const REPLAY_FRESH_MS = 60_000;
 
 /** `planned` lists all changes of the plan that `changes` belong to, if there is one. */
 type ReplayProps = DraftChanges & { planned?: Schema<"PlannedChange">[] };
 
 /** The kinds of objects besides policies whose changes can affect decisions. */
 const DECIDING_KINDS = ["agent", "resource", "settings"];
+
+/** Replays `changes` without a pause. It shares the result of a `ReplayPanel` that shows the same changes. */
+export function useQuickReplay(changes: Change[] | undefined, enabled: boolean) {
+  const body = { changes: changes ?? [], changed_resources: [], limit: QUICK_LIMIT };
+  return useQuery({
+    queryKey: ["replay", JSON.stringify(body)],
+    queryFn: ({ signal }) => send((api) => api.POST("/v1/policies/replay", { body, signal })),
+    enabled,
+    gcTime: 0,
+    staleTime: REPLAY_FRESH_MS,
+  });
+}
 
 export function ReplayPanel({ changes, isValid, isInvalid, planned = [] }: ReplayProps) {
   const changed_resources = planned.flatMap(({ kind, id }) => (kind === "resource" && id ? [id] : []));
@@ -45,7 +59,7 @@ export function ReplayPanel({ changes, isValid, isInvalid, planned = [] }: Repla
   const replay = useDebouncedQuery("replay", body, 400, (request) => (api) => api.POST("/v1/policies/replay", request));
   const instead =
     (!canReplay && "Replaying past requests requires the audit:read permission.") ||
-    (isInvalid && "The replay will run once the draft is valid.") ||
+    (isInvalid && "The replay will run once the draft is complete and valid.") ||
     (isIdle && "Change a rule to see how it would have affected past requests.");
   return (
     <Panel title="What this would have changed" action={<span className="dimmed">Last 7 days</span>}>
@@ -87,7 +101,7 @@ const OUTCOMES: Record<keyof Replay["changed_to"], string> = {
 };
 
 const SKIP_REASONS: Record<Schema<"SkippedRule">["reason"], string> = {
-  throttle: "a replay does not count throttles and budgets",
+  throttle: "a replay does not count what budgets have spent",
   unrecorded_argument: "the outcome depends on an argument that the audit log does not record",
   shortened_target: "the outcome depends on a part of a URL that the audit log does not record",
   resource: "it covers a resource that is new, changes too, or has moved",
@@ -226,7 +240,7 @@ function Caveats({ replay }: { replay: Replay }) {
       `The outcome of ${count(uncertain, "request")} is uncertain: a rule reads parts of a URL that events do not record.`,
     unjudged:
       unjudged > 0 &&
-      `Could not judge ${count(unjudged, "call")}: a rule reads an argument that the audit log does not record. Add it to the tool's recorded arguments to judge future calls.`,
+      `Could not judge ${count(unjudged, "call")}: a rule reads an argument that the audit log does not record. Add it to the tool's audited arguments to judge future calls.`,
     skipped:
       skipped > 0 && `Skipped ${count(skipped, "request")} from agents or people who have since lost this access.`,
     summarized: summarized > 0 && `Skipped ${count(summarized, "denial")} logged without details.`,

@@ -29,7 +29,7 @@ const SOURCES: Record<NonNullable<Request["source"]>, string> = {
   consent: "A person's consent",
   assertion: "An identity provider's assertion",
   exchange: "A token exchange",
-  exchange_to_new_target: "A token exchange for a different target",
+  exchange_to_new_target: "A token exchange for a different resource",
 };
 
 type Props = { request: Request; onChange: (request: Request) => void; fieldErrors: FieldError[] };
@@ -70,8 +70,8 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
         error={error("agent_id")}
       />
       <TargetField
-        label={call ? "Resource" : "Target service"}
-        placeholder={call ? "The URL of a registered resource" : "Any service"}
+        label="Resource"
+        placeholder={call ? "The URL of a registered resource" : "Any resource"}
         value={target_service ?? ""}
         onChange={(it) => set({ target_service: it || undefined })}
         error={error("target_service")}

@@ -56,10 +56,5 @@ const strictest = ({ rules }: Policy) => Math.min(...rules.map(({ effect }) => E
 export const inOrder = (policies: Policy[]) =>
   policies.toSorted((a, b) => b.priority - a.priority || strictest(a) - strictest(b) || a.id.localeCompare(b.id));
 
-const ordinals = new Intl.PluralRules("en", { type: "ordinal" });
-
-/** Returns "1st rule" for index 0. An ordinal cannot be confused with the zero-based index the API returns. */
-export function ruleName(index: number): string {
-  const endings: Record<string, string> = { one: "st", two: "nd", few: "rd" };
-  return `${index + 1}${endings[ordinals.select(index + 1)] ?? "th"} rule`;
-}
+/** Returns "Rule 1" for the API's index 0. */
+export const ruleName = (index: number) => `Rule ${index + 1}`;

@@ -4,17 +4,22 @@ import { effects, reviewers } from "virtual:sentences";
 import { Code, Flex } from "@mantine/core";
 import { Fragment, type ReactNode } from "react";
 import type { Schema } from "../api/client";
+import { amount } from "../resources/units";
 import { Untrusted } from "../ui/untrusted";
 import { duration } from "../ui/format";
 import { isId, Name, Target } from "../ui/name";
 import { Row, Rows } from "../ui/page";
 import { Status } from "../ui/status";
 import { type Field, fill } from "../ui/template";
+import { read, readCost } from "./conditions/read";
+import { type Coverage, coverageOf, labelOf, subjectAt } from "./conditions/subjects";
+import { ConditionWords } from "./conditions/words";
+import { useResources } from "./resources";
 import { type Rule, ruleName } from "./rules";
 
-export function RuleBadge({ rule }: { rule: Pick<Rule, "effect" | "tools"> }) {
+export function RuleBadge({ rule }: { rule: Pick<Rule, "effect"> }) {
   const { label = "rule", tone } = effects[rule.effect] ?? {};
-  return <Status status={rule.tools && rule.effect === "throttle" ? "budget" : label} tone={tone} />;
+  return <Status status={label} tone={tone} />;
 }
 
 const code = (text: string) => (
@@ -49,20 +54,52 @@ function inWords(condition: string) {
   const [, variable, limit] = condition.match(/^request\.(ttl|delegation\.depth) > ([1-9]\d{0,8})$/) ?? [];
   if (variable === "ttl") return `the token would last more than ${duration(Number(limit))}`;
   if (variable) return `the chain of delegations is deeper than ${limit}`;
-  return /^request\.target_service == (['"])any\1$/.test(condition) ? "the token would work at any service" : undefined;
+  return /^request\.target_service == (['"])any\1$/.test(condition)
+    ? "the token would work at any resource"
+    : undefined;
 }
 
 function shown({ value, path, format }: Field): ReactNode {
-  if (format === "cel") return inWords(String(value).trim()) ?? code(String(value).replace(/\s*\n\s*/g, " "));
   if (format === "name") return bold(String(value));
   const show =
     format === "patterns" ? code : ({ agents: named, resources: named, target_services: service }[path] ?? bold);
   return either(value as string[], show);
 }
 
-export function RuleSentence({ rule }: { rule: Rule }) {
+function expression(text: string, path: string, coverage: Coverage): ReactNode {
+  const charged = path === "cost" ? readCost(text) : undefined;
+  if (charged) return bold(labelOf(charged));
+
+  const groups = path === "condition" ? read(text) : undefined;
+  if (!groups) return code(text.replace(/\s*\n\s*/g, " "));
+  return inWords(text.trim()) ?? <ConditionWords groups={groups} coverage={coverage} />;
+}
+
+function sentenceOf(rule: Rule, resources: Schema<"Resource">[]): ReactNode {
   const { text = "", call_text = text } = effects[rule.effect] ?? {};
-  return fill(rule.tools ? call_text : text, rule, shown);
+  const coverage = coverageOf(rule, resources);
+  const charged = readCost(rule.cost);
+  const unit = charged && subjectAt(charged, coverage)?.unit;
+
+  // A draft's empty list is a choice that is still to be made. It must not read as "every".
+  const subject = {
+    ...rule,
+    tools: rule.tools?.length === 0 ? ["…"] : rule.tools,
+    scopes: rule.scopes?.length === 0 ? ["…"] : rule.scopes,
+  };
+  const template = rule.tools ? call_text.replaceAll("{limit:number}", "{limit:amount}") : text;
+
+  return fill(template, subject, (field) => {
+    if (field.format === "amount") return bold(amount(Number(field.value), unit));
+    return field.format === "cel" ? expression(String(field.value), field.path, coverage) : shown(field);
+  });
+}
+
+const SentenceWithUnits = ({ rule }: { rule: Rule }) => sentenceOf(rule, useResources());
+
+export function RuleSentence({ rule }: { rule: Rule }) {
+  const readsArguments = rule.tools && (rule.condition || rule.cost);
+  return readsArguments ? <SentenceWithUnits rule={rule} /> : sentenceOf(rule, []);
 }
 
 /** Says who has to approve: "2 reviewers in finance". */

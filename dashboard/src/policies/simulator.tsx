@@ -94,7 +94,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
               <div>
                 {policy_id ? (
                   <>
-                    The {ruleName(rule ?? 0)} of <RuleLink id={policy_id} name={name} rule={rule} changes={changes} />{" "}
+                    {ruleName(rule ?? 0)} of <RuleLink id={policy_id} name={name} rule={rule} changes={changes} />{" "}
                     {verb}.
                   </>
                 ) : (

@@ -1,95 +1,134 @@
-// Templates for common policies.
+// Templates for common policies. Every new policy starts from one.
 
-import { Button, Menu, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
+import { Button, Menu, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { IconChevronDown } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
-import type { Schema } from "../api/client";
-import { callTemplates, type Template } from "./call-templates";
-import { RuleBadge, RuleSentence } from "./sentence";
+import type { ReactNode } from "react";
+import type { Search } from "../ui/params";
+import { CALL_TEMPLATES, type Place, type Template } from "./call-templates";
+import type { Rule } from "./rules";
+import "./policies.css";
+import { RuleBadge } from "./sentence";
 
-type Resource = Schema<"Resource">;
+/** The highest priority, so that no `allow` outranks an emergency stop. */
+const PRIORITY_MAX = 10_000;
 
-const FOR_TOKENS: Record<string, Template> = {
-  approval: {
-    name: "Require approval for payments",
-    rules: [{ effect: "require_approval", scopes: ["payments.*"], single_use: true }],
-  },
-  writes: { name: "No database writes", rules: [{ effect: "deny", scopes: ["db.write", "db.delete"] }] },
-  throttle: { name: "Fair use", rules: [{ effect: "throttle", limit: 600, window_seconds: 3_600 }] },
-  chains: {
-    name: "Short delegation chains",
-    rules: [{ effect: "deny", condition: "request.delegation.depth > 2" }],
-  },
-  lifetime: { name: "Short-lived tokens", rules: [{ effect: "deny", condition: "request.ttl > 3600" }] },
-  service: {
-    name: "Require a target service",
-    rules: [{ effect: "deny", condition: "request.target_service == 'any'" }],
+const forTokens = (title: string, example: string, rule: Rule): Template => ({
+  title,
+  example,
+  // A name is suggested once the scopes are chosen.
+  draft: () => ({ name: rule.scopes ? "" : title, rules: [rule] }),
+});
+
+const TOKEN_TEMPLATES: Record<string, Template> = {
+  approval: forTokens("Approve a scope", "Every token for payments waits for a reviewer, and works once.", {
+    effect: "require_approval",
+    scopes: [],
+    single_use: true,
+  }),
+  "deny-scope": forTokens("Deny a scope", "No agent gets a token that can write to the database.", {
+    effect: "deny",
+    scopes: [],
+  }),
+  throttle: forTokens("Fair use", "Each agent gets at most 600 tokens an hour.", {
+    effect: "throttle",
+    limit: 600,
+    window_seconds: 3_600,
+  }),
+  lifetime: forTokens("Short-lived tokens", "No token lasts more than an hour.", {
+    effect: "deny",
+    condition: "request.ttl > 3600",
+  }),
+  chains: forTokens("Short delegation chains", "A token is delegated at most twice.", {
+    effect: "deny",
+    condition: "request.delegation.depth > 2",
+  }),
+  resource: forTokens("Require a resource", "No token works at every resource.", {
+    effect: "deny",
+    condition: "request.target_service == 'any'",
+  }),
+};
+
+const EMERGENCY_TEMPLATES: Record<string, Template> = {
+  stop: {
+    title: "Stop everything",
+    example: "Every token request and every tool call is denied.",
+    draft: () => ({
+      name: "Stop everything",
+      priority: PRIORITY_MAX,
+      rules: [{ effect: "deny" }, { effect: "deny", tools: ["*"] }],
+    }),
   },
 };
 
-/** Returns the template with this key, if there is one. Its call rule applies at `resource`. */
-export function templateOf(key: string, resource?: Resource): Template | undefined {
-  return callTemplates(resource)[key] ?? FOR_TOKENS[key];
-}
+const SECTIONS = {
+  "For tool calls": CALL_TEMPLATES,
+  "For token requests": TOKEN_TEMPLATES,
+  "In an emergency": EMERGENCY_TEMPLATES,
+};
 
-function Cards({ title, templates }: { title: string; templates: Record<string, Template> }) {
+export const TEMPLATES = new Map(Object.values(SECTIONS).flatMap((templates) => Object.entries(templates)));
+
+type CardProps = { search: Search; title: ReactNode; badge?: ReactNode; children: ReactNode };
+
+/** A link that takes the next step toward a new policy. */
+export function TemplateCard({ search, title, badge, children }: CardProps) {
   return (
-    <>
-      <Title order={2}>{title}</Title>
-      <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        {Object.entries(templates).map(([template, { name, rules }]) => (
-          <Paper key={template} className="panel">
-            <RuleBadge rule={rules[0]} />{" "}
-            <Link to="/policies/new" search={{ template }}>
-              {name}
-            </Link>
-            <Text c="dimmed" mt={6} component="div">
-              <RuleSentence rule={rules[0]} />
-            </Text>
-          </Paper>
-        ))}
-      </SimpleGrid>
-    </>
+    <div className="panel template">
+      <Link to="/policies/new" search={search}>
+        {title}
+      </Link>
+      {badge}
+      <Text c="dimmed">{children}</Text>
+    </div>
   );
 }
 
-export const Templates = () => (
-  <Stack component="section" aria-label="Templates">
-    <Cards title="For tool calls" templates={callTemplates()} />
-    <Cards title="For token requests" templates={FOR_TOKENS} />
-  </Stack>
-);
+/** `search` holds the resource and tool that the new rule is for, if they are known. */
+export function Templates({ search }: { search?: Search }) {
+  return Object.entries(SECTIONS).map(([section, templates]) => (
+    <Stack key={section} component="section" aria-label={section} gap="xs">
+      <Title order={2}>{section}</Title>
+      <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} spacing="sm">
+        {Object.entries(templates).map(([template, { title, example, draft }]) => {
+          const [rule] = draft({}).rules;
+          return (
+            <TemplateCard
+              key={template}
+              search={{ ...search, template }}
+              title={title}
+              badge={rule && <RuleBadge rule={rule} />}
+            >
+              {example}
+            </TemplateCard>
+          );
+        })}
+      </SimpleGrid>
+    </Stack>
+  ));
+}
 
-/** With a `resource`, offers only call rules for it. */
-export function TemplateMenu({ resource }: { resource?: Resource }) {
-  const forCalls = callTemplates(resource);
-  if (!Object.keys(forCalls).length) return null;
-
-  const items = (templates: Record<string, Template>) =>
-    Object.entries(templates).map(([template, { name }]) => (
-      <Menu.Item
-        key={template}
-        renderRoot={(props) => <Link {...props} to="/policies/new" search={{ template, resource: resource?.id }} />}
-      >
-        {name}
-      </Menu.Item>
-    ));
+/** Offers the call templates for a resource, or for one of its tools. */
+export function TemplateMenu({ resource, tool }: Place) {
+  const templates = Object.entries(CALL_TEMPLATES).filter(([, { isForResource }]) => !(tool && isForResource));
   return (
-    <Menu position="bottom-end">
+    <Menu position="bottom-end" hideDetached={false}>
       <Menu.Target>
-        <Button variant="default" size={resource && "xs"} rightSection={<IconChevronDown size={14} />}>
-          {resource ? "Add a rule" : "Templates"}
+        <Button variant="default" size="xs" rightSection={<IconChevronDown size={14} />}>
+          Add a rule
         </Button>
       </Menu.Target>
       <Menu.Dropdown>
-        <Menu.Label>Tool calls</Menu.Label>
-        {items(forCalls)}
-        {!resource && (
-          <>
-            <Menu.Label>Token requests</Menu.Label>
-            {items(FOR_TOKENS)}
-          </>
-        )}
+        {templates.map(([template, { title }]) => (
+          <Menu.Item
+            key={template}
+            renderRoot={(props) => (
+              <Link {...props} to="/policies/new" search={{ template, resource: resource?.id, tool }} />
+            )}
+          >
+            {title}
+          </Menu.Item>
+        ))}
       </Menu.Dropdown>
     </Menu>
   );

@@ -13,7 +13,7 @@ const TITLE = "Some rules may not apply as intended";
 export function WarningText({ warning, namesPolicy }: { warning: Warning; namesPolicy?: boolean }) {
   return (
     <>
-      In the {ruleName(warning.rule)}
+      {ruleName(warning.rule)}
       {namesPolicy && (
         <>
           {" of "}
@@ -44,7 +44,7 @@ function PlanWarningText({ warning: { path, message } }: { warning: Schema<"Plan
   const index = path.slice(DRAFT_PATH.length).match(/^rules\[(\d+)\]/)?.[1];
   return (
     <div>
-      {index && `In the ${ruleName(Number(index))}: `}
+      {index && `${ruleName(Number(index))}: `}
       <Message text={message} />
     </div>
   );

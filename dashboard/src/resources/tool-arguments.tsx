@@ -60,7 +60,7 @@ export function ToolArguments({ tool }: { tool: Tool }) {
           <Code>
             <Untrusted text={pathText(path)} />
           </Code>{" "}
-          {tool.audit_arguments?.some((name) => name === dotted(path)) && <Status status="recorded" />}
+          {tool.audit_arguments?.some((name) => name === dotted(path)) && <Status status="audited" />}
         </span>
       ),
     },

@@ -2,8 +2,11 @@
 
 import { Alert, Button } from "@mantine/core";
 import { useNavigate } from "@tanstack/react-router";
+import { RecentCalls, usePreloadActivity } from "../activity/calls";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
+import { PendingApprovals } from "../approvals/pending";
+import { Budgets } from "../budgets/meters";
 import { ActionMenu } from "../ui/actions";
 import { Name } from "../ui/name";
 import { ObjectPage } from "../ui/object";
@@ -19,6 +22,7 @@ import { CallRules } from "./tools";
 /** `id` is the resource's. A tool that it does not list has a page too, because calls can name any tool. */
 export function ToolPage({ id, name }: { id: string; name: string }) {
   const query = useGet("/v1/resources/{id}", { path: { id } });
+  usePreloadActivity({ resource: id, tool: name });
   return (
     <ObjectPage
       query={query}
@@ -37,6 +41,7 @@ type Props = { resource: Resource; name: string; tool?: Tool };
 function LoadedTool({ resource, name }: Props) {
   const tool = resource.tools?.find((candidate) => candidate.name === name);
   const isUnlisted = !tool && resource.tools !== null;
+  const filter = { resource: resource.id, tool: name };
   return (
     <Page
       title={name}
@@ -50,7 +55,16 @@ function LoadedTool({ resource, name }: Props) {
           {isUnlisted ? "The resource does not list this tool" : "This tool is hidden"}, so all calls to it are denied.
         </Alert>
       )}
-      <Columns aside={<About resource={resource} name={name} tool={tool} />}>
+      <Columns
+        aside={
+          <>
+            <Budgets filter={filter} />
+            <PendingApprovals filter={filter} />
+            <About resource={resource} name={name} tool={tool} />
+          </>
+        }
+      >
+        <RecentCalls filter={filter} />
         <CallRules resource={resource} tool={tool ?? { name }} />
         {tool && <ToolArguments tool={tool} />}
       </Columns>
@@ -59,7 +73,7 @@ function LoadedTool({ resource, name }: Props) {
 }
 
 function About({ resource, tool }: Props) {
-  const recorded = tool?.audit_arguments?.length ? <Scopes scopes={tool.audit_arguments} /> : "None";
+  const audited = tool?.audit_arguments?.length ? <Scopes scopes={tool.audit_arguments} /> : "None";
   return (
     <Panel title="About this tool">
       <Facts
@@ -67,7 +81,7 @@ function About({ resource, tool }: Props) {
           Resource: <Name id={resource.id} name={resource.name} />,
           "Required scope": tool && <Scopes scopes={[tool.scope]} />,
           "Headline for reviewers": tool?.summary && <Untrusted text={tool.summary} />,
-          "Recorded arguments": recorded,
+          "Audited arguments": audited,
         }}
       />
     </Panel>

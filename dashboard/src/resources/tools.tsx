@@ -153,7 +153,6 @@ export function Tools({ resource }: { resource: Resource }) {
   } as const;
   const stats = useStats(filter, period);
 
-  // Without this space, the table would push "Add a rule" off the screen, which hides its open menu.
   const rows = Math.min(resource.tools?.length ?? 1, TOOLS_SHOWN);
   const height = HEADER_HEIGHT + rows * ROW_HEIGHT;
   return (
@@ -207,7 +206,7 @@ export function CallRules({ resource, tool }: { resource: Resource; tool?: Calle
     <Panel
       title="Call rules"
       description="They apply only if the resource asks AuthRAI about each call, as the MCP adapters do. Verifying a token is not enough."
-      action={canWrite && <TemplateMenu resource={resource} />}
+      action={canWrite && <TemplateMenu resource={resource} tool={tool?.name} />}
     >
       <Loaded query={policies} what="the rules">
         {({ data }) => (

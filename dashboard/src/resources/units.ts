@@ -1,31 +1,50 @@
-// The units of tool arguments, such as `EUR/100`. Mirrors the server's formatting for display.
+// The units of tool arguments, such as `EUR/100`. Amounts are converted as digits, so they are never rounded.
 
-import type { Schema } from "../api/client";
-import { isForResource, isForTool } from "../policies/applying";
-import type { Rule } from "../policies/rules";
-import { number } from "../ui/format";
+/** The significant digits that survive in a double. */
+const DIGITS_MAX = 15;
 
-/** Formats a whole amount that is not negative. With the unit `EUR/100`, 14900 is "149.00 EUR". */
-export function amount(value: number, unit?: string | null): string {
-  if (!unit) return number(value);
+export const unitLabel = (unit: string | undefined) => unit?.split("/")[0];
 
-  const [label, divisor = "1"] = unit.split("/");
-  const decimals = divisor.length - 1;
-  const digits = String(value).padStart(decimals + 1, "0");
-  const point = digits.length - decimals;
-  const fraction = decimals > 0 ? `.${digits.slice(point)}` : "";
-  return `${number(Number(digits.slice(0, point)))}${fraction} ${label}`;
+const decimalsOf = (unit?: string | null) => (unit?.split("/")[1] ?? "1").length - 1;
+
+/** Moves the decimal point `places` to the right, and drops leading and trailing zeros. */
+function shifted(literal: string, places: number): string {
+  const [whole = "", fraction = ""] = literal.replace("-", "").split(".");
+  const padding = "0".repeat(Math.abs(places));
+  const digits = padding + whole + fraction + padding;
+  const point = padding.length + whole.length + places;
+
+  const before = digits.slice(0, point).replace(/^0+/, "") || "0";
+  const after = digits.slice(point).replace(/0+$/, "");
+  const magnitude = after ? `${before}.${after}` : before;
+  return literal.startsWith("-") && magnitude !== "0" ? `-${magnitude}` : magnitude;
 }
 
-/** Returns the unit of a budget whose cost is a plain argument, if the rule's tools agree on one. */
-export function budgetUnit(rule: Rule, resources: Schema<"Resource">[]): string | undefined {
-  const path = rule.cost?.trim().match(/^call\.arguments\.(.+)$/)?.[1];
-  if (!path) return undefined;
+/** Converts an argument's value to what a person would type. With the unit `EUR/100`, 14950 is "149.5". */
+export const inUnit = (literal: string, unit?: string | null) => shifted(literal, -decimalsOf(unit));
 
-  const units = resources
-    .filter((resource) => isForResource(rule, resource))
-    .flatMap(({ tools }) => tools ?? [])
-    .filter((tool) => isForTool(rule, tool))
-    .flatMap((tool) => (tool.units && Object.hasOwn(tool.units, path) ? [tool.units[path]] : []));
-  return new Set(units).size === 1 ? units[0] : undefined;
+/** Formats an amount as the server does. With the unit `EUR/100`, 14900 is "149.00 EUR". */
+export function amount(value: number | string, unit?: string | null): string {
+  const [whole = "", fraction = ""] = inUnit(String(value), unit).split(".");
+  const decimals = fraction.padEnd(decimalsOf(unit), "0");
+  const figure = whole.replace(/\B(?=(\d{3})+$)/g, ",") + (decimals && `.${decimals}`);
+  return unit ? `${figure} ${unitLabel(unit)}` : figure;
+}
+
+/** Converts what a person typed to an argument's value, or says why that is not possible. */
+export function fromUnit(
+  typed: string,
+  unit: string | undefined,
+  isWhole: boolean,
+): { value?: string; error?: string } {
+  const text = typed.trim();
+  if (/^-?\.?$/.test(text)) return {};
+  if (!/^-?(\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d*)?$/.test(text)) return { error: "Enter a number, such as 1250.50." };
+
+  const decimals = decimalsOf(unit);
+  const value = shifted(text.replaceAll(",", ""), decimals);
+  if (!value.includes(".")) return Number.isSafeInteger(Number(value)) ? { value } : { error: "This is too large." };
+
+  if (isWhole) return { error: decimals ? `Use at most ${decimals} decimal places.` : "Enter a whole number." };
+  return value.replace(/^[-0.]+|\./g, "").length > DIGITS_MAX ? { error: "This has too many digits." } : { value };
 }

@@ -1,19 +1,47 @@
-// The editor for a new policy: blank, from a `template` for a `resource`, or a `copy` of a policy. Both are IDs.
+// A new policy: the choice of a `template`, and then the editor. `resource` (an ID) and `tool` say where its rule
+// applies. With `copy`, the editor starts from the policy with that ID.
 
-import { createFileRoute } from "@tanstack/react-router";
-import { EVERY, useGet } from "../api/hooks";
-import { BLANK, draftOf } from "../policies/draft";
+import { SimpleGrid, TextInput } from "@mantine/core";
+import { IconSearch } from "@tabler/icons-react";
+import { createFileRoute, Link } from "@tanstack/react-router";
+import { useState } from "react";
+import { EVERY, useAll, useGet } from "../api/hooks";
+import type { Template } from "../policies/call-templates";
+import { draftOf } from "../policies/draft";
 import { Editor } from "../policies/editor";
-import { templateOf } from "../policies/templates";
+import { TEMPLATES, TemplateCard, Templates } from "../policies/templates";
+import { Nothing } from "../ui/empty";
+import { count } from "../ui/format";
 import { Loaded } from "../ui/loaded";
+import { matches } from "../ui/matching";
+import { Page } from "../ui/page";
+import { Untrusted } from "../ui/untrusted";
 
 export const Route = createFileRoute("/policies/new")({ component: NewPolicy });
 
+const PARENT = { title: "Policies", to: "/policies" } as const;
+const RESOURCES_SHOWN = 30;
+
 function NewPolicy() {
-  const { template = "", resource, copy } = Route.useSearch();
+  const { template: key = "", resource, tool, copy } = Route.useSearch();
+  const template = TEMPLATES.get(key);
   if (copy) return <Copy id={copy} />;
-  if (resource) return <ForResource id={resource} template={template} />;
-  return <Editor key={template} initial={draftOf({ ...BLANK, ...templateOf(template) })} />;
+
+  if (!template) {
+    return (
+      <Page
+        title="New policy"
+        parent={PARENT}
+        description="Start from a template. You can change all of it, and add rules."
+      >
+        <Templates search={{ resource, tool }} />
+      </Page>
+    );
+  }
+
+  if (resource) return <ForResource key={`${key} ${resource} ${tool}`} id={resource} tool={tool} template={template} />;
+  if (template.isForResource) return <ResourceChoice template={key} title={template.title} />;
+  return <Editor key={key} initial={draftOf(template.draft({ tool }))} />;
 }
 
 function Copy({ id }: { id: string }) {
@@ -25,11 +53,50 @@ function Copy({ id }: { id: string }) {
   );
 }
 
-function ForResource({ id, template }: { id: string; template: string }) {
+function ForResource({ id, tool, template }: { id: string; tool?: string; template: Template }) {
   const query = useGet("/v1/resources/{id}", { path: { id } }, { every: EVERY.never });
   return (
     <Loaded query={query} what="the resource" height={320}>
-      {(resource) => <Editor key={template} initial={draftOf({ ...BLANK, ...templateOf(template, resource) })} />}
+      {(resource) => <Editor initial={draftOf(template.draft({ resource, tool }))} />}
     </Loaded>
+  );
+}
+
+function ResourceChoice({ template, title }: { template: string; title: string }) {
+  const query = useAll("/v1/resources", { every: EVERY.never });
+  const [search, setSearch] = useState("");
+  const resources = query.data?.data ?? [];
+  const found = resources.filter(({ name, identifier }) => matches(`${name} ${identifier}`, search));
+
+  return (
+    <Page title={title} parent={{ title: "New policy", to: "/policies/new" }} description="Choose the resource.">
+      <TextInput
+        aria-label="Search resources"
+        placeholder="Search resources"
+        maw={320}
+        leftSection={<IconSearch size={15} />}
+        value={search}
+        onChange={({ target }) => setSearch(target.value)}
+      />
+      <Loaded query={query} what="the resources">
+        {() => (
+          <>
+            <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} spacing="sm">
+              {found.slice(0, RESOURCES_SHOWN).map(({ id, name, tools }) => (
+                <TemplateCard key={id} search={{ template, resource: id }} title={<Untrusted text={name} />}>
+                  {tools ? count(tools.length, "tool") : "It lists no tools."}
+                </TemplateCard>
+              ))}
+            </SimpleGrid>
+            {found.length > RESOURCES_SHOWN && <Nothing>Search to see {found.length - RESOURCES_SHOWN} more.</Nothing>}
+            {found.length === 0 && (
+              <Nothing>
+                No resource found. Register one under <Link to="/resources">Resources</Link>.
+              </Nothing>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Page>
   );
 }
