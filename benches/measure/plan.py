@@ -17,6 +17,7 @@ import cerbos
 import check
 import cluster_overload
 import core
+import dashboard
 import flood
 import gateway
 import gateway_accounts
@@ -76,6 +77,7 @@ GROUPS = {
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
     "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
     "check": Group("`authrai check` with 1,000 rules, 10,000 tools and 1,000 tests", check.times),
+    "dashboard": Group("time until the everyday pages are usable, with 10,000 agents", dashboard.times),
     "gateway": Group("tool calls through the gateway, compared with FastMCP's proxy", gateway.speed),
     "gateway-overhead": Group("gateway calls, compared with one nginx hop plus one decision", gateway_overhead.measure),
     "gateway-memory": Group("the gateway's memory: idle, with 5,000 streams, and in downloads", gateway.memory),
