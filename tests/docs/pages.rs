@@ -90,6 +90,7 @@ async fn the_commands_on_policies_print_the_documented_output() {
     follow_with_dev("docs/policies.md", &[]).await;
     follow_with_dev("docs/approve-one-action.md", &[]).await;
     follow_with_dev("docs/budgets.md", &[]).await;
+    follow_with_dev("docs/activity.md", &[]).await;
     follow_with_dev("docs/replay.md", &[]).await;
 }
 
