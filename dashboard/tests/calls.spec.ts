@@ -1,6 +1,6 @@
 // Tool calls: their events, approvals, budgets and rules, and the tools of a resource.
 
-import { expect, region, test } from "./node";
+import { expect, fillCode, region, test } from "./node";
 import { connect } from "./oauth";
 import { BANK, pick, REFUNDS, SCOPE, shop, TARGET, TOOLS } from "./shop";
 
@@ -201,11 +201,11 @@ test("the editor shows the checker's errors at their fields, before and after sa
   await condition.pressSequentially("amo");
   await page.getByRole("option", { name: /^call\.arguments\.amount.*EUR/ }).click();
   await expect(condition).toHaveText("call.arguments.amount");
-  await condition.fill("call.arguments.amuont > 100");
+  await fillCode(condition, "call.arguments.amuont > 100");
   await expect(condition).toHaveAccessibleDescription(/amuont.*amount/);
   await expect(condition).not.toHaveAccessibleDescription(/column/);
 
-  await condition.fill("call.arguments.amount > 100");
+  await fillCode(condition, "call.arguments.amount > 100");
   await page.getByLabel("Resources", { exact: true }).first().fill("Paymnets");
   await page.keyboard.press("Enter");
   const hint = page.getByText('did you mean "Payments"?');
@@ -243,9 +243,9 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
   await expect(page.getByRole("option", { name: /request\.delegation\.depth/ })).toBeVisible();
   await expect(page.getByRole("option", { name: /request\.(ttl|scope|target_service)/ })).toHaveCount(0);
   const replay = region(page, "What this would have changed");
-  await condition.fill("call.arguments.reason == 'late'");
+  await fillCode(condition, "call.arguments.reason == 'late'");
   await expect(replay).toContainText("Could not judge 2 calls");
-  await condition.fill("call.arguments.cents > 100");
+  await fillCode(condition, "call.arguments.cents > 100");
   await expect(replay).toContainText(/1 of 3 requests would have been denied.*clerk calling refund/);
 
   const simulator = region(page, "Simulate a request with this draft");

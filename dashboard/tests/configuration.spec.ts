@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
-import { expect, region, test } from "./node";
+import { expect, fillCode, region, test } from "./node";
 
 const open = (page: Page, text: string) =>
   page.getByLabel("File").setInputFiles({ name: "authrai.yaml", mimeType: "text/yaml", buffer: Buffer.from(text) });
@@ -80,7 +80,7 @@ test("applying never does more than the plan showed", async ({ page, api: root, 
   const api = root.as(key);
   await api.post("/agents", { name: "old", owner: "sales" });
   await visit("/configuration?only=agents", { key });
-  await page.getByRole("textbox", { name: "Document" }).fill("agents: []");
+  await fillCode(page.getByRole("textbox", { name: "Document" }), "agents: []");
   await page.getByRole("checkbox", { name: "Prune" }).check();
   await page.getByRole("button", { name: "Apply…" }).click();
   await api.post("/agents", { name: "new", owner: "sales" });
@@ -100,7 +100,7 @@ test("a reader sees only their sections, and can plan but not apply", { tag: "@n
   const document = page.getByRole("textbox", { name: "Document" });
   await expect(document).toContainText("policies: []");
   await expect(document).not.toContainText("agents:");
-  await document.fill("policies: [{name: Lockdown, rules: [{effect: deny}]}]");
+  await fillCode(document, "policies: [{name: Lockdown, rules: [{effect: deny}]}]");
   await expect(region(page, "Plan").getByRole("note")).toContainText("It requires policies:write");
   await expect(page.getByRole("button", { name: "Apply…" })).toBeDisabled();
 });

@@ -100,6 +100,16 @@ export const top = async (element: Locator) => (await element.boundingBox())?.y 
 
 export const region = (page: Page, name: string | RegExp) => page.getByRole("region", { name });
 
+/**
+ * Replaces the text in a code editor, with the keyboard.
+ *
+ * Do not use `fill` there. It selects the old text without telling CodeMirror, whose next redraw drops that selection.
+ */
+export async function fillCode(editor: Locator, text: string) {
+  await editor.press("ControlOrMeta+a");
+  await editor.page().keyboard.insertText(text);
+}
+
 /** Opens a page that is a tab of a sidebar section, in two clicks. */
 export async function openTab(page: Page, section: string, tab: string) {
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: section }).click();

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { VARIABLES } from "../src/policies/variables";
-import { type Api, expect, region, test } from "./node";
+import { type Api, expect, fillCode, region, test } from "./node";
 
 test("three clicks at most show who changed a policy and what it was before", async ({ page, visit, clicks }) => {
   await visit();
@@ -37,21 +37,24 @@ test("What would this new rule have changed? The editor replays both form and YA
 
   await page.getByRole("button", { name: "Edit as code" }).press("Enter");
   const condition = page.getByRole("textbox", { name: "Condition" });
-  await condition.fill("request.t");
+  await fillCode(condition, "request.t");
   await condition.press("t");
   await expect(page.getByRole("option", { name: /request\.ttl/ })).toBeVisible();
   await expect(condition).toHaveAccessibleDescription(/\btt\b/);
   await expect(replay).not.toContainText("would have been");
-  await condition.fill("request.ttl > 600");
+  await fillCode(condition, "request.ttl > 600");
   await expect(replay).toContainText(/2 of [\d,]+ requests would have been denied/);
   expect(clicks()).toBe(3);
 
   await page.getByRole("radiogroup", { name: "View" }).getByText("YAML").click();
   const yaml = page.getByRole("textbox", { name: "The policy as YAML" });
   await expect(yaml).toContainText("condition: request.ttl > 600");
-  await yaml.fill("{name: Short sorting, rules: [{effect: allow, scopes: }]}");
+  await fillCode(yaml, "{name: Short sorting, rules: [{effect: allow, scopes: }]}");
   await expect(page.getByText("has no value").first()).toBeVisible();
-  await yaml.fill("{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}");
+  await fillCode(
+    yaml,
+    "{name: Short sorting, rules: [{effect: deny, scopes: [shelf.sort], condition: request.ttl < 600}]}",
+  );
   await expect(replay).toContainText(/1 of [\d,]+ requests would have been denied/);
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByRole("region", { name: "Rules" })).toContainText(

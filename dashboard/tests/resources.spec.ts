@@ -1,7 +1,7 @@
 // Moving, renaming and deleting resources, and the permissions that those require.
 
 import type { Page } from "@playwright/test";
-import { expect, region, test } from "./node";
+import { expect, fillCode, region, test } from "./node";
 import { BANK, REFUNDS, shop, TARGET } from "./shop";
 
 const MOVED = "https://payments.example";
@@ -39,7 +39,7 @@ test("a plan that moves a resource says what it revokes", async ({ page, api: ro
   const { key, resource } = await shop(root);
   await visit("/configuration?only=resources", { key });
   const moved = { name: resource.name, identifier: MOVED, scopes: resource.scopes };
-  await page.getByRole("textbox", { name: "Document" }).fill(JSON.stringify({ resources: [moved] }));
+  await fillCode(page.getByRole("textbox", { name: "Document" }), JSON.stringify({ resources: [moved] }));
   await button(page, "Apply…").click();
   await expect(page.getByRole("dialog")).toContainText(/cannot be undone.*Revokes 1 token, 0 grants and 0 approvals/s);
 });
