@@ -45,7 +45,7 @@ from_conda_forge() {
 # Also installs a wheel built from the current SDK source.
 install_python_packages() {
   echo "Installing Python packages into $venv"
-  PYTHON="$python" scripts/sdk python "$venv" --exact --compile-bytecode --requirement tests/interop/py/requirements.txt \
+  PYTHON="$python" scripts/sdk python "$venv" --exact --compile-bytecode --requirement tests/e2e/requirements.txt \
     --requirement sdk/python/tests/requirements.txt
 }
 
@@ -171,7 +171,7 @@ prepare_python_tests() {
 
 # Installs the clients and MCP servers for the gateway's differential tests.
 install_nightly_packages() {
-  PYTHON="$python" scripts/sdk python "$venv" --requirement tests/interop/py/requirements-nightly.txt
+  PYTHON="$python" scripts/sdk python "$venv" --requirement tests/e2e/requirements-nightly.txt
   # The install scripts only build MongoDB's optional native modules.
   install_node_packages tests/interop/js/nightly "$target/js-nightly" --ignore-scripts
 }

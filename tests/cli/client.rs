@@ -1,6 +1,6 @@
 //! Tests the `authrai-client` crate, and the CLI built on it, against real nodes.
 //!
-//! `tests/interop/py/sdks/test_sdk_scenarios.py` has the scenarios that all SDKs share.
+//! `tests/e2e/sdks/test_sdk_scenarios.py` has the scenarios that all SDKs share.
 
 use std::{
     sync::{Arc, Mutex},

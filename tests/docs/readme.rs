@@ -1,4 +1,4 @@
-//! The README stays short. `tests/interop/py/test_first_steps.py` runs its commands.
+//! The README stays short. `tests/e2e/getting_started/test_first_steps.py` runs its commands.
 
 use crate::docs::pages::read;
 

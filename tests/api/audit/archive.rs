@@ -1,4 +1,4 @@
-//! Archiving to a directory, and retention. tests/interop/py/audit/test_archive.py covers S3.
+//! Archiving to a directory, and retention. tests/e2e/audit/test_archive.py covers S3.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-// Acts for a person with the TypeScript SDK of MCP that the argument names, as tests/interop/py/people/test_browser_clients.py
+// Acts for a person with the TypeScript SDK of MCP that the argument names, as tests/e2e/people/test_browser_clients.py
 // describes.
 
 import { createInterface } from "node:readline";

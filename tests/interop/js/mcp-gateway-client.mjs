@@ -1,5 +1,5 @@
 // Calls tools with the TypeScript SDK of MCP that the argument names, as
-// tests/interop/py/gateway/test_sdk_clients.py describes.
+// tests/e2e/gateway/test_sdk_clients.py describes.
 
 import { createInterface } from "node:readline";
 

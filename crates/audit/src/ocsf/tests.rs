@@ -2,7 +2,7 @@
 //! attributes.
 //!
 //! `machine::tests::ocsf` keeps a real event of each kind, which
-//! `tests/interop/py/audit/test_ocsf.py` validates.
+//! `tests/e2e/audit/test_ocsf.py` validates.
 
 use authrai_core::{
     catalog::{

@@ -61,7 +61,7 @@ fn is_accepted(world: &World, proof: &WorkloadProof) -> bool {
 }
 
 /// Whether a pre-restore credential of this kind still works. `None` for node-level kinds, which
-/// are covered by `tests/interop/py/oauth/test_restored_clients.py` and the cluster crate.
+/// are covered by `tests/e2e/oauth/test_restored_clients.py` and the cluster crate.
 fn works(world: &World, kind: CredentialKind) -> Option<bool> {
     let state = &world.state;
     let issue = |signed| {

@@ -1,7 +1,7 @@
 //! Calls an MCP server's `list_files` tool. The SDK discovers the authorization server.
 //!
 //! With `AGENT_ID`, it acts as that agent. Otherwise, it acts on behalf of a person and talks to
-//! the test as described in `tests/interop/py/people/test_browser_clients.py`.
+//! the test as described in `tests/e2e/people/test_browser_clients.py`.
 
 use std::{env, error::Error, fs, io};
 

@@ -1,5 +1,5 @@
 //! Generates the OCSF examples in `tests/vectors/ocsf.jsonl`: one real event of each kind, from
-//! random commands. `tests/interop/py/audit/test_ocsf.py` validates them against the schema. After
+//! random commands. `tests/e2e/audit/test_ocsf.py` validates them against the schema. After
 //! changing an event or its mapping, run this test with `AUTHRAI_WRITE_EXAMPLES=1`.
 
 use std::{

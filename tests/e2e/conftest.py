@@ -17,8 +17,8 @@ import requests
 from playwright.sync_api import sync_playwright
 
 HELPERS = Path(__file__).parent
-SCRIPTS = HELPERS.parent / "js"
-ROOT = HELPERS.parents[2]
+ROOT = HELPERS.parents[1]
+SCRIPTS = ROOT / "tests/interop/js"
 TIMEOUT_S = 30
 RESERVED_PORTS = []
 

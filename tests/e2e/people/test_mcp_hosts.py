@@ -14,7 +14,7 @@ from mcp_server import register, resource_name, serving
 from person import CONSENT_URL, api_get, consent, open_link, press
 from programs import blocks
 
-REFUND_POLICY = Path(__file__).parents[3] / "vectors/refund-policy.json"
+REFUND_POLICY = Path(__file__).parents[2] / "vectors/refund-policy.json"
 
 
 @pytest.fixture(scope="module")
