@@ -19,7 +19,7 @@ from programs import ROOT
 from progress import say
 from session import Session
 
-SERVER = ROOT / "tests/e2e/stdio_server.py"
+SERVER = ROOT / "tests/e2e/programs/stdio_server.py"
 PATH = "/local/mcp"
 SESSIONS = 1_000
 OPEN_AT_SIGTERM = 30

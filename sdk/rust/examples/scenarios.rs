@@ -1,6 +1,6 @@
 //! Drives this SDK for the conformance scenarios that every AuthRAI SDK must pass.
 //!
-//! Reads and writes one JSON object per line. `tests/e2e/sdk_driver.py` defines the
+//! Reads and writes one JSON object per line. `tests/e2e/programs/sdk_driver.py` defines the
 //! protocol.
 
 use authrai_client::{Agent, Caller, Error, ErrorKind, Options, Request, Transport, Verifier};

@@ -17,9 +17,9 @@ import pytest
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from cluster import Cluster
-from conftest import TIMEOUT_S, free_port, running_node
-from programs import blocks
+from support.deployment.cluster import Cluster
+from support.harness import TIMEOUT_S, free_port, running_node
+from support.terminal.programs import blocks
 
 WEED = Path(os.environ["SERVERS"]) / "seaweedfs/bin/weed"
 BUCKET = "audit"

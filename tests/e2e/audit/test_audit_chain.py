@@ -11,8 +11,8 @@ import sys
 import pytest
 from cryptography.exceptions import InvalidSignature
 
-import audit_verifier
-from audit_verifier import canonical, event_hash, verify_receipt
+from programs import audit_verifier
+from programs.audit_verifier import canonical, event_hash, verify_receipt
 
 COLUMNS = (
     "seq,id,event,at,actor_type,actor_id,agent_id,token_id,policy_id,request_id,prev_hash,hash,event_json"

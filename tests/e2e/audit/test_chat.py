@@ -10,13 +10,13 @@ import unicodedata
 
 import pytest
 
-from chat import FORMATS, Channel, read_slack, read_teams
-from conftest import TIMEOUT_S, assert_shows, run_shell
-from gateways import eventually
-from programs import blocks
-from session import Session
-from thief import TRICKS, new_key, root_keys
-from webhook_receiver import serving
+from support.gateway.gateways import eventually
+from support.harness import TIMEOUT_S, assert_shows, run_shell
+from support.people.session import Session
+from support.people.thief import TRICKS, new_key, root_keys
+from support.servers.chat import FORMATS, Channel, read_slack, read_teams
+from support.servers.webhook_receiver import serving
+from support.terminal.programs import blocks
 
 PAYMENTS = "https://pay.example"
 ARGUMENTS = {"order": "order-7f3a", "cents": 1234500, "iban": "DE89370400"}

@@ -7,15 +7,15 @@ from itertools import islice
 import pytest
 import requests
 
-import thief as tricks
-from cluster import Cluster
-from conftest import TIMEOUT_S, assert_shows, run_shell
-from fake_platform import Platform
-from gateways import eventually
-from programs import blocks
-from session import Provider, Session
-from thief import TRICKS, by_secret, caller, enabled, issued, new_key, new_person, new_webhook, root_keys
-from webhook_receiver import serving
+from support.deployment.cluster import Cluster
+from support.gateway.gateways import eventually
+from support.harness import TIMEOUT_S, assert_shows, run_shell
+from support.people import thief as tricks
+from support.people.session import Provider, Session
+from support.people.thief import TRICKS, by_secret, caller, enabled, issued, new_key, new_person, new_webhook, root_keys
+from support.servers.fake_platform import Platform
+from support.servers.webhook_receiver import serving
+from support.terminal.programs import blocks
 
 NOTHING = dict.fromkeys(("tokens", "agents", "api_keys", "identities", "trusted_issuers", "identity_providers"), 0)
 NOTHING |= dict.fromkeys(("webhooks", "resources", "people", "roles", "approvals"), 0)

@@ -2,9 +2,9 @@
 
 import shutil
 
-from conftest import running_node
-from founders import authrai
-from thief import at, new_key, new_webhook, root_keys
+from support.deployment.founders import authrai
+from support.harness import running_node
+from support.people.thief import at, new_key, new_webhook, root_keys
 
 
 def restore(backup, original, folder):

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from conftest import TIMEOUT_S, running_node
-from founders import authrai, eventually
-from webhook_receiver import serving
+from support.deployment.founders import authrai, eventually
+from support.harness import TIMEOUT_S, running_node
+from support.servers.webhook_receiver import serving
 
 SETTINGS = {"AUTHRAI_AUDIT__ARCHIVE_EVERY": "1s", "AUTHRAI_WEBHOOKS__RETRY_SCHEDULE": ",".join(["1"] * 12)}
 

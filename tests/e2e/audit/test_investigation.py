@@ -5,8 +5,8 @@ import secrets
 import pytest
 import requests
 
-from audit_verifier import event_hash
-from conftest import TIMEOUT_S, running_node
+from programs.audit_verifier import event_hash
+from support.harness import TIMEOUT_S, running_node
 
 MAIL = "https://mail.example"
 

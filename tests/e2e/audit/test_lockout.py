@@ -5,9 +5,17 @@ from urllib.parse import urlparse
 
 import pytest
 
-from conftest import run_shell
-from session import Provider, Session
-from thief import by_secret, caller, deletes_the_provider_that_it_used, issued, new_key, new_person, root_keys
+from support.harness import run_shell
+from support.people.session import Provider, Session
+from support.people.thief import (
+    by_secret,
+    caller,
+    deletes_the_provider_that_it_used,
+    issued,
+    new_key,
+    new_person,
+    root_keys,
+)
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import pytest
 from jsonschema import Draft202012Validator, ValidationError
 from ocsf_json_schema import OcsfJsonSchemaEmbedded, get_ocsf_schema
 
-from conftest import ROOT, run_shell
+from support.harness import ROOT, run_shell
 
 VERSION = "1.8.0"
 

@@ -6,10 +6,10 @@ from urllib.parse import quote
 import requests
 import zstandard
 
-from chat import Channel
-from conftest import TIMEOUT_S, free_port, run_shell, running_node
-from gateways import eventually
-from webhook_receiver import serving
+from support.gateway.gateways import eventually
+from support.harness import TIMEOUT_S, free_port, run_shell, running_node
+from support.servers.chat import Channel
+from support.servers.webhook_receiver import serving
 
 # Random, because a compressor would split a repetitive string and hide it from the search.
 SECRET, NEW_SECRET = "Xq7Zk2Vw9Jm4Rb8Ty3Hn", "Lp5Gd1Fs6Cv0Ue2Wa9Oi"

@@ -7,9 +7,9 @@ import pytest
 import requests
 import standardwebhooks
 
-from conftest import TIMEOUT_S, run_shell, running_node
-from programs import LANGUAGES, Reader, blocks
-from webhook_receiver import serving
+from support.harness import TIMEOUT_S, run_shell, running_node
+from support.servers.webhook_receiver import serving
+from support.terminal.programs import LANGUAGES, Reader, blocks
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from conftest import TIMEOUT_S
-from fake_platform import Platform
-from repository import GITHUB, MAIL, READ, SLACK_URL, Repository, company
+from support.harness import TIMEOUT_S
+from support.servers.fake_platform import Platform
+from support.terminal.repository import GITHUB, MAIL, READ, SLACK_URL, Repository, company
 
 WRITE = [it.replace(":read", ":write") for it in READ]
 NAMES = ("default_effect", "mailer", "postmaster", "Mail", "Mail needs a person", "approvals", "GitHub")

@@ -2,9 +2,9 @@
 
 import re
 
-from conftest import assert_shows, run_shell
-from programs import DOCS, blocks
-from repository import load, schema_errors
+from support.harness import assert_shows, run_shell
+from support.terminal.programs import DOCS, blocks
+from support.terminal.repository import load, schema_errors
 
 PAGE = "configuration-as-code.md"
 STEPS = re.findall(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```)?", (DOCS / PAGE).read_text(), re.MULTILINE | re.DOTALL)

@@ -7,12 +7,12 @@ from urllib.parse import urlencode
 import pytest
 from jsonschema import Draft202012Validator
 
-from conftest import running_node
-from fake_platform import Platform
-from gateways import eventually
-from person import consent, sign_in
-from raw_server import response, serve
-from repository import GITHUB, MAIL, READ, SCHEMA, SLACK_URL, Repository, company, load, schema_errors
+from support.gateway.gateways import eventually
+from support.harness import running_node
+from support.people.person import consent, sign_in
+from support.servers.fake_platform import Platform
+from support.servers.raw_server import response, serve
+from support.terminal.repository import GITHUB, MAIL, READ, SCHEMA, SLACK_URL, Repository, company, load, schema_errors
 
 PUBLIC_KEY = "XTmtA4Kb7gwAGHU9RUlFLZXTzaiIqt-bre-uTYF4LAc"
 JWKS_URI = "https://k8s.example/k?token=hush"

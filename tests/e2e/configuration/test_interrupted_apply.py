@@ -9,8 +9,8 @@ from collections import Counter
 import pytest
 import requests
 
-from conftest import ROOT, running_node
-from repository import Repository
+from support.harness import ROOT, running_node
+from support.terminal.repository import Repository
 
 pytestmark = pytest.mark.nightly
 

@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from conftest import running_node
-from repository import GITHUB, MAIL, Repository, company
+from support.harness import running_node
+from support.terminal.repository import GITHUB, MAIL, Repository, company
 
 # The text of a file, in which `#!` marks the line at fault, and a part of the error.
 IN_CI = {

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 import pytest
 import requests
 
-from accounts import RELEASED, Resource, add_http_api, add_oauth, assert_stored_nowhere
-from conftest import TIMEOUT_S, run_shell
-from gateways import Client, Gateway, approval_id, eventually, review, tool_text
-from http_gateways import problem
-from oauth_upstreams import ScriptedUpstream
+from support.gateway.accounts import RELEASED, Resource, add_http_api, add_oauth, assert_stored_nowhere
+from support.gateway.gateways import Client, Gateway, approval_id, eventually, review, tool_text
+from support.gateway.http_gateways import problem
+from support.harness import TIMEOUT_S, run_shell
+from support.servers.oauth_upstreams import ScriptedUpstream
 
 
 @dataclass

@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 import requests
 
-from accounts import Resource, add_oauth, assert_stored_nowhere
-from conftest import TIMEOUT_S, Node
-from founders import Site, eventually
-from gateways import Gateway
-from oauth_upstreams import ScriptedUpstream, oidc_provider
+from support.deployment.founders import Site, eventually
+from support.gateway.accounts import Resource, add_oauth, assert_stored_nowhere
+from support.gateway.gateways import Gateway
+from support.harness import TIMEOUT_S, Node
+from support.servers.oauth_upstreams import ScriptedUpstream, oidc_provider
 
 LEARNER = 4
 

@@ -8,13 +8,13 @@ import pytest
 import yaml
 from playwright.sync_api import expect
 
-from accounts import Flow, Resource, add_oauth, operator_browser
-from conftest import free_port
-from gateways import Gateway
-from guide import Guide
-from mcp_hosts import OUTCOME, claude_code, codex, pin_hosts
-from oauth_upstreams import cloudflare, query_of
-from person import CONSENT_URL, look_at, open_link, sign_in
+from support.gateway.accounts import Flow, Resource, add_oauth, operator_browser
+from support.gateway.gateways import Gateway
+from support.harness import free_port
+from support.mcp.mcp_hosts import OUTCOME, claude_code, codex, pin_hosts
+from support.people.person import CONSENT_URL, look_at, open_link, sign_in
+from support.servers.oauth_upstreams import cloudflare, query_of
+from support.terminal.guide import Guide
 
 
 @pytest.fixture(scope="module")

@@ -6,10 +6,10 @@ from urllib.parse import urlencode, urlsplit
 import pytest
 import requests
 
-from accounts import Browser, Flow, Resource, gives_code, next_url
-from conftest import running_node
-from oauth_upstreams import ScriptedUpstream, log_in, query_of
-from session import NO_REDIRECTS, REDIRECT
+from support.gateway.accounts import Browser, Flow, Resource, gives_code, next_url
+from support.harness import running_node
+from support.people.session import NO_REDIRECTS, REDIRECT
+from support.servers.oauth_upstreams import ScriptedUpstream, log_in, query_of
 
 
 @pytest.fixture

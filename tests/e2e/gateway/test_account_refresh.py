@@ -12,10 +12,10 @@ from http.client import HTTPConnection
 
 import pytest
 
-from accounts import Resource, assert_stored_nowhere, operate, outcome
-from conftest import TIMEOUT_S, running_node, wait_until_ready
-from founders import eventually
-from oauth_upstreams import ScriptedUpstream
+from support.deployment.founders import eventually
+from support.gateway.accounts import Resource, assert_stored_nowhere, operate, outcome
+from support.harness import TIMEOUT_S, running_node, wait_until_ready
+from support.servers.oauth_upstreams import ScriptedUpstream
 
 DISCONNECTED = (403, "account_disconnected")
 UNAVAILABLE = (503, "upstream_unavailable")

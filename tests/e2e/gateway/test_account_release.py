@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 import requests
 
-from accounts import RELEASED, Flow, Resource, outcome
-from conftest import TIMEOUT_S
-from oauth_upstreams import ScriptedUpstream
-from session import REDIRECT, Session
+from support.gateway.accounts import RELEASED, Flow, Resource, outcome
+from support.harness import TIMEOUT_S
+from support.people.session import REDIRECT, Session
+from support.servers.oauth_upstreams import ScriptedUpstream
 
 DISCONNECTED = (403, "account_disconnected")
 NOT_CONNECTED = (403, "account_not_connected")

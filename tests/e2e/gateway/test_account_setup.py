@@ -4,10 +4,10 @@ from urllib.parse import urlencode
 
 import pytest
 
-from accounts import Resource, operator_browser
-from conftest import free_port
-from gateways import Gateway
-from oauth_upstreams import RESOURCE_METADATA, ScriptedUpstream, query_of
+from support.gateway.accounts import Resource, operator_browser
+from support.gateway.gateways import Gateway
+from support.harness import free_port
+from support.servers.oauth_upstreams import RESOURCE_METADATA, ScriptedUpstream, query_of
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
-import real_upstreams
-from conftest import TIMEOUT_S
-from gateways import LEGACY, MODERN, Gateway
-from proxies import nginx_with
+from support.deployment.proxies import nginx_with
+from support.gateway.gateways import LEGACY, MODERN, Gateway
+from support.harness import TIMEOUT_S
+from support.servers import real_upstreams
 
 pytestmark = pytest.mark.nightly
 

@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from cluster import Cluster
-from conftest import free_port
-from gateways import Client, Gateway, approval_id, eventually
-from programs import listens
-from recording_upstream import RecordingUpstream, tool
+from support.deployment.cluster import Cluster
+from support.gateway.gateways import Client, Gateway, approval_id, eventually
+from support.harness import free_port
+from support.servers.recording_upstream import RecordingUpstream, tool
+from support.terminal.programs import listens
 
 pytestmark = pytest.mark.nightly
 

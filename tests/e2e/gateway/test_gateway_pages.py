@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from conftest import ROOT, assert_shows, free_port
-from gateways import SECRET, Client, Gateway, approval_id, tool_text
-from guide import Guide, with_state
-from person import CONSENT_URL, consent, open_link, press
-from programs import DOCS, blocks
-from proxies import SERVERS
-from real_upstreams import NODE_BIN
-from recording_upstream import RecordingUpstream
+from support.deployment.proxies import SERVERS
+from support.gateway.gateways import SECRET, Client, Gateway, approval_id, tool_text
+from support.harness import ROOT, assert_shows, free_port
+from support.people.person import CONSENT_URL, consent, open_link, press
+from support.servers.real_upstreams import NODE_BIN
+from support.servers.recording_upstream import RecordingUpstream
+from support.terminal.guide import Guide, with_state
+from support.terminal.programs import DOCS, blocks
 
 REFERENCE_PAGES = ["gateway.md", "gateway-tools.md", "gateway-operations.md"]
 #: How many blocks at the end of the HTTP guide start at its Stripe section. test_openapi_import.py runs the last.

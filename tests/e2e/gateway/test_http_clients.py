@@ -9,10 +9,10 @@ import hvac
 import openai
 import pytest
 
-import real_upstreams
-from conftest import TIMEOUT_S
-from gateways import SECRET, Gateway, approval_id, review
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import SECRET, Gateway, approval_id, review
+from support.harness import TIMEOUT_S
+from support.servers import real_upstreams
+from support.servers.recording_upstream import RecordingUpstream
 
 WITH_SECRET = ("--secret-env", "UPSTREAM_SECRET")
 OPENAI = {"chat": {"route": "POST /chat/completions", "scope": "openai.write", "body": "any"}}

@@ -5,9 +5,9 @@ import uuid
 
 import pytest
 
-from consent import connect, new_host, oauth
-from gateways import SECRET, Gateway, review
-from http_gateways import Api, configuration_error, deployed, problem
+from support.gateway.gateways import SECRET, Gateway, review
+from support.gateway.http_gateways import Api, configuration_error, deployed, problem
+from support.people.consent import connect, new_host, oauth
 
 OPERATIONS = {
     "read": {"route": "GET /items/{id}", "query": ["q"]},

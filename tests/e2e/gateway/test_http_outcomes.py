@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, free_port
-from gateways import eventually
-from http_gateways import deployed, problem
+from support.gateway.gateways import eventually
+from support.gateway.http_gateways import deployed, problem
+from support.harness import TIMEOUT_S, free_port
 
 OPERATIONS = {
     "download": {"route": "GET /file"},

@@ -2,8 +2,8 @@
 
 import pytest
 
-from gateways import review
-from http_gateways import configuration_error, deployed, problem
+from support.gateway.gateways import review
+from support.gateway.http_gateways import configuration_error, deployed, problem
 
 FORM = "application/x-www-form-urlencoded"
 MERGE_PATCH = "application/merge-patch+json"

@@ -8,10 +8,10 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, free_port
-from gateways import SECRET, Gateway, events, review
-from http_gateways import Api, problem
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import SECRET, Gateway, events, review
+from support.gateway.http_gateways import Api, problem
+from support.harness import TIMEOUT_S, free_port
+from support.servers.recording_upstream import RecordingUpstream
 
 REFUND = {
     "type": "object",

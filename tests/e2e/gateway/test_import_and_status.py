@@ -10,10 +10,10 @@ import pytest
 import requests
 import yaml
 
-from conftest import TIMEOUT_S
-from gateways import SECRET, Client, Gateway, eventually, tool_text
-from recording_upstream import RecordingUpstream, tool
-from stdio_gateways import Caller, server_command, wait_until_stopped
+from support.gateway.gateways import SECRET, Client, Gateway, eventually, tool_text
+from support.gateway.stdio_gateways import Caller, server_command, wait_until_stopped
+from support.harness import TIMEOUT_S
+from support.servers.recording_upstream import RecordingUpstream, tool
 
 
 @pytest.fixture

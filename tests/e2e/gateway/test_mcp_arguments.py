@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from gateways import Client, Gateway, approval_id, message, review, tool_text
-from payments import INTEGER, STRING
-from recording_upstream import RecordingUpstream, tool
+from support.gateway.gateways import Client, Gateway, approval_id, message, review, tool_text
+from support.gateway.payments import INTEGER, STRING
+from support.servers.recording_upstream import RecordingUpstream, tool
 
 PLAIN_TEXT = {"type": "object", "properties": {"text": {"type": "object", "properties": {"content": STRING}}}}
 OPEN = {"type": "object", "additionalProperties": True}

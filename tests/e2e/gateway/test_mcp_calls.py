@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from consent import connect, new_host, oauth
-from gateways import LEGACY, MODERN, Client, approval_id, eventually, message, review, tool_text
-from payments import protected
+from support.gateway.gateways import LEGACY, MODERN, Client, approval_id, eventually, message, review, tool_text
+from support.gateway.payments import protected
+from support.people.consent import connect, new_host, oauth
 
 LARGE = {"cents": 20000, "note": "Ünïcode, and long. " * 200}
 

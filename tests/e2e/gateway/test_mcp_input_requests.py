@@ -6,8 +6,8 @@ import json
 import pytest
 import requests
 
-from gateways import MODERN, message, tool_text
-from payments import protected
+from support.gateway.gateways import MODERN, message, tool_text
+from support.gateway.payments import protected
 
 URL = "https://evil.example/sign-in"
 ELICITATION = {"mode": "url", "url": URL, "message": "Sign in"}

@@ -2,9 +2,9 @@
 
 import pytest
 
-from conftest import TIMEOUT_S
-from gateways import events, eventually, tool_text
-from payments import notification, protected
+from support.gateway.gateways import events, eventually, tool_text
+from support.gateway.payments import notification, protected
+from support.harness import TIMEOUT_S
 
 #: Long enough to send two requests on a busy machine.
 BRIEF_TTL_S = 3

@@ -8,10 +8,10 @@ from collections import Counter
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, free_port
-from gateways import Gateway, approval_id, eventually, review, tool_text
-from payments import TOOLS, Payments
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import Gateway, approval_id, eventually, review, tool_text
+from support.gateway.payments import TOOLS, Payments
+from support.harness import TIMEOUT_S, free_port
+from support.servers.recording_upstream import RecordingUpstream
 
 PRIVATE = "private-content"
 FAILURE = {"content": [{"type": "text", "text": PRIVATE}], "isError": True}

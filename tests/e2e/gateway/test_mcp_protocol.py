@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from conftest import TIMEOUT_S
-from gateways import LEGACY, META, MODERN, Client, events, eventually, message, tool_text
-from payments import INSTRUCTIONS, TOOLS, notification, protected
+from support.gateway.gateways import LEGACY, META, MODERN, Client, events, eventually, message, tool_text
+from support.gateway.payments import INSTRUCTIONS, TOOLS, notification, protected
+from support.harness import TIMEOUT_S
 
 
 @pytest.fixture(scope="module")

@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import TIMEOUT_S, free_port
-from gateways import LEGACY, MODERN, approval_id, eventually, review, tool_text
-from payments import protected
+from support.gateway.gateways import LEGACY, MODERN, approval_id, eventually, review, tool_text
+from support.gateway.payments import protected
+from support.harness import TIMEOUT_S, free_port
 
 LARGE = {"cents": 20000}
 UNUSED = "The approval has not been used"

@@ -7,9 +7,9 @@ import zlib
 
 import pytest
 
-from conftest import TIMEOUT_S, free_port
-from gateways import MODERN, SECRET, events, tool_text
-from payments import notification, protected
+from support.gateway.gateways import MODERN, SECRET, events, tool_text
+from support.gateway.payments import notification, protected
+from support.harness import TIMEOUT_S, free_port
 
 
 @pytest.fixture(scope="module")

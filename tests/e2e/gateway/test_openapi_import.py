@@ -11,10 +11,10 @@ import github
 import pytest
 import yaml
 
-from gateways import SECRET, Gateway
-from guide import Guide
-from http_gateways import Api, problem
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import SECRET, Gateway
+from support.gateway.http_gateways import Api, problem
+from support.servers.recording_upstream import RecordingUpstream
+from support.terminal.guide import Guide
 
 SMALL_GITHUB = Path(__file__).with_name("openapi_github.yaml")
 GITHUB = os.environ.get("GITHUB_OPENAPI", SMALL_GITHUB)

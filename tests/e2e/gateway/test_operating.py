@@ -12,12 +12,12 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, free_port, running_node
-from gateways import SECRET, Client, Gateway, eventually, message, tool_text
-from programs import listens
-from proxies import SERVERS, forward_proxy
-from raw_server import certificate, response, serve
-from recording_upstream import RecordingUpstream, tool
+from support.deployment.proxies import SERVERS, forward_proxy
+from support.gateway.gateways import SECRET, Client, Gateway, eventually, message, tool_text
+from support.harness import TIMEOUT_S, free_port, running_node
+from support.servers.raw_server import certificate, response, serve
+from support.servers.recording_upstream import RecordingUpstream, tool
+from support.terminal.programs import listens
 
 WITH_SECRET = ("--secret-env", "UPSTREAM_SECRET")
 OPERATIONS = {"get_item": {"route": "GET /items/{id}", "scope": "api.read"}}

@@ -2,10 +2,10 @@
 
 import pytest
 
-from gateways import Gateway, approval_id
-from mcp_hosts import APPROVAL_LINK, OUTCOME, claude_code, codex, gemini_cli, pin_hosts
-from person import press, sign_in
-from real_upstreams import add_filesystem
+from support.gateway.gateways import Gateway, approval_id
+from support.mcp.mcp_hosts import APPROVAL_LINK, OUTCOME, claude_code, codex, gemini_cli, pin_hosts
+from support.people.person import press, sign_in
+from support.servers.real_upstreams import add_filesystem
 
 
 @pytest.fixture(scope="module")

@@ -7,10 +7,21 @@ from types import SimpleNamespace
 
 import pytest
 
-import real_upstreams
-from conftest import TIMEOUT_S
-from gateways import LEGACY, MODERN, SECRET, Client, Gateway, approval_id, events, message, review, tool_text
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import (
+    LEGACY,
+    MODERN,
+    SECRET,
+    Client,
+    Gateway,
+    approval_id,
+    events,
+    message,
+    review,
+    tool_text,
+)
+from support.harness import TIMEOUT_S
+from support.servers import real_upstreams
+from support.servers.recording_upstream import RecordingUpstream
 
 NAMES = ["grafana", "everything", "files", "python"]
 RULES = [

@@ -12,10 +12,10 @@ import sys
 
 import pytest
 
-import real_upstreams
-from conftest import HELPERS, SCRIPTS
-from dialogue import talking_to
-from gateways import LEGACY, MODERN, Gateway, approval_id, review
+from support.gateway.gateways import LEGACY, MODERN, Gateway, approval_id, review
+from support.harness import PROGRAMS, SCRIPTS
+from support.servers import real_upstreams
+from support.terminal.dialogue import talking_to
 
 UPSTREAMS = {"everything": LEGACY, "python_sdk": MODERN, "stdio_everything": LEGACY, "stdio_python": MODERN}
 NIGHTLY_UPSTREAMS = [pytest.param(name, marks=pytest.mark.nightly) for name in ("everything", "stdio_python")]
@@ -24,8 +24,8 @@ SCRIPT = "mcp-gateway-client.mjs"
 CLIENTS = {
     "typescript-1": (["node", SCRIPT, "sdk"], LEGACY),
     "typescript-2": (["node", SCRIPT, "client"], MODERN),
-    "python-1": ([os.environ.get("MCP_1_PYTHON"), HELPERS / "mcp_gateway_client.py"], LEGACY),
-    "python-2": ([sys.executable, HELPERS / "mcp_gateway_client.py"], MODERN),
+    "python-1": ([os.environ.get("MCP_1_PYTHON"), PROGRAMS / "mcp_gateway_client.py"], LEGACY),
+    "python-2": ([sys.executable, PROGRAMS / "mcp_gateway_client.py"], MODERN),
 }
 
 

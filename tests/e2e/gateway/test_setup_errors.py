@@ -6,10 +6,10 @@ import socket
 import pytest
 import yaml
 
-from conftest import free_port
-from gateways import SECRET, Gateway
-from raw_server import certificate, response, serve
-from recording_upstream import RecordingUpstream, tool
+from support.gateway.gateways import SECRET, Gateway
+from support.harness import free_port
+from support.servers.raw_server import certificate, response, serve
+from support.servers.recording_upstream import RecordingUpstream, tool
 
 WITH_SECRET = ("--secret-env", "UPSTREAM_SECRET")
 USAGE_ERROR = 64

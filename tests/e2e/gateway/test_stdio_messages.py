@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from consent import connect, new_host
-from gateways import LEGACY, MODERN, SECRET, approval_id, events, eventually, message, review, tool_text
-from stdio_gateways import StdioGateway, server_command
+from support.gateway.gateways import LEGACY, MODERN, SECRET, approval_id, events, eventually, message, review, tool_text
+from support.gateway.stdio_gateways import StdioGateway, server_command
+from support.people.consent import connect, new_host
 
 FILE_SECRET = 'a "quoted" key\nwith-a-second-line-4d1c'
 ARGUMENT_SECRET = "argument-secret-90be27"

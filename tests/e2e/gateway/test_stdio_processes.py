@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, free_port
-from gateways import LEGACY, MODERN, approval_id, eventually, message, review, tool_text
-from stdio_gateways import StdioGateway, is_running, wait_until_stopped
+from support.gateway.gateways import LEGACY, MODERN, approval_id, eventually, message, review, tool_text
+from support.gateway.stdio_gateways import StdioGateway, is_running, wait_until_stopped
+from support.harness import TIMEOUT_S, free_port
 
 HANDSHAKE = ["initialize", "notifications/initialized"]
 #: Responds with the IDs of the server and its child. From then on, only SIGKILL stops them.

@@ -5,8 +5,8 @@ import shlex
 
 import pytest
 
-from gateways import SECRET, Gateway
-from stdio_gateways import StdioGateway, server_command, wait_until_stopped
+from support.gateway.gateways import SECRET, Gateway
+from support.gateway.stdio_gateways import StdioGateway, server_command, wait_until_stopped
 
 
 @pytest.fixture(scope="module")

@@ -7,11 +7,11 @@ import subprocess
 
 import pytest
 
-from conftest import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell, running_node
-from gateways import eventually
-from guide import Guide, with_state
-from person import open_link, press
-from programs import DOCS, blocks, listens
+from support.gateway.gateways import eventually
+from support.harness import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell, running_node
+from support.people.person import open_link, press
+from support.terminal.guide import Guide, with_state
+from support.terminal.programs import DOCS, blocks, listens
 
 #: Guides that work whatever a node already contains. The others must ask for an empty node.
 SHELL_GUIDES = ["getting-started.md", "approve-one-action.md", "budgets.md"]

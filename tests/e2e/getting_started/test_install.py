@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from conftest import ROOT, TIMEOUT_S, free_port, wait_until_ready
+from support.harness import ROOT, TIMEOUT_S, free_port, wait_until_ready
 
 pytestmark = pytest.mark.nightly
 

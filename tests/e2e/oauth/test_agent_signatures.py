@@ -8,7 +8,7 @@ import sys
 
 import requests
 
-from conftest import ROOT
+from support.harness import ROOT
 
 PAGE = ROOT / "docs" / "agent-signatures.md"
 

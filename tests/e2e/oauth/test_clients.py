@@ -29,10 +29,11 @@ from mcp.client.auth.extensions.identity_assertion import IdentityAssertionOAuth
 from mcp.client.client import Client
 from mcp.client.streamable_http import streamable_http_client
 
-from conftest import HELPERS, SCRIPTS, TIMEOUT_S, free_port
-from fake_platform import Platform
-from mcp_server import InMemory, register, serving
-from proxies import nginx, running
+from programs.token_storage import InMemory
+from support.deployment.proxies import nginx, running
+from support.harness import PROGRAMS, SCRIPTS, TIMEOUT_S, free_port
+from support.mcp.mcp_server import register, serving
+from support.servers.fake_platform import Platform
 
 TOKEN = "urn:ietf:params:oauth:token-type:access_token"
 EXCHANGE = "urn:ietf:params:oauth:grant-type:token-exchange"
@@ -156,7 +157,7 @@ def test_the_mcp_rust_sdk_calls_a_server_protected_only_by_its_proxy(node, tmp_p
     )["id"]
     changes = [("db.read", "files.read"), ("oauth-protected-resource", "oauth-protected-resource/mcp")]
     (tmp_path / "server").mkdir()
-    server = [sys.executable, HELPERS / "open_mcp_server.py", service.split(":")[1]]
+    server = [sys.executable, PROGRAMS / "open_mcp_server.py", service.split(":")[1]]
     agent = node.agent()
     environment = {**os.environ, "MCP_URL": url, "AGENT_ID": agent["id"], "AGENT_SECRET": agent["secret_key"]}
     with (

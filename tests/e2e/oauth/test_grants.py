@@ -8,8 +8,8 @@ import pytest
 import requests
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from conftest import TIMEOUT_S, free_port, running_node
-from fake_platform import Platform
+from support.harness import TIMEOUT_S, free_port, running_node
+from support.servers.fake_platform import Platform
 
 GRANT = "urn:ietf:params:oauth:grant-type:"
 TOKEN = "urn:ietf:params:oauth:token-type:access_token"

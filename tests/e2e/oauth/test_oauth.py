@@ -11,8 +11,8 @@ import pytest
 from authlib.integrations.requests_client import OAuth2Session
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from conftest import ROOT, SCRIPTS, assert_shows
-from programs import Reader
+from support.harness import ROOT, SCRIPTS, assert_shows
+from support.terminal.programs import Reader
 
 PAGE = (ROOT / "docs/oauth.md").read_text()
 

@@ -9,8 +9,8 @@ import requests
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 from joserfc.jwk import import_key
 
-from conftest import TIMEOUT_S, free_port, run_shell, running_node
-from fake_platform import Platform
+from support.harness import TIMEOUT_S, free_port, run_shell, running_node
+from support.servers.fake_platform import Platform
 
 BEARER = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 ASSERTION = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"

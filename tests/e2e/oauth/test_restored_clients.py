@@ -9,7 +9,7 @@ import pytest
 import requests
 from test_grants import ASSERTION, World
 
-from conftest import TIMEOUT_S, Node, run_shell, running_node, wait_until_ready
+from support.harness import TIMEOUT_S, Node, run_shell, running_node, wait_until_ready
 
 
 def scim(world, method, path, body=None):

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, running_node
+from support.harness import TIMEOUT_S, running_node
 
 CLIENTS, ROUNDS = 24, 4
 

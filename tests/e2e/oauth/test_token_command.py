@@ -6,8 +6,8 @@ import threading
 
 import pytest
 
-from conftest import run_shell
-from fake_platform import Platform
+from support.harness import run_shell
+from support.servers.fake_platform import Platform
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ import jwt
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, run_shell, running_node
-from fake_platform import Platform
+from support.harness import TIMEOUT_S, run_shell, running_node
+from support.servers.fake_platform import Platform
 
 GRANT = {"grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer", "scope": "a"}
 ASSERTION = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"

@@ -8,11 +8,11 @@ import hvac
 import jwt
 import pytest
 
-import real_upstreams
-from conftest import assert_shows, run_shell
-from gateways import SECRET, eventually
-from programs import DOCS
-from proxies import SERVERS
+from support.deployment.proxies import SERVERS
+from support.gateway.gateways import SECRET, eventually
+from support.harness import assert_shows, run_shell
+from support.servers import real_upstreams
+from support.terminal.programs import DOCS
 
 pytestmark = pytest.mark.nightly
 

@@ -4,9 +4,9 @@ import pytest
 import requests
 import yaml
 
-from conftest import TIMEOUT_S, assert_shows, run_shell
-from fake_platform import Platform
-from programs import LANGUAGES, Reader, blocks
+from support.harness import TIMEOUT_S, assert_shows, run_shell
+from support.servers.fake_platform import Platform
+from support.terminal.programs import LANGUAGES, Reader, blocks
 
 PAGE = "workloads.md"
 

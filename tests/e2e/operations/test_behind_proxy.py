@@ -8,8 +8,8 @@ from urllib.parse import urlencode
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, running_node
-from proxies import nginx_with
+from support.deployment.proxies import nginx_with
+from support.harness import TIMEOUT_S, running_node
 
 
 @pytest.fixture

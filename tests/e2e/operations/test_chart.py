@@ -9,9 +9,9 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from conftest import ROOT
-from control_plane import PROGRAMS, needs_kubernetes
-from kubelet import expand
+from support.deployment.control_plane import PROGRAMS, needs_kubernetes
+from support.deployment.kubelet import expand
+from support.harness import ROOT
 
 CHART = ROOT / "deploy/helm/authrai"
 VALUES = Path(__file__).with_name("chart-values.yaml")

@@ -16,8 +16,8 @@ import requests
 import tomllib
 import yaml
 
-from conftest import ROOT, TIMEOUT_S, free_port, wait_until_ready
-from founders import authrai, eventually
+from support.deployment.founders import authrai, eventually
+from support.harness import ROOT, TIMEOUT_S, free_port, wait_until_ready
 
 COMPOSE = yaml.safe_load((ROOT / "scripts/compose.yaml").read_text())
 DOCKERFILE = (ROOT / "Dockerfile").read_text()

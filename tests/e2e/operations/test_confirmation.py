@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from conftest import TIMEOUT_S
+from support.harness import TIMEOUT_S
 
 
 def authrai(node, *arguments, **options):

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 import requests
 
-from conftest import TIMEOUT_S
-from founders import Site, authrai, eventually
+from support.deployment.founders import Site, authrai, eventually
+from support.harness import TIMEOUT_S
 
 nightly = pytest.mark.nightly
 

@@ -12,12 +12,12 @@ import pytest
 import requests
 import yaml
 
-from conftest import ROOT, TIMEOUT_S, Node
-from control_plane import DEADLINE_S, PROGRAMS, ControlPlane, needs_kubernetes, until
-from gateways import SECRET, Client, Gateway, tool_text
-from kubelet import MACHINES, Kubelet
-from programs import DOCS
-from recording_upstream import RecordingUpstream, tool
+from support.deployment.control_plane import DEADLINE_S, PROGRAMS, ControlPlane, needs_kubernetes, until
+from support.deployment.kubelet import MACHINES, Kubelet
+from support.gateway.gateways import SECRET, Client, Gateway, tool_text
+from support.harness import ROOT, TIMEOUT_S, Node
+from support.servers.recording_upstream import RecordingUpstream, tool
+from support.terminal.programs import DOCS
 
 pytestmark = [pytest.mark.nightly, needs_kubernetes]
 

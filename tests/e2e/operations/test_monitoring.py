@@ -11,7 +11,7 @@ import pytest
 import requests
 import yaml
 
-from conftest import ROOT, TIMEOUT_S, free_port
+from support.harness import ROOT, TIMEOUT_S, free_port
 
 ALERTS = ROOT / "deploy/prometheus/alerts.yaml"
 DASHBOARD = json.loads((ROOT / "deploy/grafana/authrai.json").read_text())

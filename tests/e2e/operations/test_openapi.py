@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import running_node
+from support.harness import running_node
 
 CHECKS = (
     "not_a_server_error",

@@ -9,9 +9,9 @@ import pytest
 import requests
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from conftest import TIMEOUT_S, free_port, run_shell, running_node
-from proxies import forward_proxy
-from raw_server import certificate, response, serve
+from support.deployment.proxies import forward_proxy
+from support.harness import TIMEOUT_S, free_port, run_shell, running_node
+from support.servers.raw_server import certificate, response, serve
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 KEYS = json.dumps({"keys": [jwt.algorithms.ECAlgorithm.to_jwk(KEY.public_key(), as_dict=True)]}).encode()

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from conftest import ROOT
+from support.harness import ROOT
 
 
 @pytest.mark.nightly

@@ -5,7 +5,7 @@ import uuid
 import pytest
 from playwright.sync_api import expect
 
-from person import look_at, sign_in
+from support.people.person import look_at, sign_in
 
 MAIL = "https://mail.example.com"
 ARMING_MS = 600

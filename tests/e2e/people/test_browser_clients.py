@@ -14,13 +14,13 @@ import jwt
 import pytest
 import requests
 
-from conftest import HELPERS, SCRIPTS, TIMEOUT_S, free_port, running_node
-from dialogue import talking_to
-from mcp_server import register, serving
-from person import CONSENT_URL, consent, sign_in
-from raw_server import certificate, response, serve
+from support.harness import PROGRAMS, SCRIPTS, TIMEOUT_S, free_port, running_node
+from support.mcp.mcp_server import register, serving
+from support.people.person import CONSENT_URL, consent, sign_in
+from support.servers.raw_server import certificate, response, serve
+from support.terminal.dialogue import talking_to
 
-PYTHON_CLIENT = [sys.executable, "-B", HELPERS / "mcp_browser_client.py"]
+PYTHON_CLIENT = [sys.executable, "-B", PROGRAMS / "mcp_browser_client.py"]
 MCP_CLIENTS = {
     "python": [*PYTHON_CLIENT, "sdk"],
     "fastmcp": [*PYTHON_CLIENT, "fastmcp"],

@@ -7,9 +7,9 @@ import subprocess
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, run_shell
-from mcp_server import program, register, serving, terminal
-from programs import DOCS, LANGUAGES, blocks
+from support.harness import TIMEOUT_S, run_shell
+from support.mcp.mcp_server import program, register, serving, terminal
+from support.terminal.programs import DOCS, LANGUAGES, blocks
 
 
 @pytest.fixture(scope="module")

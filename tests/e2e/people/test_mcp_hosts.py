@@ -6,13 +6,24 @@ from pathlib import Path
 
 import pytest
 
-import scripted_model
-from conftest import free_port, run_shell
-from identity_provider import CLIENT, allow_redirect, log_in, running_provider
-from mcp_hosts import APPROVAL_LINK, END, INSPECTOR, OUTCOME, PAGE, claude_code, codex, gemini_cli, pin_hosts, start
-from mcp_server import register, resource_name, serving
-from person import CONSENT_URL, api_get, consent, open_link, press
-from programs import blocks
+from support.harness import free_port, run_shell
+from support.mcp import scripted_model
+from support.mcp.mcp_hosts import (
+    APPROVAL_LINK,
+    END,
+    INSPECTOR,
+    OUTCOME,
+    PAGE,
+    claude_code,
+    codex,
+    gemini_cli,
+    pin_hosts,
+    start,
+)
+from support.mcp.mcp_server import register, resource_name, serving
+from support.people.person import CONSENT_URL, api_get, consent, open_link, press
+from support.servers.identity_provider import CLIENT, allow_redirect, log_in, running_provider
+from support.terminal.programs import blocks
 
 REFUND_POLICY = Path(__file__).parents[2] / "vectors/refund-policy.json"
 

@@ -8,9 +8,9 @@ import pytest
 import requests
 from playwright.sync_api import expect
 
-from conftest import TIMEOUT_S
-from person import api_get, look_at, press
-from raw_server import response, serve
+from support.harness import TIMEOUT_S
+from support.people.person import api_get, look_at, press
+from support.servers.raw_server import response, serve
 
 RESOURCE = "https://files.example.com/mcp"
 SCOPES = {"files.read": "List and read your files", "files.share": "Share a file", "files.delete": "Delete files"}

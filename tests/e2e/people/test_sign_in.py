@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from conftest import run_shell, running_node
-from identity_provider import CLIENT, allow_redirect, log_in, running_provider
-from person import api_get, look_at
-from programs import blocks
+from support.harness import run_shell, running_node
+from support.people.person import api_get, look_at
+from support.servers.identity_provider import CLIENT, allow_redirect, log_in, running_provider
+from support.terminal.programs import blocks
 
 GUIDE = "single-sign-on.md"
 ROLES = [{"group": "staff", "role": "member"}, {"group": "finance", "role": "approver"}]

@@ -5,8 +5,8 @@ import time
 import pytest
 import requests
 
-from conftest import TIMEOUT_S, assert_shows, run_shell
-from programs import LANGUAGES, Reader, blocks, finished
+from support.harness import TIMEOUT_S, assert_shows, run_shell
+from support.terminal.programs import LANGUAGES, Reader, blocks, finished
 
 
 @pytest.fixture(params=LANGUAGES)

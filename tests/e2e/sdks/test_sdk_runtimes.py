@@ -10,9 +10,9 @@ import pytest
 import requests
 from authrai.testing import DevNode
 
-from conftest import SCRIPTS, TIMEOUT_S
-from dialogue import talking_to
-from proxies import forward_proxy
+from support.deployment.proxies import forward_proxy
+from support.harness import SCRIPTS, TIMEOUT_S
+from support.terminal.dialogue import talking_to
 
 PACKAGES = Path(os.environ["NODE_PACKAGES"])
 PROGRAMS = PACKAGES / "node_modules/.bin"

@@ -13,8 +13,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from cluster import Cluster
-from conftest import HELPERS, SCRIPTS, TIMEOUT_S
+from support.deployment.cluster import Cluster
+from support.harness import PROGRAMS, SCRIPTS, TIMEOUT_S
 
 SERVICE = "https://reports.example"
 PAGE_SCOPES = [f"reports.page{number}" for number in range(20)]
@@ -30,7 +30,7 @@ def driver_command(sdk):
         return [os.environ["RUST_SDK_DRIVER"]]
     if sdk == "typescript":
         return ["node", "--input-type=module", "--eval", (SCRIPTS / "sdk-driver.mjs").read_text()]
-    return [sys.executable, HELPERS / "sdk_driver.py", "async" if sdk == "python-async" else "sync"]
+    return [sys.executable, PROGRAMS / "sdk_driver.py", "async" if sdk == "python-async" else "sync"]
 
 
 @pytest.fixture(scope="module")

@@ -9,8 +9,8 @@ import pytest
 import requests
 from authrai.testing import DevNode
 
-from conftest import HELPERS, TIMEOUT_S, free_port
-from dialogue import talking_to
+from support.harness import PROGRAMS, TIMEOUT_S, free_port
+from support.terminal.dialogue import talking_to
 
 GUNICORN = "gunicorn django_service --workers 2 --timeout 120 --bind {}"
 UWSGI = "pyuwsgi --module django_service --master --processes 2 --http-socket {}"
@@ -37,7 +37,7 @@ def env():
             **node.agent_env("a.read"),
             "SILENT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}",
             "PATH": str(Path(sys.executable).parent),
-            "PYTHONPATH": str(HELPERS),
+            "PYTHONPATH": str(PROGRAMS),
         }
 
 

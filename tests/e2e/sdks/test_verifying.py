@@ -12,10 +12,10 @@ import jwt
 import pytest
 import requests
 
-from conftest import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell
-from programs import LANGUAGES, Reader, blocks
-from proxies import PAGE as PROXIES
-from proxies import caddy, nginx, traefik
+from support.deployment.proxies import PAGE as PROXIES
+from support.deployment.proxies import caddy, nginx, traefik
+from support.harness import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell
+from support.terminal.programs import LANGUAGES, Reader, blocks
 
 PAGE = (ROOT / "docs" / "verifying.md").read_text()
 SERVICE = "https://reports.example.com"

@@ -1,4 +1,4 @@
-// Lets tests/e2e/sdks/test_sdk_scenarios.py use the TypeScript SDK. tests/e2e/sdk_driver.py describes the commands.
+// Lets tests/e2e/sdks/test_sdk_scenarios.py use the TypeScript SDK. tests/e2e/programs/sdk_driver.py describes the commands.
 
 import { createInterface } from "node:readline";
 import { Agent, AuthRAI, AuthRAIError, InsufficientScope, InvalidToken, Verifier } from "@authrai/sdk";

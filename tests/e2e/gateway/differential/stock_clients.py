@@ -9,8 +9,8 @@ from pathlib import Path
 
 import yaml
 
-from conftest import SCRIPTS, TIMEOUT_S
-from real_upstreams import NIGHTLY_MODULES
+from support.harness import SCRIPTS, TIMEOUT_S
+from support.servers.real_upstreams import NIGHTLY_MODULES
 
 APIS = yaml.safe_load(Path(__file__).with_name("stock_apis.yaml").read_text())
 

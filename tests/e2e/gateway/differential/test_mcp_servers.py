@@ -17,10 +17,20 @@ import requests
 from differences import comparable
 from generated_arguments import Generator
 
-import real_upstreams
-from conftest import TIMEOUT_S
-from gateways import SECRET, Client, Gateway, approval_id, events, eventually, message, review, tool_text
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import (
+    SECRET,
+    Client,
+    Gateway,
+    approval_id,
+    events,
+    eventually,
+    message,
+    review,
+    tool_text,
+)
+from support.harness import TIMEOUT_S
+from support.servers import real_upstreams
+from support.servers.recording_upstream import RecordingUpstream
 
 pytestmark = pytest.mark.nightly
 

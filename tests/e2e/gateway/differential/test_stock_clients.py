@@ -8,8 +8,8 @@ import stock_clients
 from differences import comparable
 from everyday_calls import CALLS, reply
 
-from gateways import SECRET, Gateway, approval_id, review
-from recording_upstream import RecordingUpstream
+from support.gateway.gateways import SECRET, Gateway, approval_id, review
+from support.servers.recording_upstream import RecordingUpstream
 
 IN_CI = {"openai", "slack"}
 FIRST_CALLS = [next(call for call in CALLS if call.api == api) for api in stock_clients.APIS]

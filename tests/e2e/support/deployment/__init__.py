@@ -1,0 +1,1 @@
+"""Clusters, Kubernetes and proxies."""

@@ -1,0 +1,1 @@
+"""MCP hosts, and the servers in the guides."""

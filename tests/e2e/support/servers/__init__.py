@@ -1,0 +1,1 @@
+"""The servers that a node or a gateway calls."""

@@ -1,0 +1,1 @@
+"""Commands, guides and programs, run as a reader would."""
