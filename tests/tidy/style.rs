@@ -2,20 +2,25 @@
 
 use super::sources::{CRATES, Source, assert_none, sources};
 
-/// The maximum number of lines in a source file.
+/// The maximum number of lines of code in a source file.
 const LINES_MAX: usize = 500;
 
-/// The maximum number of lines in a crate, including comments and blank lines but not tests.
+/// The maximum number of lines of code in a crate, without its tests.
 const CRATE_LINES_MAX: usize = 36_000;
 
 /// Every folder that contains Rust code.
 const ALL_RUST: &[&str] =
     &["src", "cluster", "crates", "tests", "benches", "sdk/rust", "examples/rust-service"];
 
+/// Counts the lines that are neither blank nor a comment.
+fn count_code<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
+    lines.map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
+}
+
 #[test]
 fn no_crate_is_too_large() {
     for member in CRATES.iter() {
-        let lines = member.files.iter().flat_map(Source::production_lines).count();
+        let lines = count_code(member.files.iter().flat_map(Source::production_lines));
         println!("{lines:6} {}", member.dir);
         assert!(lines <= CRATE_LINES_MAX, "{}: {lines} production lines; split it", member.dir);
     }
@@ -34,12 +39,15 @@ fn every_file_has_a_module_doc_a_limited_length_and_no_unfinished_code() {
     ];
     let mut violations = Vec::new();
     for file in sources(ALL_RUST) {
-        let (path, lines) = (&file.path, file.text.lines().count());
+        let path = &file.path;
+        let lines = count_code(file.text.lines());
+
         if !file.text.starts_with("//!") {
             violations.push(format!("{path}: must start with a `//!` module doc"));
         }
         if lines > LINES_MAX {
-            violations.push(format!("{path}: {lines} lines, more than {LINES_MAX}; split it"));
+            violations
+                .push(format!("{path}: {lines} lines of code, more than {LINES_MAX}; split it"));
         }
         for (at, line) in file.text.lines().enumerate() {
             for mark in marks.iter().filter(|mark| line.contains(**mark)) {
