@@ -1,6 +1,7 @@
-// Precompresses scripts and stylesheets with Brotli and gzip, so nodes never compress at run time.
+// Replaces scripts and stylesheets with their Brotli and gzip forms, so nodes never compress at run time. Both are
+// needed, because browsers accept Brotli only from secure origins.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import type { Plugin } from "vite";
@@ -13,6 +14,7 @@ export const compress: Plugin = {
       const content = readFileSync(path);
       writeFileSync(`${path}.br`, brotliCompressSync(content));
       writeFileSync(`${path}.gz`, gzipSync(content, { level: 9 }));
+      rmSync(path);
     }
   },
 };

@@ -30,7 +30,7 @@ use utoipa::{
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_swagger_ui::{Config, SwaggerUi};
 
-use super::oauth;
+use super::{oauth, pages::compression};
 
 const INTRODUCTION: &str = "\
 Manage agents, issue and verify tokens, and decide tool calls. All endpoints use JSON for request and response bodies, \
@@ -139,7 +139,7 @@ pub fn router(document: Value, public_url: &str) -> Router<App> {
             "/openapi.json",
             get(move || async move { ([(header::CONTENT_TYPE, "application/json")], document) }),
         )
-        .merge(swagger)
+        .merge(swagger.layer(middleware::map_response(compression::negotiate)))
         // These bytes are embedded in the binary or rendered at startup.
         .layer(middleware::map_response(|mut response: Response| async {
             response.extensions_mut().insert(Shared);

@@ -16,6 +16,8 @@ use axum::{
 };
 use rust_embed::Embed;
 
+use super::compression;
+
 /// The output of `scripts/dashboard`.
 #[derive(Embed)]
 #[folder = "dashboard/dist"]
@@ -28,8 +30,6 @@ type Content = Cow<'static, [u8]>;
 const NONCE: &str = "__NONCE__";
 /// The only asset without a content hash in its name, because server-rendered pages also load it.
 const FONT: &str = "inter.woff2";
-/// Content codings and their precompressed file extensions, smallest first.
-const CODINGS: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
 /// The page served if the binary was built without the dashboard.
 const MISSING: &str = "<!doctype html><html lang=\"en\"><title>AuthRAI</title><h1>No \
@@ -46,21 +46,34 @@ pub fn router() -> Router<App> {
 
 /// Serves an asset, or the index page for any other path, since routing is client-side.
 async fn serve(uri: Uri, request: HeaderMap) -> Response {
-    let file = |path: &str| Files::get(path).map(|file| file.data);
-    match uri.path().strip_prefix("/dashboard/assets/") {
-        Some(name) => asset(name, &request, |name| file(&format!("assets/{name}"))),
-        None => index(file("index.html")),
-    }
+    let Some(name) = uri.path().strip_prefix("/dashboard/assets/") else {
+        return index(embedded("index.html"));
+    };
+
+    let response = asset(name, &request, |name| embedded(&format!("assets/{name}")));
+    compression::negotiate(request, response).await
 }
 
-/// Returns an asset in the smallest available encoding that the client accepts.
+fn embedded(path: &str) -> Option<Content> {
+    Files::get(path).map(|file| file.data)
+}
+
+/// Returns an asset in Brotli if the client accepts it, and otherwise in gzip.
+///
+/// Fonts and images are stored and sent without a content coding.
 fn asset(name: &str, request: &HeaderMap, find: impl Fn(&str) -> Option<Content>) -> Response {
-    let mut accepted = CODINGS.into_iter().filter(|(coding, _)| accepts(request, coding));
-    let compressed = accepted
-        .find_map(|(coding, ending)| Some((Some(coding), find(&format!("{name}{ending}"))?)));
-    let Some((coding, content)) = compressed.or_else(|| Some((None, find(name)?))) else {
+    let (coding, content) = if compression::accepts(request, "br")
+        && let Some(content) = find(&format!("{name}.br"))
+    {
+        (Some("br"), content)
+    } else if let Some(content) = find(&format!("{name}.gz")) {
+        (Some("gzip"), content)
+    } else if let Some(content) = find(name) {
+        (None, content)
+    } else {
         return problem::no_such_route().into_response();
     };
+
     let kind = match name.rsplit('.').next() {
         Some("js") => "text/javascript; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
@@ -73,21 +86,12 @@ fn asset(name: &str, request: &HeaderMap, find: impl Fn(&str) -> Option<Content>
     let headers = [
         (header::CONTENT_TYPE, kind),
         (header::CACHE_CONTROL, caching),
-        (header::VARY, "Accept-Encoding"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     let coding = AppendHeaders(coding.map(|coding| (header::CONTENT_ENCODING, coding)));
+
     // These bytes are embedded in the binary and need no extra memory.
     (Extension(Shared), headers, coding, content).into_response()
-}
-
-/// Whether `Accept-Encoding` lists `coding` with a nonzero weight (RFC 9110, section 12.5.3).
-fn accepts(request: &HeaderMap, coding: &str) -> bool {
-    let lines = request.get_all(header::ACCEPT_ENCODING).into_iter();
-    lines.filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(',')).any(|offer| {
-        let (name, weight) = offer.split_once(';').unwrap_or((offer, "q=1"));
-        name.trim().eq_ignore_ascii_case(coding) && weight.contains(|c| matches!(c, '1'..='9'))
-    })
 }
 
 /// Returns the index page, or build instructions if it is missing.
@@ -95,8 +99,10 @@ fn index(page: Option<Content>) -> Response {
     let Some(page) = page else {
         return Html(MISSING).into_response();
     };
+
     let nonce = hex::encode(*secrets::random::<16>());
     let page = String::from_utf8_lossy(&page).replace(NONCE, &nonce);
+
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-{nonce}'; img-src 'self' \
          data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
@@ -127,7 +133,7 @@ mod tests {
     fn ask(name: &str, accept_encoding: &str) -> Response {
         let request =
             HeaderMap::from_iter([(header::ACCEPT_ENCODING, accept_encoding.parse().unwrap())]);
-        let names = ["a.js", "a.js.br", "a.js.gz", FONT];
+        let names = ["a.js.br", "a.js.gz", FONT];
         asset(name, &request, |name| names.contains(&name).then(|| name.as_bytes().to_vec().into()))
     }
 
@@ -137,13 +143,12 @@ mod tests {
             ("a.js", "gzip, deflate, br, zstd", "a.js.br", Some("br")),
             ("a.js", "GZIP;q=0.5", "a.js.gz", Some("gzip")),
             ("a.js", "br ; q=0.000, gzip", "a.js.gz", Some("gzip")),
-            ("a.js", "identity, brx", "a.js", None),
+            ("a.js", "gzip, brx", "a.js.gz", Some("gzip")),
             (FONT, "gzip, br", FONT, None),
         ] {
             let response = ask(name, offers);
             let value = |name| response.headers().get(name).map(|value| value.to_str().unwrap());
             assert_eq!(value(header::CONTENT_ENCODING), coding, "{offers}");
-            assert_eq!(value(header::VARY), Some("Accept-Encoding"));
             assert_ne!(value(header::CONTENT_TYPE), Some("application/octet-stream"));
             assert_eq!(value(header::CACHE_CONTROL).unwrap().contains("immutable"), name != FONT);
             assert_eq!(text(response).await, file);

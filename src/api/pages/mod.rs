@@ -4,6 +4,7 @@
 //! uses only the API.
 
 mod approval;
+pub mod compression;
 pub mod dashboard;
 pub mod layout;
 mod sign_in;

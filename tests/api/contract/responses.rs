@@ -280,6 +280,8 @@ async fn the_openapi_document_is_complete_with_the_actual_limits_and_its_explore
     check_limits(&document);
     let page = node.api.get("/docs/").await;
     assert_eq!(page.status, 200);
+    assert!(page.text.contains("swagger-ui-bundle.js"), "a client without gzip gets plain text");
+    assert_eq!(node.api.send(Method::HEAD, "/docs/", None).await.status, 200);
     for (place, _) in page.text.match_indices("src=\"").chain(page.text.match_indices("href=\"")) {
         let target = page.text[place..].split('"').nth(1).unwrap_or_default();
         assert!(!target.contains("://"), "{target} is on another server");
