@@ -44,6 +44,7 @@ pub fn check<'a>(
         selectors.extend(selector::in_expression(field, outline));
         issues.extend(literals::check(field, outline));
     }
+
     catalog.budget.spend(selectors.len() * VALUE_STEPS)?;
     for selector in &selectors {
         issues.extend(catalog.check(selector)?);
@@ -62,6 +63,7 @@ pub fn check<'a>(
                            write two rules.";
             issues.push(Issue::warning("", message));
         }
+
         if catalog.known.people
             && let Effect::RequireApproval(terms) = &rule.effect
             && let Approvers::Reviewers(reviewers) = &terms.approvers
@@ -70,7 +72,8 @@ pub fn check<'a>(
         }
     }
 
-    if rule.throttle().and_then(|throttle| throttle.cost.as_deref()).map(str::trim) == Some("0") {
+    let cost = rule.throttle().and_then(|throttle| throttle.cost.as_deref());
+    if cost.is_some_and(|cost| cost.trim() == "0") {
         let message =
             "Every call costs 0, so the limit is never reached. Omit cost to count calls.";
         issues.push(Issue::warning("cost", message));
@@ -90,20 +93,30 @@ fn check_scopes(
     catalog: &mut Catalog<'_>,
 ) -> Result<Option<Issue<'static>>, OverBudget> {
     let Catalog { state, tenant, known, budget, .. } = catalog;
-    let ids = rule.resources.iter().flatten().filter(|_| known.resources);
-    let resources: Vec<_> =
-        ids.filter_map(|id| state.resources.find(*tenant, *id)).map(AsRef::as_ref).collect();
-    let scopes = resources.iter().flat_map(|resource| &resource.scopes);
-    let names: Vec<_> = scopes.map(|scope| scope.name.as_str()).collect();
+    if !known.resources {
+        return Ok(None);
+    }
+
+    let resources: Vec<_> = rule
+        .resources
+        .iter()
+        .flatten()
+        .filter_map(|id| state.resources.find(*tenant, *id))
+        .map(AsRef::as_ref)
+        .collect();
+    let names: Vec<_> = resources
+        .iter()
+        .flat_map(|resource| &resource.scopes)
+        .map(|scope| scope.name.as_str())
+        .collect();
     if names.is_empty() {
         return Ok(None);
     }
 
     for (index, entry) in rule.scopes.iter().flatten().enumerate() {
         let glob = Glob::new(entry);
-        if !budget
-            .any(pattern_steps([entry]), names.iter().map(|name| glob.overlaps_scope(name)))?
-        {
+        let overlaps = names.iter().map(|name| glob.overlaps_scope(name));
+        if !budget.any(pattern_steps([entry]), overlaps)? {
             let message = format!(
                 "{entry:?} matches no scope of {}. Choose from {}, or change resources.",
                 the_resources(&resources),
@@ -122,24 +135,29 @@ fn check_reviewers(
 ) -> Result<Option<Issue<'static>>, OverBudget> {
     let state = catalog.state;
     let tenant = catalog.tenant;
-    let keys = state.api_keys.list(&tenant).filter(|_| reviewers.groups.is_none());
-    let keys = keys.map(|key| key.enabled && key.permissions.contains(Permission::ApprovalsWrite));
+
+    // An API key belongs to no group.
+    let eligible_keys = reviewers.groups.is_none().then(|| state.api_keys.list(&tenant));
+    let keys = eligible_keys
+        .into_iter()
+        .flatten()
+        .map(|key| key.enabled && key.permissions.contains(Permission::ApprovalsWrite));
     let people =
         catalog.people().map(|person| state.is_reviewer(person, tenant.environment, reviewers));
 
-    let mut found = 0;
+    let mut eligible = 0;
     for is_reviewer in keys.chain(people) {
         catalog.budget.spend(PERSON_STEPS)?;
-        found += u8::from(is_reviewer);
-        if found >= reviewers.count {
+        eligible += u8::from(is_reviewer);
+        if eligible >= reviewers.count {
             return Ok(None);
         }
     }
 
-    let shortage = match found {
+    let shortage = match eligible {
         0 => "Nobody satisfies these approvers today".to_owned(),
         _ => format!(
-            "The rule needs {} reviewers, but only {found} can approve today",
+            "The rule needs {} reviewers, but only {eligible} can approve today",
             reviewers.count
         ),
     };
@@ -151,6 +169,7 @@ fn check_reviewers(
         ),
         None => "Give more people the approver role.".to_owned(),
     };
+
     let message = format!("{shortage}, so the rule's requests will expire. {fix}");
     Ok(Some(Issue::warning("approvers", message)))
 }

@@ -62,9 +62,9 @@ impl<'a> Catalog<'a> {
         }
 
         let Selector { field, kind, value, is_pattern, position } = selector;
-        let known = self.indexes.get(kind).into_iter().flatten().map(AsRef::as_ref);
-        let mut advice = self.speller.hint(value, known);
-        // A rule may rightly wait for a flag that no agent has today.
+        let candidates = self.indexes.get(kind).into_iter().flatten().map(AsRef::as_ref);
+        let mut advice = self.speller.hint(value, candidates);
+        // A rule may intentionally test a flag that no agent has yet.
         if *kind == Kind::MetadataKey && advice.is_empty() {
             return Ok(None);
         }
@@ -76,6 +76,7 @@ impl<'a> Catalog<'a> {
         } else if advice.is_empty() {
             advice += " Correct it, unless that is yet to be added.";
         }
+
         let message = format!("{value:?} matches no {}.{advice}", kind.noun());
         let is_deliberate = *kind == Kind::Target && !self.resembles_resource(value)?;
         let level = if is_deliberate { Level::Note } else { Level::Warning };
@@ -88,13 +89,17 @@ impl<'a> Catalog<'a> {
         self.budget.any(1, tools.map(|tool| tool.name == name))
     }
 
-    /// Whether an unregistered target, which tokens may well have, seems meant for a resource.
+    /// Whether an unregistered target looks like a mistaken reference to a resource. Tokens may
+    /// legitimately have other targets.
     fn resembles_resource(&mut self, target: &str) -> Result<bool, OverBudget> {
         let host = letters(host_of(target));
         for resource in self.state.resources.list(&self.tenant) {
             self.budget.spend(8 * VALUE_STEPS)?;
-            let names = [host_of(&resource.key), resource.name.as_str()];
-            if is_part(&host, &letters(names[0])) || self.speller.mistyped(&host, names).is_some() {
+            let resource_host = host_of(&resource.key);
+            let names = [resource_host, resource.name.as_str()];
+            if is_part(&host, &letters(resource_host))
+                || self.speller.mistyped(&host, names).is_some()
+            {
                 return Ok(true);
             }
         }
@@ -106,28 +111,32 @@ impl<'a> Catalog<'a> {
     fn knows(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
         let &Selector { kind, ref value, is_pattern, .. } = selector;
         let glob = Glob::new(value);
-        if is_pattern && glob.matches_all() || kind == Kind::Target && self.is_builtin_target(value)
-        {
+        if is_pattern && glob.matches_all() {
             return Ok(true);
         }
+        if kind == Kind::Target && self.is_builtin_target(value) {
+            return Ok(true);
+        }
+
         if !self.indexes.contains_key(&kind) {
             let index = self.index(kind)?;
             self.indexes.insert(kind, index);
         }
 
-        let known = &self.indexes[&kind];
+        let index = &self.indexes[&kind];
         let stars = if is_pattern { value.matches('*').count() } else { 0 };
         let steps = stars * VALUE_STEPS;
         let is_listed = match (kind, stars) {
-            (Kind::Target, 0) => known.contains(&*normalized(value)),
-            (_, 0) => known.contains(value.as_str()),
+            (Kind::Target, 0) => index.contains(&*normalized(value)),
+            (_, 0) => index.contains(value.as_str()),
             (Kind::Target, _) => {
                 let forms = TargetPattern::forms(value);
-                let results = known.iter().map(|url| forms.iter().any(|form| form.overlaps(url)));
+                let results = index.iter().map(|url| forms.iter().any(|form| form.overlaps(url)));
                 self.budget.any(steps * forms.len(), results)?
             }
-            (_, _) => self.budget.any(steps, known.iter().map(|name| glob.matches(name)))?,
+            (_, _) => self.budget.any(steps, index.iter().map(|name| glob.matches(name)))?,
         };
+
         Ok(is_listed || kind == Kind::Scope && self.is_under_wildcard(value)?)
     }
 
@@ -146,61 +155,80 @@ impl<'a> Catalog<'a> {
     /// known scope, unless other `db.` scopes are listed explicitly, in which case an unlisted one
     /// is probably a typo.
     fn is_under_wildcard(&mut self, name: &str) -> Result<bool, OverBudget> {
-        let known = &self.indexes[&Kind::Scope];
-        self.budget.spend(known.len() * VALUE_STEPS)?;
-        let wildcard = known.iter().rfind(|it| it.ends_with(".*") && scope::covers(it, name));
-        Ok(wildcard.is_some_and(|all| !known.iter().any(|it| it != all && scope::covers(all, it))))
+        let scopes = &self.indexes[&Kind::Scope];
+        self.budget.spend(scopes.len() * VALUE_STEPS)?;
+
+        let wildcard =
+            scopes.iter().rfind(|pattern| pattern.ends_with(".*") && scope::covers(pattern, name));
+        let Some(wildcard) = wildcard else { return Ok(false) };
+
+        let has_explicit_scopes =
+            scopes.iter().any(|other| other != wildcard && scope::covers(wildcard, other));
+        Ok(!has_explicit_scopes)
     }
 
     fn agents(&self) -> impl Iterator<Item = &'a Agent> + use<'a> {
-        let list = |status| self.state.agents.list(&(self.tenant, status));
-        list(AgentStatus::Active).chain(list(AgentStatus::Paused)).map(AsRef::as_ref)
+        let active = self.state.agents.list(&(self.tenant, AgentStatus::Active));
+        let paused = self.state.agents.list(&(self.tenant, AgentStatus::Paused));
+        active.chain(paused).map(AsRef::as_ref)
     }
 
     pub fn people(&self) -> impl Iterator<Item = &'a Person> + use<'a> {
-        let list = |status| self.state.people.list(&(self.tenant.org, status));
-        list(PersonStatus::Active).chain(list(PersonStatus::Suspended)).map(AsRef::as_ref)
+        let active = self.state.people.list(&(self.tenant.org, PersonStatus::Active));
+        let suspended = self.state.people.list(&(self.tenant.org, PersonStatus::Suspended));
+        active.chain(suspended).map(AsRef::as_ref)
     }
 
     fn index(&mut self, kind: Kind) -> Result<Values<'a>, OverBudget> {
-        let (agents, people) = (self.agents(), self.people());
-        let (resources, budget) = (self.state.resources.list(&self.tenant), &mut self.budget);
-        let or_empty = |value: &'a Option<String>| value.as_deref().unwrap_or_default();
+        let agents = self.agents();
+        let people = self.people();
+        let resources = self.state.resources.list(&self.tenant);
+        let budget = &mut self.budget;
+
         match kind {
             Kind::Agent => collect(
                 budget,
-                agents.flat_map(|it| [Cow::from(&it.name), it.id.to_string().into()]),
+                agents.flat_map(|agent| [Cow::from(&agent.name), agent.id.to_string().into()]),
             ),
-            Kind::AgentName => collect(budget, agents.map(|it| &it.name)),
-            Kind::AgentId => collect(budget, agents.map(|it| it.id.to_string())),
-            Kind::Owner => collect(budget, agents.map(|it| &it.owner)),
-            Kind::ModelProvider => collect(budget, agents.map(|it| or_empty(&it.model_provider))),
-            Kind::ModelName => collect(budget, agents.map(|it| or_empty(&it.model_name))),
-            Kind::Framework => collect(budget, agents.map(|it| or_empty(&it.framework))),
+            Kind::AgentName => collect(budget, agents.map(|agent| &agent.name)),
+            Kind::AgentId => collect(budget, agents.map(|agent| agent.id.to_string())),
+            Kind::Owner => collect(budget, agents.map(|agent| &agent.owner)),
+            Kind::ModelProvider => {
+                collect(budget, agents.map(|agent| or_empty(&agent.model_provider)))
+            }
+            Kind::ModelName => collect(budget, agents.map(|agent| or_empty(&agent.model_name))),
+            Kind::Framework => collect(budget, agents.map(|agent| or_empty(&agent.framework))),
             Kind::MetadataKey => collect(budget, agents.flat_map(|agent| agent.metadata.keys())),
             Kind::Scope => {
-                let allowed = agents.flat_map(|it| it.client.allowed_scope.iter().flatten());
-                collect(
-                    budget,
-                    resources.flat_map(|it| &it.scopes).map(|it| &it.name).chain(allowed),
-                )
-            }
-            Kind::Target => collect(budget, resources.map(|it| &*it.key)),
-            Kind::Group => {
-                let providers =
-                    self.state.identity_providers.list(&self.tenant.org).map(|it| &it.settings);
+                let allowed = agents.flat_map(|agent| agent.client.allowed_scope.iter().flatten());
                 let declared =
-                    providers.flat_map(|it| it.groups.iter().chain(it.role_mappings.keys()));
-                collect(budget, declared.chain(people.flat_map(|it| &it.groups)))
+                    resources.flat_map(|resource| &resource.scopes).map(|scope| &scope.name);
+                collect(budget, declared.chain(allowed))
+            }
+            Kind::Target => collect(budget, resources.map(|resource| &*resource.key)),
+            Kind::Group => {
+                let declared = self
+                    .state
+                    .identity_providers
+                    .list(&self.tenant.org)
+                    .map(|provider| &provider.settings)
+                    .flat_map(|settings| {
+                        settings.groups.iter().chain(settings.role_mappings.keys())
+                    });
+                collect(budget, declared.chain(people.flat_map(|person| &person.groups)))
             }
             Kind::Role => collect(budget, Role::ALL.into_iter().map(Role::as_str)),
-            Kind::PersonId => collect(budget, people.map(|it| it.id.to_string())),
+            Kind::PersonId => collect(budget, people.map(|person| person.id.to_string())),
             Kind::GrantType => collect(budget, GrantType::ALL.into_iter().map(GrantType::as_str)),
             Kind::ClientAuth => {
                 collect(budget, ClientAuth::ALL.into_iter().map(ClientAuth::as_str))
             }
         }
     }
+}
+
+fn or_empty(value: &Option<String>) -> &str {
+    value.as_deref().unwrap_or_default()
 }
 
 /// Returns a URL's host, or the start of any other target.

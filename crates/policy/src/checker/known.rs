@@ -2,7 +2,7 @@
 
 use super::selector::Kind;
 
-/// The kinds of object that a state has all of.
+/// The kinds of object for which a state is complete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Known {
     pub agents: bool,
@@ -15,7 +15,7 @@ impl Known {
     /// What a node knows.
     pub(super) const ALL: Self = Self { agents: true, resources: true, people: true };
 
-    /// Whether a value of this kind that the state lacks really does not exist.
+    /// Whether the state lists every value of this kind, so that a missing one does not exist.
     pub(super) const fn has_all(self, kind: Kind) -> bool {
         match kind {
             Kind::Agent

@@ -93,12 +93,14 @@ impl<'a> TimeTest<'a> {
             return None;
         }
 
-        let integers = items(right).iter().map(|item| match item.form {
-            Form::Literal(Literal::Int(integer)) => Some(integer),
-            _ => None,
-        });
+        let mut integers = BTreeSet::new();
+        for item in items(right) {
+            let Form::Literal(Literal::Int(integer)) = item.form else { return None };
+            integers.insert(integer);
+        }
+
         let zone = inputs.get(1).map(Term::to_string);
-        Some(Self { accessor, zone, operator, integers: integers.collect::<Option<_>>()? })
+        Some(Self { accessor, zone, operator, integers })
     }
 
     fn compares(&self, value: i64, integer: i64) -> bool {
@@ -128,9 +130,10 @@ fn impossible_time(term: &Term) -> Option<String> {
     let test = TimeTest::of(term)?;
     let Accessor { name, values, described } = test.accessor;
 
-    let mut integers = test.integers.iter();
-    let impossible =
-        integers.find(|integer| !values.clone().any(|value| test.compares(value, **integer)))?;
+    let impossible = test
+        .integers
+        .iter()
+        .find(|&&integer| !values.clone().any(|value| test.compares(value, integer)))?;
     Some(format!("The comparison with {impossible} is never true. {name} returns {described}."))
 }
 

@@ -19,14 +19,18 @@ pub fn warning(
     budget: &mut Budget,
 ) -> Result<Option<String>, OverBudget> {
     let Effect::Allow(allow) = rule.effect else { return Ok(None) };
-    let is_open = state.organizations.settings(tenant).default_effect == DefaultEffect::Allow;
-    let Some(max_ttl) = allow.max_ttl_s.filter(|_| is_open) else { return Ok(None) };
+    let Some(max_ttl) = allow.max_ttl_s else { return Ok(None) };
+    if state.organizations.settings(tenant).default_effect != DefaultEffect::Allow {
+        return Ok(None);
+    }
+
     for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
         budget.spend(policy.rules.len() * VALUE_STEPS)?;
         if policy.rules.iter().any(|other| is_fallback(other, rule)) {
             return Ok(None);
         }
     }
+
     Ok(Some(format!(
         "max_ttl does not stop longer tokens that the default_effect allows. To stop them, use a deny \
          rule with the condition request.ttl > {max_ttl}."
@@ -46,10 +50,11 @@ fn is_fallback(other: &Rule, rule: &Rule) -> bool {
         (&other.frameworks, &rule.frameworks),
         (&other.groups, &rule.groups),
     ];
+
     matches!(other.effect, Effect::Deny(()) | Effect::RequireApproval(_))
         && other.tools.is_none()
         && other.signed.is_none()
         && (other.resources.is_none() || other.resources == rule.resources)
-        && other.condition.as_ref().is_none_or(|it| it.contains("request.ttl"))
-        && lists.iter().all(|(wider, own)| wider.is_none() || wider == own)
+        && other.condition.as_ref().is_none_or(|condition| condition.contains("request.ttl"))
+        && lists.iter().all(|(wider, narrower)| wider.is_none() || wider == narrower)
 }

@@ -27,13 +27,15 @@ pub fn mentions(rule: &Rule, word: &str) -> bool {
 }
 
 #[derive(Default)]
-pub struct Outlines(HashMap<String, Outline>);
+pub struct Outlines {
+    by_text: HashMap<String, Outline>,
+}
 
 impl Outlines {
     /// Parses as many of `texts` as the budget allows, all on one thread. Starts no thread if there
     /// is nothing to parse.
     pub fn load<'a>(&mut self, texts: impl Iterator<Item = &'a str>, budget: &mut Budget) {
-        let missing: Vec<_> = texts.filter(|text| !self.0.contains_key(*text)).collect();
+        let missing: Vec<_> = texts.filter(|text| !self.by_text.contains_key(*text)).collect();
         if !missing.is_empty() {
             // Whatever is not parsed is reported by `get`.
             on_parser_stack(|| missing.iter().try_for_each(|text| self.parse(text, budget)));
@@ -41,21 +43,21 @@ impl Outlines {
     }
 
     fn parse(&mut self, text: &str, budget: &mut Budget) -> Result<(), OverBudget> {
-        if self.0.contains_key(text) {
+        if self.by_text.contains_key(text) {
             return Ok(());
         }
 
         budget.spend(text.len() * BYTE_STEPS + text.matches("matches").count() * REGEX_STEPS)?;
         if let Some(outline) = outline(text) {
             budget.spend(outline.size * TERM_STEPS)?;
-            self.0.insert(text.to_owned(), outline);
+            self.by_text.insert(text.to_owned(), outline);
         }
         Ok(())
     }
 
     /// Returns the outline of a text that was passed to [`Self::load`], and charges for reading it.
     pub fn get(&self, text: &str, budget: &mut Budget) -> Result<&Outline, OverBudget> {
-        let outline = self.0.get(text).ok_or(OverBudget)?;
+        let outline = self.by_text.get(text).ok_or(OverBudget)?;
         budget.spend(outline.size * TERM_STEPS)?;
         Ok(outline)
     }

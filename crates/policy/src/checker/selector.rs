@@ -103,7 +103,8 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
         condition: _,
         message: _,
     } = rule;
-    let mut found = Vec::new();
+
+    let mut selectors = Vec::new();
     for (name, kind, list) in [
         ("scopes", Kind::Scope, scopes),
         ("agents", Kind::Agent, agents),
@@ -115,7 +116,7 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
         ("groups", Kind::Group, groups),
     ] {
         for (index, value) in list.iter().flatten().cloned().enumerate() {
-            found.push(Selector {
+            selectors.push(Selector {
                 field: format!("{name}[{index}]"),
                 kind,
                 value,
@@ -124,19 +125,22 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
             });
         }
     }
+
     if let Effect::RequireApproval(terms) = effect
         && let Approvers::Reviewers(reviewers) = &terms.approvers
     {
-        let group = |value| Selector {
-            field: "approvers.groups".into(),
-            kind: Kind::Group,
-            value,
-            is_pattern: false,
-            position: None,
-        };
-        found.extend(reviewers.groups.iter().flatten().cloned().map(group));
+        for group in reviewers.groups.iter().flatten() {
+            selectors.push(Selector {
+                field: "approvers.groups".into(),
+                kind: Kind::Group,
+                value: group.clone(),
+                is_pattern: false,
+                position: None,
+            });
+        }
     }
-    found
+
+    selectors
 }
 
 /// Whether an expression with this text can contain selectors.
@@ -157,13 +161,13 @@ fn metadata_key(term: &Term) -> Option<&str> {
 
 /// Returns the literals that an expression compares with variables.
 pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
-    let mut found = Vec::new();
+    let mut selectors = Vec::new();
     let mut keys = BTreeSet::new();
     for term in outline.terms() {
         if let Some(key) = metadata_key(term)
             && keys.insert(key)
         {
-            found.push(Selector {
+            selectors.push(Selector {
                 field: field.to_owned(),
                 kind: Kind::MetadataKey,
                 value: key.to_owned(),
@@ -188,7 +192,7 @@ pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
                 Mode::Contains => format!("*{text}*"),
             };
             let is_pattern = !matches!(mode, Mode::Equals);
-            found.push(Selector {
+            selectors.push(Selector {
                 field: field.to_owned(),
                 kind,
                 value,
@@ -197,5 +201,6 @@ pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
             });
         }
     }
-    found
+
+    selectors
 }

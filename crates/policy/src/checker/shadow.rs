@@ -70,34 +70,40 @@ impl<'a> Allows<'a> {
         Ok(None)
     }
 
-    /// Returns the rules by falling priority. One with a `max_ttl` leaves longer tokens to the later
-    /// rules, and so shadows none.
+    /// Returns the rules by descending priority. A rule with a `max_ttl` shadows nothing, since
+    /// requests for longer tokens fall through it.
     fn find(&self, budget: &mut Budget) -> Result<Vec<Allow<'a>>, OverBudget> {
-        let mut found = Vec::new();
+        let mut allows = Vec::new();
         for policy in self.state.policies.list(&self.tenant).filter(|policy| policy.is_active) {
             budget.spend(policy.rules.len())?;
             for (index, rule) in policy.rules.iter().enumerate() {
                 if matches!(rule.effect, Effect::Allow(allow) if allow.max_ttl_s.is_none()) {
                     let steps = pattern_steps(lists(rule).into_iter().flatten().flatten());
                     budget.spend((1 + steps) * VALUE_STEPS)?;
-                    found.push(Allow { policy, index, rule, lists: lists(rule).map(globs), steps });
+                    allows.push(Allow {
+                        policy,
+                        index,
+                        rule,
+                        lists: lists(rule).map(globs),
+                        steps,
+                    });
                 }
             }
         }
 
-        found.sort_by_key(|allow| std::cmp::Reverse(allow.policy.priority));
-        Ok(found)
+        allows.sort_by_key(|allow| std::cmp::Reverse(allow.policy.priority));
+        Ok(allows)
     }
 }
 
 impl Allow<'_> {
     fn covers(&self, other: &Rule) -> bool {
-        let own = self.rule;
-        let covers_resources = own.resources.as_ref().is_none_or(|allowed| {
+        let rule = self.rule;
+        let covers_resources = rule.resources.as_ref().is_none_or(|allowed| {
             other.resources.as_ref().is_some_and(|ids| ids.iter().all(|id| allowed.contains(id)))
         });
 
-        // A pattern that matches the text of another, stars included, matches all that it does.
+        // If a pattern matches another pattern's text, stars included, it is at least as broad.
         let covers_lists = self.lists.iter().zip(lists(other)).all(|pair| match pair {
             (None, _) => true,
             (Some(allowed), None) => allowed.iter().any(Glob::matches_all),
@@ -108,10 +114,10 @@ impl Allow<'_> {
 
         covers_resources
             && covers_lists
-            && (own.signed.is_none() || own.signed == other.signed)
-            && (own.condition.is_none() || own.condition == other.condition)
+            && (rule.signed.is_none() || rule.signed == other.signed)
+            && (rule.condition.is_none() || rule.condition == other.condition)
             // Even `groups: ["*"]` needs a person.
-            && (own.groups.is_none() || other.groups.is_some())
+            && (rule.groups.is_none() || other.groups.is_some())
     }
 }
 

@@ -19,6 +19,7 @@ pub fn list(count: usize, items: impl IntoIterator<Item = impl Display>) -> Stri
     if count > shown.len() {
         shown.push(format!("{} more", count - shown.len()));
     }
+
     match shown.split_last() {
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
@@ -38,33 +39,37 @@ pub fn the_resources(resources: &[&ProtectedResource]) -> String {
     format!("the resource{plural} {}", quoted_list(resources.len(), names))
 }
 
-/// Returns what is left of a name if case, `_` and `-` are ignored.
+/// Folds a name for comparison: lowercases it, and removes `_` and `-`.
 pub fn letters(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
 }
 
-/// Suggests names. It has its own budget, so that suggestions cannot use up that of the checks.
-pub struct Speller(Budget);
+/// Suggests names.
+pub struct Speller {
+    /// Separate from the checks' budget, so that suggestions cannot exhaust it.
+    budget: Budget,
+}
 
 impl Speller {
     pub const fn new() -> Self {
-        Self(Budget::new(limits::CHECK_ADVICE_STEPS_MAX))
+        Self { budget: Budget::new(limits::CHECK_ADVICE_STEPS_MAX) }
     }
 
     /// Returns the known name that is most similar to `name`, if any is similar enough.
     pub fn nearest<'a>(
         &mut self,
         name: &str,
-        known: impl IntoIterator<Item = &'a str>,
+        candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
-        let wanted = letters(name).replace('*', "");
+        let folded_name = letters(name).replace('*', "");
         let mut best = None;
         let mut best_score = SIMILARITY_MIN;
-        for candidate in known {
-            if self.0.spend(30 + name.len() * candidate.len() / 8).is_err() {
+
+        for candidate in candidates {
+            if self.budget.spend(30 + name.len() * candidate.len() / 8).is_err() {
                 break;
             }
-            let score = similarity(&wanted, &letters(candidate));
+            let score = similarity(&folded_name, &letters(candidate));
             if score > best_score {
                 best = Some(candidate);
                 best_score = score;
@@ -74,35 +79,39 @@ impl Speller {
     }
 
     /// Returns ` Did you mean "name"?`, or an empty string.
-    pub fn hint<'a>(&mut self, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-        self.nearest(name, known)
-            .map(|meant| format!(" Did you mean {meant:?}?"))
+    pub fn hint<'a>(
+        &mut self,
+        name: &str,
+        candidates: impl IntoIterator<Item = &'a str>,
+    ) -> String {
+        self.nearest(name, candidates)
+            .map(|nearest| format!(" Did you mean {nearest:?}?"))
             .unwrap_or_default()
     }
 
-    /// Returns the nearest known name if a single slip of the keyboard turns it into `name`.
+    /// Returns the nearest candidate if it is at most one edit away from `name`.
     pub fn mistyped<'a>(
         &mut self,
         name: &str,
-        known: impl IntoIterator<Item = &'a str>,
+        candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
-        let nearest = self.nearest(name, known)?;
+        let nearest = self.nearest(name, candidates)?;
         (strsim::osa_distance(&letters(name), &letters(nearest)) <= 1).then_some(nearest)
     }
 
     /// Whether a search that takes `steps` is affordable.
     pub fn can_search(&mut self, steps: usize) -> bool {
-        self.0.spend(steps).is_ok()
+        self.budget.spend(steps).is_ok()
     }
 }
 
-fn similarity(wanted: &str, candidate: &str) -> f64 {
-    let score = strsim::jaro_winkler(wanted, candidate);
+fn similarity(name: &str, candidate: &str) -> f64 {
+    let score = strsim::jaro_winkler(name, candidate);
     // Jaro-Winkler misses a dropped prefix, as in `commit` for `git_commit`.
-    if is_part(wanted, candidate) { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
+    if is_part(name, candidate) { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
 }
 
 /// Whether one name contains the other, and is too long for that to be chance.
-pub fn is_part(one: &str, other: &str) -> bool {
-    one.len().min(other.len()) > 3 && (one.contains(other) || other.contains(one))
+pub fn is_part(left: &str, right: &str) -> bool {
+    left.len().min(right.len()) > 3 && (left.contains(right) || right.contains(left))
 }
