@@ -17,7 +17,7 @@ use super::{
     inventory::Inventory,
     issue::{Cause, Issue},
     tools::no_list,
-    typing::{self, Fault, FaultKind, Fix, Outcome, Site},
+    typing::{self, Fix, Outcome, Site, TypeError, TypeErrorKind},
     wording::{Speller, letters, list, quoted_list},
 };
 use crate::condition::{Outline, Selection};
@@ -35,18 +35,18 @@ pub struct Expression<'r, 'a> {
     pub coverage: &'r Coverage<'a>,
 }
 
-/// How the tools fared at one site.
+/// The outcomes of one check across all tools.
 #[derive(Default)]
 struct Tally<'g, 'a> {
     has_pass: bool,
     /// Whether a tool may pass, because it does not say what it accepts.
     is_undecided: bool,
-    /// The faults, by their problem.
-    faults: BTreeMap<String, SharedFault<'g, 'a>>,
+    /// Keyed by the problem's description.
+    errors: BTreeMap<String, SharedError<'g, 'a>>,
 }
 
-struct SharedFault<'g, 'a> {
-    fault: Fault<'a>,
+struct SharedError<'g, 'a> {
+    error: TypeError<'a>,
     groups: Vec<&'g Group<'a>>,
 }
 
@@ -60,6 +60,7 @@ impl<'a> Expression<'_, 'a> {
         let groups = grouping::group(self.outline, self.coverage, inventory, budget)?;
         let mut tallies: BTreeMap<Site, Tally<'_, 'a>> = BTreeMap::new();
         let mut without_schema = Vec::new();
+
         for group in &groups {
             let given_size = self.given.map_or(0, |condition| condition.size);
             budget.spend(self.outline.size * (TERM_STEPS + given_size))?;
@@ -78,12 +79,12 @@ impl<'a> Expression<'_, 'a> {
         let has_hidden_tool = groups.iter().any(|group| group.role == Role::Hidden);
         let mut seen = BTreeSet::new();
         for tally in tallies.values() {
-            for shared in tally.faults.values() {
+            for shared in tally.errors.values() {
                 // `has(x) && x > 1` makes one mistake, not two.
                 let verdict = self.verdict(tally, shared, has_hidden_tool);
-                if seen.insert((&shared.fault.problem, verdict.level)) {
+                if seen.insert((&shared.error.problem, verdict.level)) {
                     budget.spend(verdict.groups.iter().map(|group| verdict.steps(group)).sum())?;
-                    issues.push(self.describe(&shared.fault, &verdict, &mut inventory.speller));
+                    issues.push(self.describe(&shared.error, &verdict, &mut inventory.speller));
                 }
             }
         }
@@ -95,10 +96,10 @@ impl<'a> Expression<'_, 'a> {
     fn verdict<'g>(
         &self,
         tally: &Tally<'g, 'a>,
-        shared: &SharedFault<'g, 'a>,
+        shared: &SharedError<'g, 'a>,
         has_hidden_tool: bool,
     ) -> Verdict<'g, 'a> {
-        let kind = shared.fault.kind;
+        let kind = shared.error.kind;
         let mut verdict = Verdict {
             level: Level::Warning,
             is_excused: false,
@@ -108,34 +109,34 @@ impl<'a> Expression<'_, 'a> {
         let has_named = shared.groups.iter().any(|group| group.role == Role::Named);
 
         match kind {
-            FaultKind::Optional => {}
-            FaultKind::Fails | FaultKind::Absent if has_named => {
+            TypeErrorKind::Optional => {}
+            TypeErrorKind::Fails | TypeErrorKind::Absent if has_named => {
                 verdict.level = Level::Error;
                 verdict.is_named = true;
                 verdict.groups.retain(|group| group.role == Role::Named);
             }
-            FaultKind::Doubtful if has_named => {}
+            TypeErrorKind::Doubtful if has_named => {}
             _ if tally.has_pass => verdict.level = Level::Note,
-            FaultKind::Doubtful => {}
+            TypeErrorKind::Doubtful => {}
             _ if tally.is_undecided || !self.coverage.is_fully_listed() => {}
-            // A tool that is hidden because its schema changed must not be held back by the rules
-            // for its old one.
+            // Rules written for a tool's old schema must not prevent hiding the tool.
             _ if has_hidden_tool => verdict.is_excused = true,
-            FaultKind::Fails | FaultKind::Absent | FaultKind::NotInEnum => {
+            TypeErrorKind::Fails | TypeErrorKind::Absent | TypeErrorKind::NotInEnum => {
                 verdict.level = Level::Error;
             }
         }
+
         verdict
     }
 
     fn describe(
         &self,
-        fault: &Fault<'a>,
+        error: &TypeError<'a>,
         verdict: &Verdict<'_, 'a>,
         speller: &mut Speller,
     ) -> Issue<'a> {
-        let advice = match (verdict.level, fault.kind) {
-            (Level::Note, FaultKind::Fails | FaultKind::Doubtful) => {
+        let advice = match (verdict.level, error.kind) {
+            (Level::Note, TypeErrorKind::Fails | TypeErrorKind::Doubtful) => {
                 let consequence =
                     if self.field == "cost" { "are denied" } else { "match the rule" };
                 format!(
@@ -144,12 +145,13 @@ impl<'a> Expression<'_, 'a> {
                 )
             }
             (Level::Note, _) => String::new(),
-            _ => self.fix(&fault.fix, verdict, speller),
+            _ => self.fix(&error.fix, verdict, speller),
         };
 
-        let message = format!("In {}, {}.{advice}", the_tools(&verdict.groups), fault.problem);
-        let mut issue = Issue::new(verdict.level, self.field, message).at(fault.position);
+        let message = format!("In {}, {}.{advice}", the_tools(&verdict.groups), error.problem);
+        let mut issue = Issue::new(verdict.level, self.field, message).at(error.position);
         issue.is_excused = verdict.is_excused;
+
         if verdict.is_named {
             let mut tools: Vec<_> = members(&verdict.groups)
                 .map(|member| (member.resource.id, member.tool.name.as_str()))
@@ -200,11 +202,12 @@ impl<'a> Expression<'_, 'a> {
         }
 
         // Any other entry in `tools` either has its own warning or refers to a listed tool.
-        let entries = self.rule.tools.iter().flatten().zip(&self.coverage.entries);
-        let has_catch_all = entries.clone().any(|(entry, _)| is_catch_all(entry));
+        let entries = self.rule.tools.as_deref().unwrap_or_default();
+        let has_catch_all = entries.iter().any(|entry| is_catch_all(entry));
         let has_warning = entries
-            .into_iter()
-            .any(|(entry, found)| *found == EntryMatch::Nothing && !is_catch_all(entry));
+            .iter()
+            .zip(&self.coverage.entries)
+            .any(|(entry, matched)| *matched == EntryMatch::Nothing && !is_catch_all(entry));
         if has_catch_all && !has_warning && !self.coverage.is_fully_listed() {
             let message = format!("The arguments are unchecked, {}", no_list(self.coverage));
             issues.push(Issue::warning(self.field, message));
@@ -217,11 +220,11 @@ impl<'g, 'a> Tally<'g, 'a> {
         match outcome {
             Outcome::Pass => self.has_pass = true,
             Outcome::Undecided => self.is_undecided = true,
-            Outcome::Fault(fault) => {
-                self.is_undecided |= fault.kind == FaultKind::Doubtful;
+            Outcome::Error(error) => {
+                self.is_undecided |= error.kind == TypeErrorKind::Doubtful;
                 if group.role != Role::Hidden {
-                    let entry = self.faults.entry(fault.problem.clone());
-                    let shared = entry.or_insert(SharedFault { fault, groups: Vec::new() });
+                    let entry = self.errors.entry(error.problem.clone());
+                    let shared = entry.or_insert(SharedError { error, groups: Vec::new() });
                     shared.groups.push(group);
                 }
             }
@@ -229,7 +232,7 @@ impl<'g, 'a> Tally<'g, 'a> {
     }
 }
 
-/// How serious a fault is, and for which tools.
+/// How serious a type error is, and for which tools.
 struct Verdict<'g, 'a> {
     level: Level,
     is_excused: bool,
@@ -262,6 +265,14 @@ fn members<'a>(groups: &[&Group<'a>]) -> impl Iterator<Item = Member<'a>> {
     groups.iter().flat_map(|group| group.members.iter().copied())
 }
 
+/// Returns the top-level arguments object of each tool that declares one.
+fn roots<'a>(groups: &[&Group<'a>]) -> impl Iterator<Item = ObjectType<'a>> {
+    members(groups).filter_map(|member| match member.tool.signature.as_ref()?.root() {
+        Type::Object(root) => Some(root),
+        _ => None,
+    })
+}
+
 /// Returns `the tool "a" of "Store"`, or a list.
 fn the_tools(groups: &[&Group<'_>]) -> String {
     let count = groups.iter().map(|group| group.members.len()).sum();
@@ -284,21 +295,16 @@ fn suggest_name(
     verdict: &Verdict<'_, '_>,
     speller: &mut Speller,
 ) -> String {
-    let roots = || {
-        members(&verdict.groups).filter_map(|member| match member.tool.signature.as_ref()?.root() {
-            Type::Object(root) => Some(root),
-            _ => None,
-        })
-    };
-
-    let objects = [object].into_iter().chain(roots().filter(|_| is_top_level));
+    let other_tools = if is_top_level { verdict.groups.as_slice() } else { &[] };
+    let objects = [object].into_iter().chain(roots(other_tools));
     let hint = speller.hint(given, objects.flat_map(ObjectType::properties).map(|(name, _)| name));
     if !hint.is_empty() {
         return hint;
     }
 
-    let wanted = letters(given);
-    if let Some(path) = roots().find_map(|root| path_to(&wanted, root, speller)) {
+    let folded_name = letters(given);
+    if let Some(path) = roots(&verdict.groups).find_map(|root| path_to(&folded_name, root, speller))
+    {
         return format!(" Did you mean call.arguments{path}?");
     }
 
@@ -312,16 +318,16 @@ fn suggest_name(
 }
 
 /// Finds a folded name at another depth, as when `amount` is inside `body`.
-fn path_to(wanted: &str, object: ObjectType<'_>, speller: &mut Speller) -> Option<String> {
+fn path_to(folded_name: &str, object: ObjectType<'_>, speller: &mut Speller) -> Option<String> {
     for (name, property) in object.properties() {
         if !speller.can_search(TERM_STEPS) {
             return None;
         }
-        if letters(name) == wanted {
+        if letters(name) == folded_name {
             return Some(Selection(name).to_string());
         }
         if let Type::Object(inner) = property.ty()
-            && let Some(rest) = path_to(wanted, inner, speller)
+            && let Some(rest) = path_to(folded_name, inner, speller)
         {
             return Some(format!("{}{rest}", Selection(name)));
         }

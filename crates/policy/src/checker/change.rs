@@ -1,4 +1,4 @@
-//! Checks the result of a write, and reports as errors only those that it introduces.
+//! Checks the result of a write. Only the errors that the write introduces reject it.
 
 use std::sync::Arc;
 
@@ -21,9 +21,8 @@ use super::{
     task::{Duty, Task},
 };
 
-/// Returns everything about `after` that the change from `before` can affect, with the errors
-/// first. Only the errors that the change introduces are reported as errors. `agents` lists the
-/// agents that it updates.
+/// Checks everything that the change from `before` to `after` can affect, and returns the errors
+/// first. Preexisting errors become warnings. `agents` lists the agents that the change updates.
 pub fn check_change(
     before: &State,
     after: &State,
@@ -56,9 +55,10 @@ pub(super) fn check_within(
     escapes.check_agents(agents);
 
     let affected = AffectedRules::find(before, after, tenant, &resources);
-    let mut judge = Judge { earlier: Inventory::new(before, tenant), resources: &resources };
+    let mut classifier =
+        Classifier { earlier: Inventory::new(before, tenant), resources: &resources };
     checker.check_references(&affected.all, &mut report, |task, issues, checker| {
-        judge.judge(task, issues, checker)
+        classifier.classify(task, issues, checker)
     });
 
     renames::check(before, &resources, &mut checker, &mut report);
@@ -114,6 +114,7 @@ impl<'a> AffectedRules<'a> {
                 }
             }
         }
+
         affected
     }
 }
@@ -135,14 +136,14 @@ fn impact_on(
 }
 
 /// Tells new errors from old ones, and blames the resource that caused them.
-struct Judge<'r, 'a> {
+struct Classifier<'r, 'a> {
     /// The resources before the change.
     earlier: Inventory<'a>,
     resources: &'r [ResourceChange<'a>],
 }
 
-impl<'a> Judge<'_, 'a> {
-    fn judge(
+impl<'a> Classifier<'_, 'a> {
+    fn classify(
         &mut self,
         task: &Task<'_>,
         issues: Vec<Issue<'a>>,
@@ -150,22 +151,26 @@ impl<'a> Judge<'_, 'a> {
     ) -> Vec<Finding> {
         let may_reject = issues.iter().any(|issue| issue.level == Level::Error || issue.is_excused);
         if task.duty != Duty::Threatened || !may_reject {
-            return issues.into_iter().map(|issue| task.judge(self.name_deleted(issue))).collect();
+            return issues
+                .into_iter()
+                .map(|issue| task.classify(self.name_deleted(issue)))
+                .collect();
         }
 
-        // An error that was not found for lack of budget counts as new.
+        // If the budget runs out here, the remaining errors count as new.
         let mut earlier = Vec::new();
         let Checker { outlines, budget, .. } = checker;
         let _ = references::check(task.rule, outlines, &mut self.earlier, budget, &mut earlier);
 
-        // A hidden tool excuses only changes that hide tools, and those threaten no rule.
+        // An excused error counts here: the excuse is for changes that only hide tools, and those
+        // never threaten a rule.
         let mut findings = Vec::new();
         for issue in issues {
             let is_error = issue.level == Level::Error || issue.is_excused;
             if is_error && !issue.is_among(&earlier) {
                 findings.push(self.blame(task, issue));
             } else {
-                findings.push(task.judge(issue));
+                findings.push(task.classify(issue));
             }
         }
         findings
@@ -185,7 +190,7 @@ impl<'a> Judge<'_, 'a> {
         issue
     }
 
-    /// Reports a new error in an unchanged rule, from the side of the resource that caused it.
+    /// Reports a new error in an unchanged rule against the resource that caused it.
     fn blame(&self, task: &Task<'_>, issue: Issue<'a>) -> Finding {
         let Some(culprit) = self.culprit(task, &issue.cause) else {
             return task.finding(Issue { level: Level::Error, ..issue });
@@ -225,6 +230,7 @@ impl<'a> Judge<'_, 'a> {
                 (if culprit.new.is_some() { "tools" } else { "id" }, message)
             }
         };
+
         Finding {
             level: Level::Error,
             subject: Subject::Resource(culprit.id),
@@ -243,7 +249,7 @@ impl<'a> Judge<'_, 'a> {
             }
             Cause::Tools(tools) => resources
                 .find(|resource| tools.binary_search_by_key(&resource.id, |(id, _)| *id).is_ok()),
-            // What the rule lacks was most likely taken away.
+            // Prefer an existing resource, which probably lost what the rule needs.
             Cause::Absence => {
                 let mut budget =
                     Budget::new(limits::CHECK_ADVICE_STEPS_MAX / limits::FIELD_ERRORS_MAX);

@@ -1,4 +1,4 @@
-//! Recognizes the rule that takes over when a tool leaves another one.
+//! Recognizes a rule that can replace another when a tool moves between them.
 
 use authrai_core::policy::{Effect, Rule};
 
@@ -32,8 +32,9 @@ pub fn is_as_strict(other: &Rule, rule: &Rule) -> bool {
         (frameworks, &rule.frameworks),
         (groups, &rule.groups),
     ];
+
     (*effect == rule.effect || *effect == Effect::Deny(()))
-        && lists.iter().all(|(own, original)| own.is_none() || own == original)
+        && lists.iter().all(|(list, original)| list.is_none() || list == original)
         && (signed.is_none() || *signed == rule.signed)
         && (condition.is_none() || *condition == rule.condition)
 }

@@ -43,7 +43,7 @@ pub struct Pick {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum EntryMatch<'a> {
     Nothing,
-    /// Only a tool whose name is in another case.
+    /// Only a tool whose name differs in case.
     OtherCase(&'a str),
     Something,
 }
@@ -113,6 +113,7 @@ impl<'a> Coverage<'a> {
             entries: vec![EntryMatch::Nothing; patterns.len()],
             used_exceptions: vec![false; rule.except_tools.as_ref().map_or(0, Vec::len)],
         };
+
         for resource in resources {
             match inventory.listing(resource, budget)? {
                 Some(listing) => coverage.select(rule, &patterns, listing, budget)?,
@@ -133,7 +134,7 @@ impl<'a> Coverage<'a> {
     ) -> Result<(), OverBudget> {
         let mut picks = Vec::new();
         let entries = rule.tools.iter().flatten().zip(&mut self.entries);
-        for (pattern, (entry, found)) in patterns.iter().zip(entries) {
+        for (pattern, (entry, matched)) in patterns.iter().zip(entries) {
             let tools = &listing.tools;
             if pattern.glob.matches_all() {
                 budget.spend(2 * VALUE_STEPS + tools.len() * pattern.steps)?;
@@ -144,7 +145,7 @@ impl<'a> Coverage<'a> {
                     is_exempt: false,
                 }));
                 if !tools.is_empty() {
-                    *found = EntryMatch::Something;
+                    *matched = EntryMatch::Something;
                 }
                 continue;
             }
@@ -162,9 +163,9 @@ impl<'a> Coverage<'a> {
                 }
                 picks.push(Pick { position, is_named: pattern.is_name, is_exempt: false });
                 if !pattern.is_name || listed.tool.name == *entry {
-                    *found = EntryMatch::Something;
-                } else if *found == EntryMatch::Nothing {
-                    *found = EntryMatch::OtherCase(&listed.tool.name);
+                    *matched = EntryMatch::Something;
+                } else if *matched == EntryMatch::Nothing {
+                    *matched = EntryMatch::OtherCase(&listed.tool.name);
                 }
             }
         }

@@ -1,7 +1,7 @@
-//! Finds the rules that a resource leaves by moving, or an agent by being updated.
+//! Finds the rules that stop matching when a resource moves or an agent is updated.
 //!
-//! The rules are judged as they stand after the change. One that was edited to match the new value,
-//! or not to match the old one, is evidently meant that way.
+//! Rules are checked as they are after the change. If one was edited to match the new value, or to
+//! stop matching the old one, that is taken as intentional.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use super::{
     report::Report,
     resource_changes::ResourceChange,
     shift::{Change, Shift},
-    task::{Duty, Task},
+    task::Task,
 };
 use crate::{
     agents::AgentLists,
@@ -69,6 +69,7 @@ impl<'a> Escapes<'_, 'a> {
             .filter(|(old, new)| old.key != new.key)
             .map(|(old, new)| Mover::Resource { old, new })
             .collect();
+
         self.check(&moves, "target_service", |rule| {
             is_restricting(rule)
                 && (rule.target_services.is_some() || mentions(rule, "target_service"))
@@ -84,6 +85,7 @@ impl<'a> Escapes<'_, 'a> {
             })
             .map(|(old, new)| Mover::Agent { old, new })
             .collect();
+
         self.check(&updates, "name", |rule| {
             agent_lists(rule).next().is_some() || mentions(rule, "agent")
         });
@@ -96,11 +98,8 @@ impl<'a> Escapes<'_, 'a> {
             return;
         }
 
-        let [earlier, tasks] = [self.before, self.after].map(|state| {
-            let policies = state.policies.list(&self.tenant).filter(|policy| policy.is_active);
-            let tasks = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored));
-            tasks.filter(|task| relevant(task.rule)).collect::<Vec<_>>()
-        });
+        let earlier = Task::active(self.before, self.tenant, relevant);
+        let tasks = Task::active(self.after, self.tenant, relevant);
         if movers.iter().any(Mover::can_escape) {
             let conditions =
                 tasks.iter().chain(&earlier).filter_map(|task| task.rule.condition.as_deref());
@@ -122,10 +121,13 @@ impl<'a> Escapes<'_, 'a> {
     ) -> Result<(), OverBudget> {
         let mut exits = Vec::new();
         for task in tasks {
-            exits.extend(self.exit(mover, task.rule)?.map(|exit| (task, exit)));
+            if let Some(exit) = self.exit(mover, task.rule)? {
+                exits.push((task, exit));
+            }
         }
 
-        // A rule that the same change adds restricted nothing before. Positions may have shifted.
+        // A rule added by this change cannot be escaped. Rules may have moved, so old and new ones
+        // are matched by effect.
         let mut escaped_effects = BTreeSet::new();
         if exits.iter().any(|(_, exit)| matches!(exit, Exit::Escape(_))) {
             for task in earlier.iter().filter(|task| is_restricting(task.rule)) {
@@ -157,9 +159,10 @@ impl<'a> Escapes<'_, 'a> {
     ) -> Result<Option<Exit>, OverBudget> {
         let targets = rule.target_services.as_deref();
         self.budget.spend(VALUE_STEPS + 4 * PATTERN_STEPS * targets.map_or(0, <[String]>::len))?;
+
         let patterns = targets.map(target_patterns);
-        let [was_listed, is_listed] = [old, new]
-            .map(|resource| any(patterns.as_ref(), |pattern| pattern.overlaps(&resource.key)));
+        let was_listed = any(patterns.as_ref(), |pattern| pattern.overlaps(&old.key));
+        let is_listed = any(patterns.as_ref(), |pattern| pattern.overlaps(&new.key));
         if !was_listed || rule.resources.as_ref().is_some_and(|ids| !ids.contains(&old.id)) {
             return Ok(None);
         }
@@ -178,8 +181,9 @@ impl<'a> Escapes<'_, 'a> {
         new: &Agent,
         rule: &Rule,
     ) -> Result<Option<Exit>, OverBudget> {
-        self.budget
-            .spend(VALUE_STEPS + PATTERN_STEPS * agent_lists(rule).map(Vec::len).sum::<usize>())?;
+        let pattern_count: usize = agent_lists(rule).map(Vec::len).sum();
+        self.budget.spend(VALUE_STEPS + PATTERN_STEPS * pattern_count)?;
+
         let lists = AgentLists::of(rule);
         if !lists.matches(old) {
             return Ok(None);
@@ -188,20 +192,21 @@ impl<'a> Escapes<'_, 'a> {
             return Ok(Some(Exit::Escape("agents")));
         }
 
-        let mut exit = None;
         if old.name != new.name {
             let variable = "agent.name";
             let change =
                 Change { variable, old: &old.name, new: &new.name, holds: Test::holds_for };
-            exit = self.condition_exit(rule, "name", variable, &change)?;
+            if let Some(exit) = self.condition_exit(rule, "name", variable, &change)? {
+                return Ok(Some(exit));
+            }
         }
-        if exit.is_none() && !lists.matches(new) {
-            exit = Some(Exit::OtherList);
+        if !lists.matches(new) {
+            return Ok(Some(Exit::OtherList));
         }
 
         let condition = rule.condition.as_deref().unwrap_or_default();
         let mut others = changed_variables(old, new).filter(|variable| *variable != "agent.name");
-        Ok(exit.or_else(|| others.find(|variable| condition.contains(variable)).map(Exit::Reads)))
+        Ok(others.find(|variable| condition.contains(variable)).map(Exit::Reads))
     }
 
     fn condition_exit(
@@ -218,6 +223,7 @@ impl<'a> Escapes<'_, 'a> {
         let outline = self.outlines.get(text, self.budget)?;
         let matchers = outline.tests_of(variable).flat_map(|test| &test.matchers);
         self.budget.spend(matchers.map(|matcher| PATTERN_STEPS + 4 * matcher.steps()).sum())?;
+
         Ok(match change.shift(outline) {
             Shift::Holds => None,
             Shift::Unknown => Some(Exit::Reads(variable)),
@@ -322,7 +328,7 @@ fn agent_lists(rule: &Rule) -> impl Iterator<Item = &Vec<String>> {
         .flatten()
 }
 
-/// Returns the variables of conditions whose value differs.
+/// Returns the condition variables that differ between `old` and `new`.
 fn changed_variables(old: &Agent, new: &Agent) -> impl Iterator<Item = &'static str> {
     let variables = [
         ("agent.name", old.name != new.name),

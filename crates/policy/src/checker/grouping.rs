@@ -10,8 +10,7 @@ use super::{
     inventory::{Inventory, ListedTool, ROOT},
     wording::letters,
 };
-use crate::condition::Matcher;
-use crate::condition::{Form, Outline, Test};
+use crate::condition::{Form, Matcher, Outline, Test};
 
 #[derive(Clone, Copy)]
 pub struct Member<'a> {
@@ -36,11 +35,11 @@ pub struct Group<'a> {
     pub members: Vec<Member<'a>>,
 }
 
-/// Numbers the distinct sequences of distinctions that tools go through.
+/// Partition refinement: tools get the same part number if they share the same distinctions.
 #[derive(Default)]
 struct Partition {
     parts: BTreeMap<(usize, Distinction), usize>,
-    /// Neighboring tools are usually alike.
+    /// Caches the latest split, since neighboring tools are usually alike.
     latest: Option<((usize, Distinction), usize)>,
 }
 
@@ -116,6 +115,7 @@ pub fn group<'a>(
             } else {
                 Role::Matched
             };
+
             for (number, test) in tests.iter().enumerate() {
                 if test.holds_for(&tool.name) {
                     part = partition.split(part, Distinction::PassesTest(number));
@@ -129,6 +129,7 @@ pub fn group<'a>(
             group.members.push(Member { resource: listing.resource, tool });
         }
     }
+
     Ok(groups.into_iter().flatten().collect())
 }
 

@@ -1,8 +1,8 @@
 //! A tenant's resources and tools, indexed on first use.
 //!
-//! A rule can cover thousands of tools, but its condition mentions only a few names. Each declared
-//! argument therefore gets a *class*, which two arguments share if they and the objects around them
-//! are declared alike. Tools whose arguments of those names have the same classes are checked once.
+//! A rule can cover thousands of tools, but its condition mentions only a few names. So each
+//! declared argument gets a *class*, shared by arguments with identical declarations and parents.
+//! Tools that have the same classes for the mentioned names are checked only once.
 
 use std::{
     collections::HashMap,
@@ -142,6 +142,7 @@ impl<'a> Inventory<'a> {
                 index.entry(letters(name)).or_default().push((position, class));
             }
         }
+
         Ok(listing.arguments.get_or_init(|| index))
     }
 
@@ -177,6 +178,7 @@ impl<'a> Inventory<'a> {
     ) -> Result<usize, OverBudget> {
         let allowed = property.allowed();
         budget.spend(INDEX_STEPS + 2 * allowed.map_or(0, <[String]>::len))?;
+
         Ok(self.class(Declaration {
             parent: Some(parent),
             name,

@@ -1,4 +1,4 @@
-//! What is wrong with one rule, before it is known whose fault that is.
+//! A problem with one rule, before it is attributed to a policy or a resource.
 
 use authrai_core::id::ResourceId;
 
@@ -60,6 +60,7 @@ impl<'a> Issue<'a> {
             .filter(|other| other.level == Level::Error)
             .filter(|other| other.field == self.field && other.position == self.position)
             .map(|other| &other.cause);
+
         let Cause::Tools(tools) = &self.cause else {
             return causes.any(|cause| *cause == self.cause);
         };

@@ -60,7 +60,7 @@ pub use self::{
 
 /// Checks a tenant's whole configuration. Returns the errors first.
 ///
-/// Judge a write with [`check_change`] instead, which ignores what the write cannot affect.
+/// To validate a write, use [`check_change`], which ignores what the write cannot affect.
 pub fn check_all(state: &State, tenant: Tenant) -> Vec<Finding> {
     check_policies(state, tenant, state.policies.list(&tenant).map(AsRef::as_ref))
 }
@@ -122,24 +122,25 @@ impl<'a> Checker<'a> {
         let mut report = Report::default();
         if self.catalog.known.resources {
             self.check_references(tasks, &mut report, |task, issues, _| {
-                issues.into_iter().map(|issue| task.judge(issue)).collect()
+                issues.into_iter().map(|issue| task.classify(issue)).collect()
             });
         }
         self.advise(tasks, &mut report);
         report.finish()
     }
 
-    /// Checks rules against the resources, and lets `judge` turn each rule's issues into findings.
+    /// Checks rules against the resources. `classify` turns each rule's issues into findings.
     fn check_references(
         &mut self,
         tasks: &[Task<'_>],
         report: &mut Report,
-        mut judge: impl FnMut(&Task<'_>, Vec<Issue<'a>>, &mut Self) -> Vec<Finding>,
+        mut classify: impl FnMut(&Task<'_>, Vec<Issue<'a>>, &mut Self) -> Vec<Finding>,
     ) {
         // Rules that cannot reject the configuration must not use up the budget of those that can.
         let (binding, others): (Vec<&Task<'_>>, _) =
             tasks.iter().partition(|task| task.is_binding());
         let mut reported_limits = BTreeSet::new();
+
         for batch in [binding, others] {
             let texts = batch.iter().flat_map(|task| references::relevant_expressions(task.rule));
             self.outlines.load(texts.map(|(_, text)| text), &mut self.budget);
@@ -153,7 +154,7 @@ impl<'a> Checker<'a> {
                 let Self { outlines, inventory, budget, .. } = self;
                 let checked =
                     references::check(task.rule, outlines, inventory, budget, &mut issues);
-                for finding in judge(task, issues, self) {
+                for finding in classify(task, issues, self) {
                     report.add(finding);
                 }
 

@@ -110,11 +110,11 @@ fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a Pro
     }
 
     let resources = &inventory.state.resources;
-    let found = match target.trim().parse() {
+    let resource = match target.trim().parse() {
         Ok(id) => resources.find(inventory.tenant, id),
         Err(_) => resources.by_name(inventory.tenant, target.trim()),
     };
-    found.map(AsRef::as_ref)
+    resource.map(AsRef::as_ref)
 }
 
 fn misnamed(field: String, resource: &ProtectedResource) -> Issue<'static> {

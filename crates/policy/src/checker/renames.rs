@@ -1,4 +1,4 @@
-//! Finds the call rules that a tool leaves because it moves, or it or an argument is renamed.
+//! Finds the call rules that stop matching when a tool moves, or a tool or argument is renamed.
 //!
 //! Such a rule still passes [`super::references`] if anything keeps the old name: another resource,
 //! another tool that its pattern matches, a hidden tool or an open schema. Only comparing the tools
@@ -21,12 +21,12 @@ use super::{
     shift::{Change, Shift},
     successors::{self, Arrivals, Move, Succession},
     task::{Duty, Task},
-    typing::{self, Fault, Outcome, Typed},
+    typing::{self, Outcome, TypeError, Typed},
 };
 use crate::condition::{Matcher, Test};
 
-/// Reports the renames in `resources` that escape a rule. A rule whose tools or expressions are
-/// edited in the same change may be meant that way, and so causes only a warning.
+/// Reports the renames in `resources` that escape a rule. If the same change edits the rule's tools
+/// or expressions, the escape may be intentional and is only a warning.
 pub fn check(
     before: &State,
     resources: &[ResourceChange<'_>],
@@ -38,12 +38,12 @@ pub fn check(
     }
 
     let Checker { inventory, outlines, budget, .. } = checker;
-    let [earlier, mut tasks] = [before, inventory.state].map(|state| {
-        let policies = state.policies.list(&inventory.tenant).filter(|policy| policy.is_active);
-        let tasks = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored));
-        tasks.filter(|task| task.rule.tools.is_some()).collect::<Vec<_>>()
-    });
-    let earlier: HashSet<_> = earlier.iter().map(|task| Names::in_rule(task.rule)).collect();
+    let earlier: HashSet<_> = Task::active(before, inventory.tenant, |rule| rule.tools.is_some())
+        .iter()
+        .map(|task| Names::in_rule(task.rule))
+        .collect();
+
+    let mut tasks = Task::active(inventory.state, inventory.tenant, |rule| rule.tools.is_some());
     tasks.retain(|task| !report.rejects(task.at));
     for task in tasks.iter_mut().filter(|task| !earlier.contains(&Names::in_rule(task.rule))) {
         task.duty = Duty::Written;
@@ -52,7 +52,7 @@ pub fn check(
     let arrivals = Arrivals::at(resources);
     for resource in resources {
         let mut renames = Renames { resource, outlines, budget, report };
-        if renames.check(&tasks).and_then(|()| renames.check_moves(&tasks, &arrivals)).is_err() {
+        if renames.check(&tasks).is_err() || renames.check_moves(&tasks, &arrivals).is_err() {
             report.add(resource.over_budget());
         }
     }
@@ -183,6 +183,7 @@ impl<'a> Renames<'_, 'a> {
         } else {
             (Level::Warning, " If they are unrelated, delete the old tool first.")
         };
+
         let message = format!(
             "The tool {new:?} of {resource:?} may be {old:?} under a new name, but {rule} covers \
              only {old:?}. Add {new:?} to that rule in the same apply.{alternative}",
@@ -191,7 +192,8 @@ impl<'a> Renames<'_, 'a> {
             resource = self.resource.name(),
             rule = task.describe(),
         );
-        self.add(level, task, format!("{}.name", self.resource.field_of(&new.name)), message);
+        let field = format!("{}.name", self.resource.field_of(&new.name));
+        self.add(level, task, field, message);
         Ok(())
     }
 
@@ -209,12 +211,8 @@ impl<'a> Renames<'_, 'a> {
             old.name,
             task.describe(),
         );
-        self.add(
-            Level::Warning,
-            task,
-            format!("{}.name", self.resource.field_of(&new.name)),
-            message,
-        );
+        let field = format!("{}.name", self.resource.field_of(&new.name));
+        self.add(Level::Warning, task, field, message);
     }
 
     /// Whether the rule's `tools` match the tool.
@@ -234,7 +232,7 @@ impl<'a> Renames<'_, 'a> {
         Ok(!is_exempt && self.selects(rule, tool)?)
     }
 
-    /// Whether the name of `new` matches the rule wherever that of `old` did.
+    /// Whether the rule matches the new name everywhere that it matched the old one.
     fn follows(&mut self, rule: &Rule, old: &Tool, new: &Tool) -> Result<bool, OverBudget> {
         let variable = "call.tool";
         let change = Change { variable, old: &old.name, new: &new.name, holds: Test::holds_for };
@@ -264,13 +262,15 @@ impl<'a> Renames<'_, 'a> {
         for (field, text) in relevant_expressions(task.rule) {
             let outline = self.outlines.get(text, self.budget)?;
             self.budget.spend(2 * outline.size * TERM_STEPS)?;
-            let [before, after] =
-                [old, new].map(|tool| typing::check(outline, field == "cost", None, tool));
+            let is_cost = field == "cost";
+            let before = typing::check(outline, is_cost, None, old);
+            let after = typing::check(outline, is_cost, None, new);
             self.budget.spend(before.extra_steps + after.extra_steps)?;
 
             let is_updated =
                 task.duty == Duty::Written && after.passed().count() >= before.passed().count();
-            if let Some(fault) = new_fault(&before, &after).filter(|_| !is_updated)
+            if !is_updated
+                && let Some(error) = new_error(&before, &after)
                 && successors::has_new_argument(old, new, self.budget)?
             {
                 let (level, fix) = if new.hidden {
@@ -285,7 +285,7 @@ impl<'a> Renames<'_, 'a> {
                                apply the removal on its own first.";
                     (Level::Error, fix)
                 };
-                self.add_loss(level, task, new, &format!("{}. {fix}", fault.problem));
+                self.add_loss(level, task, new, &format!("{}. {fix}", error.problem));
             } else if let Some(path) = newly_optional(&before, &after) {
                 let loss = format!(
                     "{path} is no longer required or defaulted, so has() is false for calls that \
@@ -304,12 +304,8 @@ impl<'a> Renames<'_, 'a> {
             self.resource.name(),
             task.describe(),
         );
-        self.add(
-            level,
-            task,
-            format!("{}.input_schema", self.resource.field_of(&tool.name)),
-            message,
-        );
+        let field = format!("{}.input_schema", self.resource.field_of(&tool.name));
+        self.add(level, task, field, message);
     }
 
     fn add(&mut self, level: Level, task: &Task<'_>, field: String, message: String) {
@@ -327,11 +323,11 @@ impl<'a> Renames<'_, 'a> {
 }
 
 /// Returns a use of an argument that fit the tool before, and no longer does.
-fn new_fault<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t Fault<'a>> {
+fn new_error<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t TypeError<'a>> {
     let passed: BTreeSet<_> = before.passed().collect();
     after.outcomes.iter().find_map(|(site, outcome)| match outcome {
-        Outcome::Fault(fault) if passed.contains(site) => Some(fault),
-        Outcome::Fault(_) | Outcome::Pass | Outcome::Undecided => None,
+        Outcome::Error(error) if passed.contains(site) => Some(error),
+        Outcome::Error(_) | Outcome::Pass | Outcome::Undecided => None,
     })
 }
 
@@ -343,6 +339,9 @@ fn finds_more(before: &Typed<'_>, after: &Typed<'_>) -> bool {
 
 /// Returns a tested argument that valid calls always had before, and can now lack.
 fn newly_optional<'t>(before: &Typed<'_>, after: &'t Typed<'_>) -> Option<&'t String> {
-    let optional = after.tested.iter().filter(|(_, is_optional)| **is_optional);
-    optional.map(|(path, _)| path).find(|path| before.tested.get(*path) == Some(&false))
+    after
+        .tested
+        .iter()
+        .find(|&(path, &is_optional)| is_optional && before.tested.get(path) == Some(&false))
+        .map(|(path, _)| path)
 }

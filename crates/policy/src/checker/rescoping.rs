@@ -1,5 +1,5 @@
-//! Finds the rules that a tool leaves by moving to another scope, and the token rules that it
-//! leaves by moving to another resource.
+//! Finds the rules that stop matching when a tool moves to another scope, and the token rules that
+//! stop matching when it moves to another resource.
 //!
 //! That is usually the purpose of the move, and gets a warning. But a new scope that no rule
 //! mentions has no protection at all, however strict its name sounds, so moving there is an error.
@@ -22,7 +22,7 @@ use super::{
     resource_changes::ResourceChange,
     shift::{Change, Shift},
     successors::{self, Arrivals, Move},
-    task::{Duty, Task},
+    task::Task,
 };
 use crate::{condition::Test, rule::target_patterns};
 
@@ -41,15 +41,15 @@ pub fn check(
     report: &mut Report,
 ) {
     let Checker { inventory, outlines, budget, .. } = checker;
-    let policies =
-        inventory.state.policies.list(&inventory.tenant).filter(|policy| policy.is_active);
-    let tasks: Vec<_> = policies
-        .flat_map(|policy| Task::all_of(policy, Duty::Stored))
-        .filter(|task| task.rule.tools.is_none() || task.rule.except_scopes.is_some())
-        .collect();
+    let tasks = Task::active(inventory.state, inventory.tenant, |rule| {
+        rule.tools.is_none() || rule.except_scopes.is_some()
+    });
+    if tasks.is_empty() {
+        return;
+    }
 
     let arrivals = Arrivals::at(resources);
-    for resource in resources.iter().filter(|_| !tasks.is_empty()) {
+    for resource in resources {
         let checked = rescoped(resource, &arrivals, budget).and_then(|tools| {
             tools.iter().try_for_each(|tool| tool.check(before, &tasks, outlines, budget, report))
         });
@@ -104,11 +104,12 @@ impl Rescoped<'_, '_> {
         budget.spend(tasks.iter().map(|task| steps(task.rule)).sum())?;
         outlines.load(tasks.iter().filter_map(|task| access_condition(task.rule)), budget);
 
-        let takers: Vec<_> = tasks
+        let replacements: Vec<_> = tasks
             .iter()
             .filter(|task| applies_at(task.rule, self.destination) && self.enters(task.rule))
             .collect();
-        let is_unprotected = self.is_first_in_scope() && takers.is_empty();
+        let is_unprotected = self.is_first_in_scope() && replacements.is_empty();
+
         for task in tasks.iter().filter(|task| applies_at(task.rule, self.resource)) {
             if task.rule.tools.is_some() {
                 if self.becomes_exempt(task.rule) {
@@ -119,24 +120,27 @@ impl Rescoped<'_, '_> {
             }
 
             let shift = self.shift(task.rule, outlines, budget)?;
-            if shift != Shift::Holds {
-                let earlier =
-                    before.policies.get(&task.policy.id).filter(|policy| policy.is_active);
-                let was_active = earlier.is_some_and(|policy| policy.rules.contains(task.rule));
-                let is_error = shift == Shift::Escapes && is_unprotected && was_active;
-
-                budget.spend(takers.len() * steps(task.rule))?;
-                let level = if is_error {
-                    Level::Error
-                } else if takers.iter().any(|taker| is_as_strict(taker, task)) {
-                    Level::Note
-                } else {
-                    Level::Warning
-                };
-                let fix = "Make a rule like it cover the tool there. If the tool needs no such \
-                           rule, remove the tool first, and add it again in a later change.";
-                report.add(self.finding(level, task, fix));
+            if shift == Shift::Holds {
+                continue;
             }
+
+            let was_active = before
+                .policies
+                .get(&task.policy.id)
+                .is_some_and(|policy| policy.is_active && policy.rules.contains(task.rule));
+            let is_error = shift == Shift::Escapes && is_unprotected && was_active;
+
+            budget.spend(replacements.len() * steps(task.rule))?;
+            let level = if is_error {
+                Level::Error
+            } else if replacements.iter().any(|other| is_as_strict(other, task)) {
+                Level::Note
+            } else {
+                Level::Warning
+            };
+            let fix = "Make a rule like it cover the tool there. If the tool needs no such \
+                       rule, remove the tool first, and add it again in a later change.";
+            report.add(self.finding(level, task, fix));
         }
         Ok(())
     }
@@ -185,8 +189,8 @@ impl Rescoped<'_, '_> {
         outlines: &Outlines,
         budget: &mut Budget,
     ) -> Result<Shift, OverBudget> {
-        let [was_listed, is_listed] = [self.old, self.new]
-            .map(|tool| rule.scopes.is_none() || has_match(&rule.scopes, &tool.scope));
+        let was_listed = rule.scopes.is_none() || has_match(&rule.scopes, &self.old.scope);
+        let is_listed = rule.scopes.is_none() || has_match(&rule.scopes, &self.new.scope);
         if !was_listed || matches!(rule.effect, Effect::Allow(_)) {
             return Ok(Shift::Holds);
         }
@@ -210,8 +214,13 @@ impl Rescoped<'_, '_> {
                 holds: target_passes,
             },
         ];
-        let changes = changes.iter().filter(|change| change.old != change.new);
-        Ok(changes.map(|change| change.shift(outline)).max().unwrap_or(Shift::Holds))
+
+        let worst = changes
+            .iter()
+            .filter(|change| change.old != change.new)
+            .map(|change| change.shift(outline))
+            .max();
+        Ok(worst.unwrap_or(Shift::Holds))
     }
 
     fn finding(&self, level: Level, task: &Task<'_>, fix: &str) -> Finding {
@@ -244,12 +253,12 @@ impl Rescoped<'_, '_> {
     }
 }
 
-/// Whether the token rule `taker` replaces the rule that a tool has `left`.
-fn is_as_strict(taker: &Task<'_>, left: &Task<'_>) -> bool {
-    taker.rule.tools.is_none()
-        && access_condition(taker.rule).is_none()
-        && taker.policy.priority >= left.policy.priority
-        && counterpart::is_as_strict(taker.rule, left.rule)
+/// Whether `replacement` is a token rule at least as strict as the `original` that a tool left.
+fn is_as_strict(replacement: &Task<'_>, original: &Task<'_>) -> bool {
+    replacement.rule.tools.is_none()
+        && access_condition(replacement.rule).is_none()
+        && replacement.policy.priority >= original.policy.priority
+        && counterpart::is_as_strict(replacement.rule, original.rule)
 }
 
 fn applies_at(rule: &Rule, resource: &ResourceChange<'_>) -> bool {

@@ -78,6 +78,7 @@ impl<'a> ResourceChange<'a> {
                 new: None,
             });
         }
+
         Self { id, old, new, tools }
     }
 
@@ -161,8 +162,9 @@ impl<'a> ResourceChange<'a> {
             return Ok(Impact::MayBreak);
         }
 
-        budget
-            .spend((VALUE_STEPS + self.tools.len()) * pattern_steps(rule.tools.iter().flatten()))?;
+        let steps_per_tool = pattern_steps(rule.tools.iter().flatten());
+        budget.spend((VALUE_STEPS + self.tools.len()) * steps_per_tool)?;
+
         // A condition can compare `call.tool` with a tool that the rule does not select.
         if self.tools.is_empty() || mentions(rule, "tool") {
             return Ok(strongest(self.tools.iter()));

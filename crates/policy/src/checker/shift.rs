@@ -7,7 +7,7 @@ use crate::condition::{Form, Loop, Outline, Term, Test, VariableType};
 pub enum Shift {
     /// Whatever matched still matches.
     Holds,
-    /// The condition computes with the variable, so there is no telling.
+    /// The variable is used in a computation, so the effect is unknown.
     Unknown,
     /// A comparison with a literal makes some request stop matching.
     Escapes,

@@ -1,5 +1,5 @@
-//! Recognizes renames. Tools and arguments have no IDs, so a rename is one name going and another
-//! one coming.
+//! Recognizes renames. Tools and arguments have no IDs, so a rename looks like a removal and an
+//! addition.
 
 use std::collections::HashMap;
 
@@ -14,12 +14,12 @@ use super::{
 /// Cost of comparing two names.
 const NAME_STEPS: usize = 50;
 
-/// A tool that cannot be called after a change, and the tools that may be it under a new name.
+/// A tool that cannot be called after a change, and the tools it may have been renamed to.
 pub struct Succession<'a> {
     pub old: &'a Tool,
     /// Never empty.
     pub successors: Vec<&'a Tool>,
-    /// Whether the successors resemble the tool, rather than only arriving when it is gone.
+    /// Whether the successors resemble the tool. Otherwise, only the timing suggests a rename.
     pub are_similar: bool,
 }
 
@@ -38,17 +38,19 @@ pub struct Move<'r, 'a> {
 }
 
 /// The tools that arrive at any resource, by the [`letters`] of their names.
-pub struct Arrivals<'r, 'a>(HashMap<String, Vec<(&'r ResourceChange<'a>, &'a Tool)>>);
+pub struct Arrivals<'r, 'a> {
+    by_name: HashMap<String, Vec<(&'r ResourceChange<'a>, &'a Tool)>>,
+}
 
 impl<'r, 'a> Arrivals<'r, 'a> {
     pub fn at(resources: &'r [ResourceChange<'a>]) -> Self {
-        let mut arrivals: HashMap<_, Vec<_>> = HashMap::new();
+        let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
         for resource in resources {
             for tool in resource.arrivals() {
-                arrivals.entry(letters(&tool.name)).or_default().push((resource, tool));
+                by_name.entry(letters(&tool.name)).or_default().push((resource, tool));
             }
         }
-        Self(arrivals)
+        Self { by_name }
     }
 
     /// Returns the tools that move from `source` to another resource.
@@ -59,7 +61,8 @@ impl<'r, 'a> Arrivals<'r, 'a> {
     ) -> Result<Vec<Move<'r, 'a>>, OverBudget> {
         let mut moves = Vec::new();
         for old in source.withdrawals() {
-            for &(destination, new) in self.0.get(&letters(&old.name)).into_iter().flatten() {
+            let Some(arrivals) = self.by_name.get(&letters(&old.name)) else { continue };
+            for &(destination, new) in arrivals {
                 budget.spend(NAME_STEPS)?;
                 if destination.id != source.id {
                     moves.push(Move { destination, old, new });
@@ -75,7 +78,8 @@ pub fn of_tools<'a>(
     change: &ResourceChange<'a>,
     budget: &mut Budget,
 ) -> Result<Vec<Succession<'a>>, OverBudget> {
-    let (Some(before), Some(after)) = (change.old, change.new) else { return Ok(Vec::new()) };
+    let Some(before) = change.old else { return Ok(Vec::new()) };
+    let Some(after) = change.new else { return Ok(Vec::new()) };
     let arrivals: Vec<_> = change.arrivals().collect();
     if arrivals.is_empty() {
         return Ok(Vec::new());
@@ -107,10 +111,11 @@ pub fn of_tools<'a>(
             successions.push(Succession { old, successors, are_similar: false });
         }
     }
+
     Ok(successions)
 }
 
-/// Returns the `tools` that have both the arguments of `old` and a similar name or, failing that, either.
+/// Returns the `tools` that resemble `old` in both name and arguments or, failing that, in either.
 fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
     let name = letters(&old.name);
     let mut both = Vec::new();
@@ -118,19 +123,20 @@ fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
     for &tool in tools {
         let has_similar_name = is_part(&name, &letters(&tool.name));
         let has_same_arguments =
-            has_telling_arguments(old) && argument_names(old).eq(argument_names(tool));
+            has_distinctive_arguments(old) && argument_names(old).eq(argument_names(tool));
         if has_similar_name && has_same_arguments {
             both.push(tool);
         } else if has_similar_name || has_same_arguments {
             either.push(tool);
         }
     }
+
     if both.is_empty() { either } else { both }
 }
 
-/// Whether having the tool's arguments says anything. One that was hidden earlier needs more, or a lone
-/// `id` would cast doubt on every later addition.
-fn has_telling_arguments(tool: &Tool) -> bool {
+/// Whether sharing this tool's arguments suggests a rename. An already hidden tool needs at least
+/// two, or a lone `id` would flag every later addition.
+fn has_distinctive_arguments(tool: &Tool) -> bool {
     let count = argument_names(tool).count();
     if tool.hidden { count > 1 } else { count > 0 || tool.signature.is_none() }
 }
@@ -145,7 +151,8 @@ fn argument_names(tool: &Tool) -> impl Iterator<Item = &str> {
 
 /// Whether `new` declares a name or an enum value, at any depth, that `old` does not.
 pub fn has_new_argument(old: &Tool, new: &Tool, budget: &mut Budget) -> Result<bool, OverBudget> {
-    let (Some(old), Some(new)) = (&old.signature, &new.signature) else { return Ok(false) };
+    let Some(old) = &old.signature else { return Ok(false) };
+    let Some(new) = &new.signature else { return Ok(false) };
     declares_more(old.arguments(), new.arguments(), budget)
 }
 
@@ -155,6 +162,7 @@ fn declares_more(
     budget: &mut Budget,
 ) -> Result<bool, OverBudget> {
     budget.spend(VALUE_STEPS)?;
+
     match (old.ty(), new.ty()) {
         (Type::Object(old), Type::Object(new)) => {
             for (name, property) in new.properties() {
@@ -168,7 +176,8 @@ fn declares_more(
         (_, Type::Object(new)) => Ok(new.properties().next().is_some()),
         (_, Type::Array(new)) => declares_more(old.item(), new.item(), budget),
         _ => {
-            let (Some(old), Some(new)) = (old.allowed(), new.allowed()) else { return Ok(false) };
+            let Some(old) = old.allowed() else { return Ok(false) };
+            let Some(new) = new.allowed() else { return Ok(false) };
             budget.any(old.len(), new.iter().map(|value| !old.contains(value)))
         }
     }

@@ -1,6 +1,10 @@
-//! One rule to check, and what follows from its issues.
+//! One rule to check, and how its issues become findings.
 
-use authrai_core::policy::{Effect, Policy, Rule, RuleRef, path_in_words, rule_number};
+use authrai_core::{
+    State,
+    id::Tenant,
+    policy::{Effect, Policy, Rule, RuleRef, path_in_words, rule_number},
+};
 
 use super::{Finding, Level, Subject, issue::Issue};
 
@@ -9,11 +13,11 @@ use super::{Finding, Level, Subject, issue::Issue};
 pub enum Duty {
     /// A change adds, edits or activates it.
     Written,
-    /// It was active before a change to its resources that may break it.
+    /// It was already active, and a change to its resources may break it.
     Threatened,
-    /// It was active before a change that cannot break it.
+    /// It was already active, and the change cannot break it.
     Standing,
-    /// It is part of a configuration that is judged as a whole.
+    /// It is part of a configuration that is checked as a whole.
     Stored,
     /// It is only displayed.
     Shown,
@@ -40,13 +44,24 @@ impl<'p> Task<'p> {
         })
     }
 
+    /// Returns a task for each relevant rule in the tenant's active policies.
+    pub fn active(state: &'p State, tenant: Tenant, is_relevant: fn(&Rule) -> bool) -> Vec<Self> {
+        state
+            .policies
+            .list(&tenant)
+            .filter(|policy| policy.is_active)
+            .flat_map(|policy| Self::all_of(policy, Duty::Stored))
+            .filter(|task| is_relevant(task.rule))
+            .collect()
+    }
+
     /// Whether the rule's errors reject the configuration.
     pub const fn is_binding(&self) -> bool {
         matches!(self.duty, Duty::Written | Duty::Threatened | Duty::Stored)
     }
 
-    /// Reports an issue at the level that the rule's duty gives it.
-    pub fn judge(&self, mut issue: Issue<'_>) -> Finding {
+    /// Turns an issue into a finding, whose level depends on why the rule is checked.
+    pub fn classify(&self, mut issue: Issue<'_>) -> Finding {
         let would_reject = issue.level == Level::Error || issue.is_excused;
         match self.duty {
             Duty::Written if would_reject => issue.level = Level::Error,
@@ -60,6 +75,7 @@ impl<'p> Task<'p> {
             }
             _ => {}
         }
+
         self.finding(issue)
     }
 

@@ -33,11 +33,11 @@ impl ToolNames<'_, '_> {
         let coverage = self.coverage;
         let entries = self.rule.tools.as_deref().unwrap_or_default();
         let matches_nothing = !entries.iter().any(|entry| is_catch_all(entry))
-            && coverage.entries.iter().all(|found| *found == EntryMatch::Nothing);
+            && coverage.entries.iter().all(|matched| *matched == EntryMatch::Nothing);
 
-        for (index, (entry, found)) in entries.iter().zip(&coverage.entries).enumerate() {
+        for (index, (entry, matched)) in entries.iter().zip(&coverage.entries).enumerate() {
             let field = format!("tools[{index}]");
-            match found {
+            match matched {
                 EntryMatch::Nothing if !is_catch_all(entry) => {
                     let is_error = matches_nothing || !entry.contains('*');
                     let issue = self.unmatched(field, entry, is_error);
@@ -54,7 +54,7 @@ impl ToolNames<'_, '_> {
             }
         }
 
-        // Without `resources`, a name that some resource lists evidently refers to that one.
+        // Without `resources`, a listed name is assumed to refer to the resource that lists it.
         let is_reported = coverage.entries.contains(&EntryMatch::Nothing);
         if self.rule.resources.is_some() && !coverage.unlisted.is_empty() && !is_reported {
             if entries.iter().all(|entry| is_catch_all(entry)) {
@@ -95,7 +95,7 @@ impl ToolNames<'_, '_> {
         Issue::new(level, field, format!("{entry:?} matches no tool of {resources}.{fix}"))
     }
 
-    /// Whether the entry is more likely a typo than a tool of some resource that the rule does not name.
+    /// Whether the entry is probably a typo, rather than a tool of a resource without a tool list.
     fn is_mistyped(&mut self, entry: &str) -> bool {
         let names = self.coverage.all_tools().map(|tool| tool.name.as_str());
         self.rule.resources.is_none() && self.inventory.speller.mistyped(entry, names).is_some()
@@ -185,14 +185,15 @@ impl ToolNames<'_, '_> {
             return Ok(());
         }
 
-        // An allowlist rightly waits for a tool that it does not exempt.
+        // An allowlist may exempt every current tool, and still restrict future ones.
         let scope_globs: Vec<_> = exempt_scopes.iter().map(|scope| Glob::new(scope)).collect();
         let unexempt =
             scopes(coverage).map(|scope| !scope_globs.iter().any(|glob| glob.matches(scope)));
         let can_match_new_tool = !is_canceled
             && tools.iter().any(|entry| entry.contains('*'))
             && self.budget.any(1 + pattern_steps(exempt_scopes), unexempt)?;
-        self.issues.push(if can_match_new_tool {
+
+        let issue = if can_match_new_tool {
             let message = "The exceptions exempt every listed tool, so the rule only applies to \
                            tools that are added or reclassified.";
             Issue::new(Level::Note, field, message)
@@ -200,7 +201,8 @@ impl ToolNames<'_, '_> {
             let message = "The exceptions exempt every tool that the rule selects, so it does not \
                            match any of them. Narrow the exceptions, or remove the rule.";
             Issue::warning(field, message)
-        });
+        };
+        self.issues.push(issue);
         Ok(())
     }
 

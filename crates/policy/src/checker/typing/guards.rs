@@ -1,4 +1,4 @@
-//! What is known about a call wherever a term matters.
+//! Works out what can be assumed about a call when a term affects the result.
 //!
 //! In CEL, `false && x` and `x && false` are both false even if `x` fails. So an operand of `&&`
 //! only matters if all the others are true, wherever they stand, and likewise for `||`.
@@ -17,7 +17,8 @@ pub fn truth(term: &Term, tool: &str) -> Option<bool> {
         Form::Or(operands) => combined(operands, true, tool),
         Form::Choice(terms) => {
             let [test, yes, no] = &**terms;
-            truth(if truth(test, tool)? { yes } else { no }, tool)
+            let branch = if truth(test, tool)? { yes } else { no };
+            truth(branch, tool)
         }
         _ => None,
     }

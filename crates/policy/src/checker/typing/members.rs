@@ -3,7 +3,7 @@
 use authrai_core::protected_resource::{DeclaredDefault, ObjectType, Property};
 
 use super::{
-    Check, FaultKind, Fix, Typer, guards,
+    Check, Fix, TypeErrorKind, Typer, guards,
     value::{Ty, Value},
 };
 use crate::{
@@ -53,7 +53,7 @@ impl<'a> Typer<'_, 'a> {
         property.into()
     }
 
-    /// Reports a default that keeps `term` from doing what it seems to.
+    /// Reports a declared default that makes `term` misleading.
     fn check_default(&mut self, term: &Term, object: &Term, name: &str, property: Property<'a>) {
         let member = Selection(name);
         let (problem, advice) = match property.default() {
@@ -76,10 +76,11 @@ impl<'a> Typer<'_, 'a> {
             }
             Some(_) | None => return,
         };
+
         self.report(
             term,
             Check::Presence,
-            FaultKind::Optional,
+            TypeErrorKind::Optional,
             problem,
             Fix::Advice(advice.into()),
         );
@@ -89,7 +90,8 @@ impl<'a> Typer<'_, 'a> {
     fn is_read(&mut self, object: &Term, name: &str) -> bool {
         self.typed.extra_steps += 4 * self.outline.size;
         self.outline.terms().any(|term| {
-            matches!(&term.form, Form::Member(parent, read) if read == name && parent.is_same_path(object))
+            let Form::Member(parent, member) = &term.form else { return false };
+            member == name && parent.is_same_path(object)
         })
     }
 
@@ -117,9 +119,10 @@ impl<'a> Typer<'_, 'a> {
             );
             ("cannot be evaluated and match the rule", advice)
         };
+
         let problem =
             format!("{term} is optional and has no default, so calls that omit it {consequence}");
-        self.report(term, Check::Presence, FaultKind::Optional, problem, Fix::Advice(advice));
+        self.report(term, Check::Presence, TypeErrorKind::Optional, problem, Fix::Advice(advice));
     }
 
     fn undeclared(
@@ -137,10 +140,11 @@ impl<'a> Typer<'_, 'a> {
 
         // Evaluation fails on another spelling of a name, even in an open object.
         self.typed.extra_steps += 8 * count;
-        let wanted = letters(name);
+        let folded_name = letters(name);
         let is_misspelled = declared
             .properties()
-            .any(|(other, _)| letters(other) == wanted && edges(other) == edges(name));
+            .any(|(other, _)| letters(other) == folded_name && edges(other) == edges(name));
+
         let is_top_level = matches!(object.form, Form::Arguments);
         let mut problem = if is_top_level {
             format!("there is no argument {name:?}")
@@ -150,15 +154,16 @@ impl<'a> Typer<'_, 'a> {
 
         let (kind, ty) = if is_misspelled {
             problem += " in this spelling";
-            (FaultKind::Fails, Ty::Skipped)
+            (TypeErrorKind::Fails, Ty::Skipped)
         } else if declared.is_open() {
             problem += ", although undeclared names are accepted";
-            (FaultKind::Doubtful, Ty::Undeclared)
+            (TypeErrorKind::Doubtful, Ty::Undeclared)
         } else if self.is_guarded(term, object, name) {
-            (FaultKind::Absent, Ty::Skipped)
+            (TypeErrorKind::Absent, Ty::Skipped)
         } else {
-            (FaultKind::Fails, Ty::Skipped)
+            (TypeErrorKind::Fails, Ty::Skipped)
         };
+
         let fix = Fix::Name { given: name.to_owned(), object: declared, is_top_level };
         self.report(term, Check::Operands, kind, problem, fix);
         ty
@@ -168,8 +173,9 @@ impl<'a> Typer<'_, 'a> {
 /// Counts the `_` and `-` at each end of a name. Only inner ones are a matter of spelling.
 fn edges(name: &str) -> [usize; 2] {
     let separators = ['_', '-'];
-    let trimmed = [name.trim_start_matches(separators), name.trim_end_matches(separators)];
-    trimmed.map(|rest| name.len() - rest.len())
+    let leading = name.len() - name.trim_start_matches(separators).len();
+    let trailing = name.len() - name.trim_end_matches(separators).len();
+    [leading, trailing]
 }
 
 fn member_advice(object: &Term, ty: &Ty<'_>, name: &str) -> String {

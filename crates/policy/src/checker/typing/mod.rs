@@ -1,7 +1,7 @@
 //! Types a condition or cost against the signature of one tool.
 //!
 //! The static check has accepted the expression for arguments of any type, so every mismatch here
-//! involves an argument. It mirrors evaluation: a use is a fault if valid calls would fail on it.
+//! involves an argument. It mirrors evaluation, and reports each use that fails on valid calls.
 
 mod guards;
 mod members;
@@ -41,11 +41,11 @@ pub enum Outcome<'a> {
     Pass,
     /// The tool does not declare enough to tell.
     Undecided,
-    Fault(Fault<'a>),
+    Error(TypeError<'a>),
 }
 
-pub struct Fault<'a> {
-    pub kind: FaultKind,
+pub struct TypeError<'a> {
+    pub kind: TypeErrorKind,
     pub position: Option<(usize, usize)>,
     /// Completes the sentence "In this tool, …".
     pub problem: String,
@@ -53,7 +53,7 @@ pub struct Fault<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FaultKind {
+pub enum TypeErrorKind {
     /// Valid calls cannot be evaluated.
     Fails,
     /// The name is not declared, but is only tested, or read after a test.
@@ -82,7 +82,7 @@ pub enum Fix<'a> {
 
 /// The result of typing an expression.
 pub struct Typed<'a> {
-    /// Has no entry for terms that are never evaluated for the tool, or that follow from a fault.
+    /// Omits terms that are never evaluated for the tool, or whose operands have errors.
     pub outcomes: Vec<(Site, Outcome<'a>)>,
     /// Whether calls to the tool can reach a term that reads an argument.
     pub reads_arguments: bool,
@@ -95,8 +95,10 @@ pub struct Typed<'a> {
 impl Typed<'_> {
     /// Returns the checks that the tool passes.
     pub fn passed(&self) -> impl Iterator<Item = Site> {
-        let passes = self.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Pass));
-        passes.map(|(site, _)| *site)
+        self.outcomes
+            .iter()
+            .filter(|(_, outcome)| matches!(outcome, Outcome::Pass))
+            .map(|(site, _)| *site)
     }
 }
 
@@ -120,6 +122,7 @@ pub fn check<'a>(
             extra_steps: 0,
         },
     };
+
     if is_cost {
         typer.cost(&outline.root);
     } else {
@@ -178,11 +181,12 @@ impl<'t, 'a> Typer<'t, 'a> {
         ty.into()
     }
 
-    /// Records the outcome of a check that its operands did not fail.
+    /// Records a check that found no error. It is undecided if an operand is undeclared.
     fn accept(&mut self, term: &Term, check: Check, operands: &[&Ty<'a>]) {
         if operands.iter().any(|ty| matches!(ty, Ty::Skipped)) {
             return;
         }
+
         let is_undecided = operands.iter().any(|ty| matches!(ty, Ty::Undeclared));
         let outcome = if is_undecided { Outcome::Undecided } else { Outcome::Pass };
         self.typed.outcomes.push((Site { term: term.id, check }, outcome));
@@ -192,17 +196,17 @@ impl<'t, 'a> Typer<'t, 'a> {
         &mut self,
         term: &Term,
         check: Check,
-        kind: FaultKind,
+        kind: TypeErrorKind,
         problem: String,
         fix: Fix<'a>,
     ) {
-        let fault = Fault { kind, position: term.position, problem, fix };
-        self.typed.outcomes.push((Site { term: term.id, check }, Outcome::Fault(fault)));
+        let error = TypeError { kind, position: term.position, problem, fix };
+        self.typed.outcomes.push((Site { term: term.id, check }, Outcome::Error(error)));
     }
 
     /// Records a use that valid calls would fail on.
     fn reject(&mut self, term: &Term, check: Check, problem: String, advice: String) -> Ty<'a> {
-        self.report(term, check, FaultKind::Fails, problem, Fix::Advice(advice));
+        self.report(term, check, TypeErrorKind::Fails, problem, Fix::Advice(advice));
         Ty::Skipped
     }
 
@@ -253,9 +257,9 @@ impl<'t, 'a> Typer<'t, 'a> {
         let outer = self.assumptions.len();
         self.assumptions.extend(operands.iter().map(|operand| (operand, !decisive)));
         for (index, operand) in operands.iter().enumerate() {
-            let own = self.assumptions.remove(outer + index);
+            let assumption = self.assumptions.remove(outer + index);
             self.condition(operand);
-            self.assumptions.insert(outer + index, own);
+            self.assumptions.insert(outer + index, assumption);
         }
         self.assumptions.truncate(outer);
         Ty::Bool
@@ -281,6 +285,7 @@ impl<'t, 'a> Typer<'t, 'a> {
             let advice = "Give both sides of the colon the same type.".to_owned();
             return self.reject(term, Check::Operands, problem, advice).into();
         };
+
         self.accept(term, Check::Operands, &[&joined]);
         joined.into()
     }
@@ -313,8 +318,8 @@ impl<'t, 'a> Typer<'t, 'a> {
         let outer = self.assumptions.len();
         if let Form::Loop(inner) = &range.form
             && inner.variable == each.variable
-            && let (Some(filter), Some(Term { form: Form::Item(kept), .. })) =
-                (&inner.filter, &inner.collects)
+            && let Some(filter) = &inner.filter
+            && let Some(Term { form: Form::Item(kept), .. }) = &inner.collects
             && *kept == inner.variable
         {
             self.assumptions.push((filter, true));
@@ -325,6 +330,7 @@ impl<'t, 'a> Typer<'t, 'a> {
             self.condition(filter);
             self.assumptions.push((filter, true));
         }
+
         let collected = each.collects.as_ref().map(|term| self.value(term));
         self.assumptions.truncate(outer);
         collected.map_or(Ty::Bool, Ty::list_of)

@@ -1,10 +1,10 @@
 //! The operand types that operators and functions accept at run time.
 
-use authrai_core::protected_resource::DeclaredDefault;
+use authrai_core::protected_resource::{DeclaredDefault, Property};
 use cel::common::ast::operators as op;
 
 use super::{
-    Check, FaultKind, Fix, Typer,
+    Check, Fix, TypeErrorKind, Typer,
     value::{Ty, Value},
 };
 use crate::condition::{Form, Literal, Term};
@@ -26,14 +26,7 @@ type Typing<'a> = Result<Ty<'a>, Mismatch>;
 impl<'t, 'a> Typer<'t, 'a> {
     pub(super) fn apply(&mut self, term: &Term, function: &str, terms: &'t [Term]) -> Value<'a> {
         if let (op::IN, [item, Term { form: Form::List(candidates), .. }]) = (function, terms) {
-            let item = self.operand(item);
-            for candidate in candidates {
-                let candidate = self.operand(candidate);
-                let typing = equality(&item, &candidate);
-                self.conclude(candidate.term, Check::Use, typing, &[&item, &candidate]);
-                self.check_enum(&item.value, item.term, candidate.term);
-                self.check_enum(&candidate.value, candidate.term, item.term);
-            }
+            self.check_candidates(item, candidates);
             return Ty::Bool.into();
         }
 
@@ -49,7 +42,9 @@ impl<'t, 'a> Typer<'t, 'a> {
                 ordering(left, right)
             }
             (op::IN, [item, list]) => {
-                if let (Ty::Object(_), Some((object, name))) = (list.ty(), term.tested_member()) {
+                if matches!(list.ty(), Ty::Object(_))
+                    && let Some((object, name)) = term.tested_member()
+                {
                     self.member(term, object, list.value.clone(), name);
                     return Ty::Bool.into();
                 }
@@ -59,7 +54,9 @@ impl<'t, 'a> Typer<'t, 'a> {
                 membership(item, list)
             }
             (op::INDEX, [list, index]) => {
-                if let (Ty::List(item), Ty::Int | Ty::Dyn) = (&list.value.ty, &index.value.ty) {
+                if let Ty::List(item) = list.ty()
+                    && matches!(index.ty(), Ty::Int | Ty::Dyn)
+                {
                     self.accept(term, Check::Operands, &[]);
                     return (**item).clone();
                 }
@@ -75,8 +72,21 @@ impl<'t, 'a> Typer<'t, 'a> {
             // The accessors with a time zone.
             _ => Ok(Ty::Int),
         };
+
         let operands: Vec<_> = operands.iter().collect();
         self.conclude(term, Check::Operands, typing, &operands).into()
+    }
+
+    /// Types `item in [candidates]` as one equality per candidate.
+    fn check_candidates(&mut self, item: &'t Term, candidates: &'t [Term]) {
+        let item = self.operand(item);
+        for candidate in candidates {
+            let candidate = self.operand(candidate);
+            let typing = equality(&item, &candidate);
+            self.conclude(candidate.term, Check::Use, typing, &[&item, &candidate]);
+            self.check_enum(&item.value, item.term, candidate.term);
+            self.check_enum(&candidate.value, candidate.term, item.term);
+        }
     }
 
     fn operand(&mut self, term: &'t Term) -> Operand<'t, 'a> {
@@ -100,16 +110,17 @@ impl<'t, 'a> Typer<'t, 'a> {
         }
     }
 
-    /// Doubts `cents > 99.99`, whose limit is in another unit than its argument.
+    /// Flags a comparison like `cents > 99.99`, whose limit is probably in the wrong unit.
     fn check_fraction(&mut self, left: &Operand<'t, 'a>, right: &Operand<'t, 'a>) {
         let (argument, limit) = argument_first(left, right);
-        if let (Ty::Int, Form::Literal(Literal::Double(number))) = (argument.ty(), &limit.term.form)
+        if matches!(argument.ty(), Ty::Int)
+            && let Form::Literal(Literal::Double(number)) = &limit.term.form
             && number.fract() != 0.0
         {
             let problem = format!("{} is an integer, but is compared with {number}", argument.term);
             let fix =
                 Fix::Advice("Write a whole number in the argument's unit, such as cents.".into());
-            self.report(limit.term, Check::Use, FaultKind::Doubtful, problem, fix);
+            self.report(limit.term, Check::Use, TypeErrorKind::Doubtful, problem, fix);
         }
     }
 
@@ -125,18 +136,17 @@ impl<'t, 'a> Typer<'t, 'a> {
         if matches!(literal, Literal::Null) || value.ty.join(&literal.into()).is_none() {
             return;
         }
-        let declared =
-            value.declaration.and_then(|property| Some((property.allowed()?, property.default())));
-        let Some((allowed, default)) = declared else {
+        let Some(allowed) = value.declaration.and_then(Property::allowed) else {
             return self.accept(other, Check::Enum, &[&value.ty]);
         };
 
         self.typed.extra_steps += 4 * allowed.len();
-        let mut values =
-            allowed.iter().map(String::as_str).chain(default.and_then(DeclaredDefault::json));
+        let default = value.declaration.and_then(Property::default).and_then(DeclaredDefault::json);
+        let mut values = allowed.iter().map(String::as_str).chain(default);
         if values.any(|json| is_literal(json, literal)) {
             return self.accept(other, Check::Enum, &[]);
         }
+
         let given = match literal {
             Literal::String(text) => text.clone(),
             _ => other.to_string(),
@@ -145,7 +155,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         self.report(
             other,
             Check::Enum,
-            FaultKind::NotInEnum,
+            TypeErrorKind::NotInEnum,
             problem,
             Fix::Value { given, allowed },
         );
@@ -235,6 +245,7 @@ fn incomparable(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
         (Ty::Object(_), _) => "Compare one of its members.".to_owned(),
         (ty, _) => format!("Compare it with {ty}."),
     };
+
     let problem = format!(
         "{} is {}, so it cannot be compared with {}",
         argument.term,
@@ -283,6 +294,7 @@ fn indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> Typing<
         Ty::Object(_) | Ty::Map => "Select a member by its name.".to_owned(),
         _ => format!("Use {} itself.", container.code()),
     };
+
     let problem = format!(
         "{} is {}, so it cannot be indexed with {}",
         container.term,
@@ -297,7 +309,7 @@ fn arithmetic<'a>(function: &str, left: &Operand<'_, 'a>, right: &Operand<'_, 'a
     let is_additive = is_sum || function == op::SUBSTRACT;
     let symbol = function.trim_matches('_');
 
-    // Whether a `number` is an int or a double is up to the caller, and neither mixes with the other.
+    // The caller chooses whether a `number` is an int or a double, and CEL cannot mix the two.
     if let Some(number) =
         [left, right].into_iter().find(|operand| matches!(operand.ty(), Ty::Number))
     {
@@ -335,34 +347,38 @@ fn arithmetic<'a>(function: &str, left: &Operand<'_, 'a>, right: &Operand<'_, 'a
         }
         _ => None,
     };
-    result.ok_or_else(|| {
-        let (argument, other) = argument_first(left, right);
-        let code = argument.code();
-        let advice = match (argument.ty(), other.ty()) {
-            (Ty::Int | Ty::String, Ty::Double) => format!("Convert it with double({code})."),
-            (Ty::String, Ty::Int | Ty::String) => format!("Convert it with int({code})."),
-            (Ty::Int | Ty::Bool, Ty::String) => format!("Convert it with string({code})."),
-            (Ty::List(_), _) => format!("To count its items, use size({code})."),
-            (_, Ty::List(_)) => format!("Put it in a list, as in [{code}]."),
-            _ => "Give both operands the same type.".to_owned(),
-        };
-        let problem = format!(
-            "{} is {}, so {symbol} cannot combine it with {}",
-            argument.term,
-            argument.ty(),
-            other.ty()
-        );
-        Mismatch { problem, advice }
-    })
+    result.ok_or_else(|| incompatible(symbol, left, right))
+}
+
+/// Explains why the arithmetic operator `symbol` does not accept these operands.
+fn incompatible(symbol: &str, left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
+    let (argument, other) = argument_first(left, right);
+    let code = argument.code();
+    let advice = match (argument.ty(), other.ty()) {
+        (Ty::Int | Ty::String, Ty::Double) => format!("Convert it with double({code})."),
+        (Ty::String, Ty::Int | Ty::String) => format!("Convert it with int({code})."),
+        (Ty::Int | Ty::Bool, Ty::String) => format!("Convert it with string({code})."),
+        (Ty::List(_), _) => format!("To count its items, use size({code})."),
+        (_, Ty::List(_)) => format!("Put it in a list, as in [{code}]."),
+        _ => "Give both operands the same type.".to_owned(),
+    };
+
+    let problem = format!(
+        "{} is {}, so {symbol} cannot combine it with {}",
+        argument.term,
+        argument.ty(),
+        other.ty()
+    );
+    Mismatch { problem, advice }
 }
 
 fn search<'a>(function: &str, text: &Operand<'_, 'a>, part: &Operand<'_, 'a>) -> Typing<'a> {
-    let Some(wrong) = [text, part].into_iter().find(|operand| !operand.may_be_string()) else {
+    let Some(operand) = [text, part].into_iter().find(|operand| !operand.may_be_string()) else {
         return Ok(Ty::Bool);
     };
 
-    let code = wrong.code();
-    let advice = match wrong.ty() {
+    let code = operand.code();
+    let advice = match operand.ty() {
         Ty::List(_) if function == "contains" => {
             format!("To look for an item, write {} in {code}.", part.code())
         }
@@ -370,7 +386,7 @@ fn search<'a>(function: &str, text: &Operand<'_, 'a>, part: &Operand<'_, 'a>) ->
         Ty::Object(_) => "Test one of its members.".to_owned(),
         _ => format!("Compare it with ==, or convert it with string({code})."),
     };
-    let problem = format!("{} is {}, but {function} needs a string", wrong.term, wrong.ty());
+    let problem = format!("{} is {}, but {function} needs a string", operand.term, operand.ty());
     Err(Mismatch { problem, advice })
 }
 

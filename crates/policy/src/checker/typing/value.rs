@@ -15,7 +15,7 @@ pub struct Value<'a> {
 
 #[derive(Clone)]
 pub enum Ty<'a> {
-    /// The term has a fault, or is never evaluated. Nothing more is said about it.
+    /// The term has a type error, or is never evaluated. Nothing more is said about it.
     Skipped,
     /// The tool does not say what it accepts here.
     Undeclared,
