@@ -20,12 +20,12 @@ use crate::PolicyInput;
 
 /// The cost of parsing and freeing one value of the arguments.
 const PARSED_VALUE_STEPS: u64 = 3;
-/// The cost of parsing a declared default, besides one step per this many bytes.
+/// The cost of parsing a declared default: a fixed part, and a part that grows with its size.
 const DEFAULT_STEPS: u64 = 2;
 const DEFAULT_BYTES_PER_STEP: u64 = 2;
 
-/// Parses large arguments, which conditions cannot read otherwise. Returns `None` if they are parsed
-/// already, or if the attempt of `session` cannot afford it.
+/// Parses large arguments so that conditions can read them. Returns `None` if they are already
+/// parsed, or if the session's attempt runs out of steps.
 pub fn parse_large(arguments: &Visible, session: &mut Session) -> Option<Visible> {
     let Visible::Unparsed { json, values } = arguments else { return None };
 
@@ -119,7 +119,9 @@ impl<'a> Object<'a> {
         let mut names = Vec::new();
         for (name, property) in declared.properties() {
             meter.charge_scan(name.len())?;
-            if let Some(default) = property.default().filter(|_| !self.has_given(name)) {
+            if let Some(default) = property.default()
+                && !self.has_given(name)
+            {
                 default.json().ok_or(Cause::UnknownDefault)?;
                 names.push(name);
             }

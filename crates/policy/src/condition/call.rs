@@ -42,10 +42,8 @@ pub fn scan_cost(bytes: u64) -> u64 {
 
 /// Returns the cost of compiling an expression's case-insensitive character classes, in steps.
 pub fn class_cost(text: &str) -> u64 {
-    let folds = Parser::new().parse(text).ok().map_or(0, |parsed| {
-        let Ok(folds) = ast::visit(&parsed, ClassCounter::default());
-        folds
-    });
+    let Ok(parsed) = Parser::new().parse(text) else { return 0 };
+    let Ok(folds) = ast::visit(&parsed, ClassCounter::default());
     limits::FOLDED_CLASS_STEPS.saturating_mul(folds)
 }
 
@@ -73,11 +71,13 @@ impl Visitor for ClassCounter {
         };
         self.ignores_case |=
             flags.and_then(|flags| flags.flag_state(ast::Flag::CaseInsensitive)).is_some();
-        self.classes += u64::from(match part {
+
+        let needs_folding = match part {
             // The outermost class is folded before it is negated.
             Ast::ClassBracketed(class) => !is_ascii_set(&class.kind),
             _ => matches!(part, Ast::ClassUnicode(_)),
-        });
+        };
+        self.classes += u64::from(needs_folding);
         Ok(())
     }
 
@@ -123,10 +123,10 @@ impl Pattern {
     pub fn new(text: &str) -> Result<Self, String> {
         let regex = regex(text)?;
 
-        let bounded =
+        let config =
             thompson::Config::new().nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES));
         let automaton = thompson::NFA::compiler()
-            .configure(bounded)
+            .configure(config)
             .build(text)
             .map_err(|error| regex_error(error.size_limit()))?;
         Ok(Self { regex, states: automaton.states().len() as u64 })
@@ -155,20 +155,22 @@ fn regex_error(size_limit: Option<usize>) -> String {
 /// Compiles a regular expression within the limits, using only NFA engines. The others are faster
 /// on long strings, but their tables are many times larger than a short expression.
 pub fn regex(text: &str) -> Result<Regex, String> {
-    let bounded = meta::Config::new()
+    let config = meta::Config::new()
         .nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES))
         .which_captures(WhichCaptures::Implicit)
         .hybrid(false)
         .dfa(false)
         .onepass(false);
-    let built = meta::Builder::new().configure(bounded).build(text);
-    built.map_err(|error| regex_error(error.size_limit()))
+    meta::Builder::new()
+        .configure(config)
+        .build(text)
+        .map_err(|error| regex_error(error.size_limit()))
 }
 
 /// Returns the signature of an operator. `name` is the parser's name for it.
 pub fn operator(name: &str, operands: &[Shape]) -> Option<Signature> {
     match operands {
-        [one] => unary(name, one),
+        [operand] => unary(name, operand),
         [left, right] => binary(name, left, right),
         _ => None,
     }
@@ -183,21 +185,21 @@ fn unary(name: &str, operand: &Shape) -> Option<Signature> {
 }
 
 fn binary(name: &str, left: &Shape, right: &Shape) -> Option<Signature> {
-    let both = left.bytes().saturating_add(right.bytes());
+    let bytes = left.bytes().saturating_add(right.bytes());
     match name {
         op::LOGICAL_AND | op::LOGICAL_OR => {
             matches!((left, right), (Shape::Bool, Shape::Bool)).then_some((Shape::Bool, 1))
         }
         op::EQUALS | op::NOT_EQUALS => {
-            left.same_type(right).then_some((Shape::Bool, scan_cost(both)))
+            left.same_type(right).then_some((Shape::Bool, scan_cost(bytes)))
         }
         op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS => {
             let ordered = !matches!(left, Shape::List(..) | Shape::Map(..));
-            (ordered && left.same_type(right)).then_some((Shape::Bool, scan_cost(both)))
+            (ordered && left.same_type(right)).then_some((Shape::Bool, scan_cost(bytes)))
         }
         op::IN => contained(left, right).map(|steps| (Shape::Bool, steps)),
-        op::INDEX => index(left, right).map(|shape| (shape, scan_cost(both))),
-        op::ADD => add(left, right).map(|shape| (shape, scan_cost(both))),
+        op::INDEX => index(left, right).map(|shape| (shape, scan_cost(bytes))),
+        op::ADD => add(left, right).map(|shape| (shape, scan_cost(bytes))),
         op::SUBSTRACT => subtract(left, right).map(|shape| (shape, 1)),
         op::MULTIPLY | op::DIVIDE => match (left, right) {
             (Shape::Int, Shape::Int) | (Shape::Double, Shape::Double) => Some((left.clone(), 1)),
@@ -208,19 +210,20 @@ fn binary(name: &str, left: &Shape, right: &Shape) -> Option<Signature> {
     }
 }
 
-fn contained(item: &Shape, of: &Shape) -> Option<u64> {
-    match of {
-        Shape::List(most, Some(of_item)) => item
-            .same_type(of_item)
-            .then(|| most.saturating_mul(scan_cost(item.bytes().min(of_item.bytes())))),
+fn contained(item: &Shape, container: &Shape) -> Option<u64> {
+    match container {
+        Shape::List(len, Some(element)) if item.same_type(element) => {
+            let comparison = scan_cost(item.bytes().min(element.bytes()));
+            Some(len.saturating_mul(comparison))
+        }
         Shape::List(_, None) => Some(1),
-        Shape::Map(..) => matches!(item, Shape::Text(_)).then(|| scan_cost(item.bytes())),
+        Shape::Map(..) if matches!(item, Shape::Text(_)) => Some(scan_cost(item.bytes())),
         _ => None,
     }
 }
 
-fn index(of: &Shape, by: &Shape) -> Option<Shape> {
-    match (of, by) {
+fn index(container: &Shape, key: &Shape) -> Option<Shape> {
+    match (container, key) {
         (Shape::List(_, Some(item)), Shape::Int) => Some((**item).clone()),
         (Shape::Map(_, _, value), Shape::Text(_)) => Some(Shape::Text(*value)),
         (Shape::Dynamic(_, bytes), Shape::Int | Shape::Text(_) | Shape::Dynamic(..)) => {
@@ -294,7 +297,7 @@ pub fn is_accessor(name: &str) -> bool {
 /// Returns the signature of a function called as `name(arguments)`.
 pub fn function(name: &str, arguments: &[Shape]) -> Option<Signature> {
     match (name, arguments) {
-        ("size", [of]) => size(of),
+        ("size", [operand]) => size(operand),
         (MATCHES, [text, pattern]) => member(MATCHES, text, std::slice::from_ref(pattern)),
         ("int", [Shape::Int | Shape::Double | Shape::Timestamp]) => Some((Shape::Int, 1)),
         ("int", [Shape::Text(bytes)]) => Some((Shape::Int, scan_cost(*bytes))),
@@ -313,8 +316,8 @@ pub fn function(name: &str, arguments: &[Shape]) -> Option<Signature> {
     }
 }
 
-fn size(of: &Shape) -> Option<Signature> {
-    match of {
+fn size(operand: &Shape) -> Option<Signature> {
+    match operand {
         Shape::Text(bytes) => Some((Shape::Int, scan_cost(*bytes))),
         Shape::List(..) | Shape::Map(..) => Some((Shape::Int, 1)),
         _ => None,
@@ -324,7 +327,7 @@ fn size(of: &Shape) -> Option<Signature> {
 /// Returns the signature of a method called as `target.name(arguments)`.
 pub fn member(name: &str, target: &Shape, arguments: &[Shape]) -> Option<Signature> {
     match (name, target, arguments) {
-        ("size", of, []) => size(of),
+        ("size", operand, []) => size(operand),
         ("contains" | "startsWith" | "endsWith", Shape::Text(text), [Shape::Text(part)]) => {
             Some((Shape::Bool, scan_cost(text.saturating_add(*part))))
         }

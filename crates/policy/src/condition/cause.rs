@@ -1,6 +1,6 @@
 //! What can go wrong in one operation of a condition.
 //!
-//! A [`Cause`] has no room for a value, so a message cannot repeat anything that a caller sent.
+//! A [`Cause`] holds no values, so a message cannot echo anything that a caller sent.
 
 use authrai_core::{limits, person::UnknownGroups, policy::EvaluationErrorKind as Kind};
 
@@ -22,7 +22,7 @@ pub enum Cause {
     /// `call.tool` is compared with a name that differs only by case.
     ToolCase,
     Expected {
-        wanted: &'static str,
+        expected: &'static str,
         found: &'static str,
     },
     /// A function does not accept an operand of this type.
@@ -44,8 +44,8 @@ pub enum Cause {
 }
 
 impl Cause {
-    pub(super) const fn expected(wanted: &'static str, found: &Value<'_>) -> Self {
-        Self::Expected { wanted, found: found.type_name() }
+    pub(super) const fn expected(expected: &'static str, found: &Value<'_>) -> Self {
+        Self::Expected { expected, found: found.type_name() }
     }
 
     pub(super) const fn mismatch(left: &Value<'_>, right: &Value<'_>) -> Self {
@@ -99,7 +99,7 @@ impl Cause {
                  `_` or `-`"
             ),
             Self::ToolCase => format!("{subject} matches only in another case"),
-            Self::Expected { wanted, found } => format!("{subject} is {found}, not {wanted}"),
+            Self::Expected { expected, found } => format!("{subject} is {found}, not {expected}"),
             Self::Operand(found) => {
                 format!("{subject} has the wrong type: `{function}` cannot be applied to {found}")
             }
@@ -128,8 +128,8 @@ impl Cause {
                 "{subject} includes all the scopes the condition lists, but does not equal that \
                  list; request exactly those scopes"
             ),
-            Self::UnknownGroups(why) => {
-                format!("the person's groups are unknown because {}", why.as_str())
+            Self::UnknownGroups(reason) => {
+                format!("the person's groups are unknown because {}", reason.as_str())
             }
             Self::NotRecorded => format!("{subject} was not recorded"),
             Self::Internal => "this node cannot run the expression; save the rule again".to_owned(),

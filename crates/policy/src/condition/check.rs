@@ -15,12 +15,12 @@ use cel::{
 };
 
 use super::{
-    call::{self, Pattern, Patterns},
+    call::{self, Pattern, Patterns, Signature},
     dynamic,
     fields::{DELEGATION, DELEGATION_FIELDS, Stage, fields_of, names, record},
     functions::{self, FUNCTIONS},
     hints,
-    lower::compared_with_null,
+    lower::{compared_with_null, string_literal},
     re2,
     rewrite::rewrite,
     shape::Shape,
@@ -88,19 +88,22 @@ pub fn check(tree: &IdedExpr, stage: Stage, steps_max: u64) -> Result<Checked, P
         steps_max,
     };
     let Part { shape, steps } = checker.part(tree, 1)?;
-    let (wanted, rule) = match stage {
+
+    let (expected, rule) = match stage {
         Stage::Token | Stage::Call => (Shape::Bool, "a condition must be a bool"),
         Stage::Cost => (Shape::Int, "a cost must be an int"),
     };
-    if !shape.same_type(&wanted) {
+    if !shape.same_type(&expected) {
         return error(tree.id, format!("has type {shape}; {rule}"));
     }
+
     // Each distinct regular expression is compiled once, however often it occurs.
-    let kept = limits::REGEX_STEPS.saturating_mul(checker.patterns.len() as u64);
-    let steps = steps.saturating_add(kept).saturating_add(dynamic::read_cost(&shape));
+    let regex_steps = limits::REGEX_STEPS.saturating_mul(checker.patterns.len() as u64);
+    let steps = steps.saturating_add(regex_steps).saturating_add(dynamic::read_cost(&shape));
     if steps > steps_max {
         return error(tree.id, too_expensive(steps));
     }
+
     Ok(Checked { patterns: checker.patterns, steps })
 }
 
@@ -109,13 +112,14 @@ impl Checker {
         if depth > limits::CONDITION_DEPTH_MAX {
             return error(part.id, too_deep());
         }
-        let known = match &part.expr {
+
+        let checked = match &part.expr {
             Expr::Literal(literal) => Self::literal(part.id, literal),
             Expr::Ident(name) => self.name(part.id, name),
             Expr::Select(select) => self.select(part.id, select, depth),
             Expr::List(list) => self.list(part.id, list, depth),
             Expr::Call(call) => self.call(part, call, depth),
-            Expr::Comprehension(of) => self.comprehension(part.id, of, depth),
+            Expr::Comprehension(comprehension) => self.comprehension(part.id, comprehension, depth),
             Expr::Map(_) => error(
                 part.id,
                 "map literals are not supported; compare members, or test size(x) == 0",
@@ -123,12 +127,14 @@ impl Checker {
             Expr::Struct(_) => error(part.id, "message literals are not supported"),
             Expr::Unspecified => error(part.id, "is not a CEL expression"),
         }?;
-        if known.steps > self.steps_max {
-            return error(part.id, too_expensive(known.steps));
+
+        if checked.steps > self.steps_max {
+            return error(part.id, too_expensive(checked.steps));
         }
+
         // Reading a field creates no new value, so the size limit does not apply.
         let is_field = matches!(part.expr, Expr::Select(_));
-        if !is_field && known.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
+        if !is_field && checked.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
             return error(
                 part.id,
                 format!(
@@ -137,7 +143,8 @@ impl Checker {
                 ),
             );
         }
-        Ok(known)
+
+        Ok(checked)
     }
 
     fn literal(at: u64, literal: &LiteralValue) -> CheckResult {
@@ -156,12 +163,14 @@ impl Checker {
     }
 
     fn name(&self, at: u64, name: &str) -> CheckResult {
-        if let Some((_, shape)) = self.variables.iter().rev().find(|(known, _)| known == name) {
+        if let Some((_, shape)) = self.variables.iter().rev().find(|(variable, _)| variable == name)
+        {
             return Ok(Part { shape: shape.clone(), steps: 1 });
         }
         if name == "now" {
             return Ok(Part { shape: Shape::Timestamp, steps: 1 });
         }
+
         match fields_of(name) {
             Some(fields) => error(
                 at,
@@ -175,9 +184,8 @@ impl Checker {
 
     fn select(&mut self, at: u64, select: &SelectExpr, depth: usize) -> CheckResult {
         let field = &select.field;
-        let test = |shape: Shape| if select.test { Shape::Bool } else { shape };
         if let Some((name, fields)) = record(&select.operand.expr)
-            && !self.variables.iter().any(|(known, _)| *known == name)
+            && !self.variables.iter().any(|(variable, _)| *variable == name)
         {
             if name == "request" && field == DELEGATION {
                 let names = names(DELEGATION, DELEGATION_FIELDS);
@@ -185,24 +193,28 @@ impl Checker {
                     format!("`{name}.{field}` is not a value; use one of its fields: {names}");
                 return error(at, message);
             }
-            let Some((_, shape)) = fields.iter().find(|(known, _)| known == field) else {
+
+            let Some((_, shape)) = fields.iter().find(|(declared, _)| declared == field) else {
                 return error(
                     at,
                     format!("`{name}` has no field `{field}`; it has {}", names(&name, fields)),
                 );
             };
             self.stage.check_field(&name, field).map_err(|message| PartError { at, message })?;
-            return Ok(Part { shape: test(shape()), steps: 2 });
+            return Ok(Part { shape: selection_shape(select, shape()), steps: 2 });
         }
+
         let operand = self.part(&select.operand, depth + 1)?;
         match operand.shape {
             Shape::Map(_, _, value) => {
-                Ok(Part { shape: test(Shape::Text(value)), steps: operand.steps + 2 })
+                let shape = selection_shape(select, Shape::Text(value));
+                Ok(Part { shape, steps: operand.steps + 2 })
             }
             Shape::Dynamic(_, bytes) => {
                 // A test compares the name with all others, ignoring case.
                 let scan = if select.test { dynamic::read_cost(&operand.shape) } else { 0 };
-                Ok(Part { shape: test(Shape::json(bytes)), steps: operand.steps + 2 + scan })
+                let shape = selection_shape(select, Shape::json(bytes));
+                Ok(Part { shape, steps: operand.steps + 2 + scan })
             }
             other => error(at, format!("a {other} has no field `{field}`")),
         }
@@ -213,21 +225,21 @@ impl Checker {
             return error(at, "optional elements are not supported");
         }
         check_no_scopes(at, &list.elements)?;
+
         let mut steps = 1;
         let mut item: Option<Shape> = None;
         for element in &list.elements {
-            let known = self.part(element, depth + 1)?;
-            steps += known.steps + call::scan_cost(known.shape.bytes());
-            let so_far = item.as_ref().unwrap_or(&known.shape);
-            // Integers and fractions compare numerically.
-            let numbers = [so_far, &known.shape].map(|it| matches!(it, Shape::Int | Shape::Double));
-            let mixed = (numbers == [true; 2]).then_some(Shape::Double);
-            let Some(joined) = so_far.join(&known.shape).or(mixed) else {
-                let message = format!("a list of {so_far} cannot contain a {}", known.shape);
+            let checked = self.part(element, depth + 1)?;
+            steps += checked.steps + call::scan_cost(checked.shape.bytes());
+
+            let so_far = item.as_ref().unwrap_or(&checked.shape);
+            let Some(joined) = join_elements(so_far, &checked.shape) else {
+                let message = format!("a list of {so_far} cannot contain a {}", checked.shape);
                 return error(element.id, message);
             };
             item = Some(joined);
         }
+
         let shape = Shape::List(list.elements.len() as u64, item.map(Box::new));
         Ok(Part { shape, steps })
     }
@@ -239,35 +251,25 @@ impl Checker {
         if matches!(&*call.func_name, operators::INDEX | operators::ADD | operators::CONDITIONAL) {
             check_no_scopes(part.id, &call.args)?;
         }
+
         let mut parts = Vec::with_capacity(call.args.len() + 1);
         for operand in call.target.as_deref().into_iter().chain(&call.args) {
-            let known = self.part(operand, depth + 1)?;
-            parts.push((known.shape, known.steps));
+            let checked = self.part(operand, depth + 1)?;
+            parts.push((checked.shape, checked.steps));
         }
-        let checks = wildcards::steps(call, &parts, self.scope_item.as_deref());
-        let steps = parts.iter().fold(checks, |sum, (_, steps)| sum.saturating_add(*steps));
-        let operands = Vec::from_iter(parts.into_iter().map(|(shape, _)| shape));
+
+        let guard_steps = wildcards::steps(call, &parts, self.scope_item.as_deref());
+        let steps = parts.iter().fold(guard_steps, |sum, (_, steps)| sum.saturating_add(*steps));
+        let operands: Vec<_> = parts.into_iter().map(|(shape, _)| shape).collect();
         if call.func_name == operators::CONDITIONAL {
             return alternative(part.id, &operands, steps);
         }
-        let name = call.func_name.as_str();
-        let of_known = |operands: &[Shape]| match (&call.target, operands) {
-            (Some(_), [target, arguments @ ..]) => call::member(name, target, arguments),
-            (_, operands) => {
-                call::operator(name, operands).or_else(|| call::function(name, operands))
-            }
-        };
-        // Loop items are assumed to share the JSON's bytes evenly, but an indexed element could
-        // hold all of them.
-        let signature = match operands.first() {
-            Some(Shape::Dynamic(..)) if name == operators::INDEX => of_known(&operands),
-            _ => dynamic::signature(&operands, of_known),
-        };
-        let Some((shape, own)) = signature else {
+
+        let Some((shape, call_steps)) = signature(call, &operands) else {
             return error(part.id, no_such_call(call, &operands));
         };
         let match_cost = self.literal_arguments(part, call, &operands)?;
-        Ok(Part { shape, steps: steps.saturating_add(own).saturating_add(match_cost) })
+        Ok(Part { shape, steps: steps.saturating_add(call_steps).saturating_add(match_cost) })
     }
 
     fn null_test(&mut self, call: &CallExpr, operand: &IdedExpr, depth: usize) -> CheckResult {
@@ -291,49 +293,52 @@ impl Checker {
     ) -> Result<u64, PartError> {
         let name = call.func_name.as_str();
         if name == call::MATCHES {
-            let Some(IdedExpr { expr: Expr::Literal(LiteralValue::String(text)), .. }) =
-                call.args.last()
-            else {
-                return error(part.id, "the regular expression must be a string literal");
-            };
-            if text.inner().contains('\u{8}') {
-                return error(part.id, BACKSPACE_IN_PATTERN);
-            }
+            return self.compile_regex(part.id, call, operands);
+        }
 
-            let at_call = |message| PartError { at: part.id, message };
-            let pattern = re2::translate(text.inner()).map_err(at_call)?;
-            let class_cost = call::class_cost(&pattern);
-            if class_cost > self.steps_max {
-                return error(part.id, too_expensive(class_cost));
-            }
-            let compiled = Pattern::new(&pattern).map_err(at_call)?;
-            let bytes = operands.first().map_or(0, Shape::text_bytes);
-            let steps = compiled.nominal_cost(bytes).saturating_add(class_cost);
-
-            self.patterns.insert(text.inner().to_owned(), Arc::new(compiled));
-            return Ok(steps);
-        } else if call::is_accessor(name) && !call.args.is_empty() {
-            let zone_is_known = matches!(
-            &call.args[0].expr,
-            Expr::Literal(LiteralValue::String(zone)) if functions::is_time_zone(zone.inner())
-            ) && Value::resolve(&at_the_epoch(call), &FUNCTIONS).is_ok();
-            if !zone_is_known {
-                return error(
-                    call.args[0].id,
-                    "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"",
-                );
-            }
+        if call::is_accessor(name)
+            && let Some(zone) = call.args.first()
+        {
+            check_time_zone(call, zone)?;
         } else if call.target.is_none()
             && call::is_function(name)
             && call.args.iter().all(|argument| matches!(argument.expr, Expr::Literal(_)))
-            && let Some(why) = failure(part.clone())
+            && let Some(reason) = failure(part.clone())
         {
-            return error(part.id, format!("this is not a valid {name}: {why}"));
+            return error(part.id, format!("this is not a valid {name}: {reason}"));
         }
         Ok(0)
     }
 
-    fn comprehension(&mut self, at: u64, of: &ComprehensionExpr, depth: usize) -> CheckResult {
+    /// Compiles and keeps the regular expression in a call to `matches`. Returns the match cost.
+    fn compile_regex(
+        &mut self,
+        at: u64,
+        call: &CallExpr,
+        operands: &[Shape],
+    ) -> Result<u64, PartError> {
+        let Some(text) = call.args.last().and_then(string_literal) else {
+            return error(at, "the regular expression must be a string literal");
+        };
+        if text.contains('\u{8}') {
+            return error(at, BACKSPACE_IN_PATTERN);
+        }
+
+        let pattern = re2::translate(text).map_err(|message| PartError { at, message })?;
+        let class_cost = call::class_cost(&pattern);
+        if class_cost > self.steps_max {
+            return error(at, too_expensive(class_cost));
+        }
+
+        let compiled = Pattern::new(&pattern).map_err(|message| PartError { at, message })?;
+        let bytes = operands.first().map_or(0, Shape::text_bytes);
+        let steps = compiled.nominal_cost(bytes).saturating_add(class_cost);
+
+        self.patterns.insert(text.to_owned(), Arc::new(compiled));
+        Ok(steps)
+    }
+
+    fn check_loop_variable(&self, at: u64, expr: &ComprehensionExpr) -> Result<(), PartError> {
         // The checks in `wildcards` follow a scope through only one loop. Calls have no scopes.
         if self.stage == Stage::Token && !self.variables.is_empty() {
             return error(
@@ -341,65 +346,121 @@ impl Checker {
                 "in a token rule, a loop cannot contain another loop; use `in` or `||`",
             );
         }
-        if self.variables.iter().any(|(name, _)| *name == of.iter_var) {
+        if self.variables.iter().any(|(name, _)| *name == expr.iter_var) {
             return error(
                 at,
-                format!("an outer loop already uses `{}`; choose another name", of.iter_var),
+                format!("an outer loop already uses `{}`; choose another name", expr.iter_var),
             );
         }
-        if fields_of(&of.iter_var).is_some() || of.iter_var == "now" || of.iter_var2.is_some() {
-            return error(at, format!("`{}` cannot be used as a loop variable", of.iter_var));
+        if fields_of(&expr.iter_var).is_some() || expr.iter_var == "now" || expr.iter_var2.is_some()
+        {
+            return error(at, format!("`{}` cannot be used as a loop variable", expr.iter_var));
         }
-        let range = self.part(&of.iter_range, depth + 1)?;
+        Ok(())
+    }
+
+    fn comprehension(&mut self, at: u64, expr: &ComprehensionExpr, depth: usize) -> CheckResult {
+        self.check_loop_variable(at, expr)?;
+
+        let range = self.part(&expr.iter_range, depth + 1)?;
         let Some((count, item)) = range.shape.elements() else {
             return error(
-                of.iter_range.id,
+                expr.iter_range.id,
                 format!("can only loop over a list or a map, not a {}", range.shape),
             );
         };
-        let start = self.part(&of.accu_init, depth + 1)?;
-        self.scope_item = wildcards::is_scope_list(&of.iter_range).then(|| of.iter_var.clone());
-        self.variables.push((of.accu_var.clone(), start.shape));
-        self.variables.push((of.iter_var.clone(), item));
-        let body = self.loop_body(of, count, depth);
+
+        let start = self.part(&expr.accu_init, depth + 1)?;
+        self.scope_item = wildcards::is_scope_list(&expr.iter_range).then(|| expr.iter_var.clone());
+        self.variables.push((expr.accu_var.clone(), start.shape));
+        self.variables.push((expr.iter_var.clone(), item));
+        let body = self.loop_body(expr, count, depth);
         self.variables.truncate(self.variables.len().saturating_sub(2));
         self.scope_item = None;
         let body = body?;
-        let check = if wildcards::counts_scopes(of) { count } else { 0 };
-        let steps =
-            [start.steps, body.steps, check].into_iter().fold(range.steps, u64::saturating_add);
+
+        let guard_steps = if wildcards::counts_scopes(expr) { count } else { 0 };
+        let steps = range
+            .steps
+            .saturating_add(start.steps)
+            .saturating_add(body.steps)
+            .saturating_add(guard_steps);
+
         // A list built from JSON can have items of very different sizes, so treat it as JSON too.
         let shape = match body.shape {
             list @ Shape::List(..) if range.shape.is_dynamic() => {
                 Shape::Dynamic(count, list.text_bytes())
             }
-            known => known,
+            other => other,
         };
         Ok(Part { shape, steps })
     }
 
     /// Checks the body and result of a loop with at most `count` iterations. The loop variables
     /// must already be in scope.
-    fn loop_body(&mut self, of: &ComprehensionExpr, count: u64, depth: usize) -> CheckResult {
-        let condition = self.part(&of.loop_cond, depth)?;
+    fn loop_body(&mut self, expr: &ComprehensionExpr, count: u64, depth: usize) -> CheckResult {
+        let condition = self.part(&expr.loop_cond, depth)?;
         // The parser generated this node, so it does not count as a nesting level.
-        let step = self.part(&of.loop_step, depth)?;
+        let step = self.part(&expr.loop_step, depth)?;
         let accumulated = match step.shape {
             Shape::List(_, item) => Shape::List(count, item),
             other => other,
         };
+
         let index = self.variables.len().saturating_sub(2);
-        if let Some(accumulator) = self.variables.get_mut(index) {
-            accumulator.1 = accumulated;
+        if let Some((_, accumulator)) = self.variables.get_mut(index) {
+            *accumulator = accumulated;
         }
-        let result = self.part(&of.result, depth)?;
-        let each = condition.steps.saturating_add(step.steps).saturating_add(1);
+        let result = self.part(&expr.result, depth)?;
+
+        let per_iteration = condition.steps.saturating_add(step.steps).saturating_add(1);
         let steps = count
-            .saturating_mul(each)
+            .saturating_mul(per_iteration)
             .saturating_add(result.steps)
             .saturating_add(call::scan_cost(result.shape.bytes()));
         Ok(Part { shape: result.shape, steps })
     }
+}
+
+/// Returns the shape of `select`: its field's, or a bool if it is a `has()` test.
+fn selection_shape(select: &SelectExpr, field: Shape) -> Shape {
+    if select.test { Shape::Bool } else { field }
+}
+
+/// Like [`Shape::join`], but a list may mix integers and doubles, since they compare numerically.
+fn join_elements(left: &Shape, right: &Shape) -> Option<Shape> {
+    match (left, right) {
+        (Shape::Int, Shape::Double) | (Shape::Double, Shape::Int) => Some(Shape::Double),
+        _ => left.join(right),
+    }
+}
+
+/// Returns the result and cost of `call`, or `None` if it does not accept these operands.
+fn signature(call: &CallExpr, operands: &[Shape]) -> Option<Signature> {
+    // Loop items are assumed to share the JSON's bytes evenly, but an indexed element could hold
+    // all of them.
+    if call.func_name == operators::INDEX && operands.first().is_some_and(Shape::is_dynamic) {
+        return static_signature(call, operands);
+    }
+    dynamic::signature(operands, |operands| static_signature(call, operands))
+}
+
+fn static_signature(call: &CallExpr, operands: &[Shape]) -> Option<Signature> {
+    let name = call.func_name.as_str();
+    match operands {
+        [target, arguments @ ..] if call.target.is_some() => call::member(name, target, arguments),
+        _ => call::operator(name, operands).or_else(|| call::function(name, operands)),
+    }
+}
+
+/// Requires the argument of a time accessor to be a valid, literal time zone.
+fn check_time_zone(accessor: &CallExpr, zone: &IdedExpr) -> Result<(), PartError> {
+    let is_valid = string_literal(zone).is_some_and(functions::is_time_zone)
+        && Value::resolve(&at_the_epoch(accessor), &FUNCTIONS).is_ok();
+    if !is_valid {
+        return error(zone.id, "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"");
+    }
+    Ok(())
 }
 
 /// Rejects the requested scopes as an operand that is indexed or passed on. The checks in
@@ -431,14 +492,12 @@ fn alternative(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
     let [test @ (Shape::Bool | Shape::Dynamic(..)), yes, no] = operands else {
         return error(at, "the value before the `?` must be a bool");
     };
-    match yes.join(no) {
-        Some(shape) => {
-            Ok(Part { shape, steps: steps.saturating_add(1 + dynamic::read_cost(test)) })
-        }
-        None => {
-            error(at, format!("both sides of the `:` must have the same type, not {yes} and {no}"))
-        }
-    }
+    let Some(shape) = yes.join(no) else {
+        let message = format!("both sides of the `:` must have the same type, not {yes} and {no}");
+        return error(at, message);
+    };
+
+    Ok(Part { shape, steps: steps.saturating_add(1 + dynamic::read_cost(test)) })
 }
 
 /// Returns the same call with the Unix epoch as its target.

@@ -8,35 +8,48 @@ use super::{
     shape::Shape,
 };
 
-/// Returns a call's signature, using `of_known` for statically typed operands.
+/// Returns a call's signature, by trying `static_signature` on each type its operands may have.
 pub fn signature(
     operands: &[Shape],
-    of_known: impl Fn(&[Shape]) -> Option<Signature>,
+    static_signature: impl Fn(&[Shape]) -> Option<Signature>,
 ) -> Option<Signature> {
     // No function has more than two operands.
     if !operands.iter().any(Shape::is_dynamic) || operands.len() > 2 {
-        return of_known(operands);
+        return static_signature(operands);
     }
-    let mut calls = vec![Vec::new()];
-    for operand in operands {
-        let with =
-            |shape| calls.iter().map(move |before| [&before[..], &[Shape::clone(&shape)]].concat());
-        calls = possible(operand).into_iter().flat_map(with).collect();
-    }
-    let (shape, steps) = calls.iter().filter_map(|call| of_known(call)).reduce(either)?;
+
+    let (shape, steps) = combinations(operands)
+        .iter()
+        .filter_map(|operands| static_signature(operands))
+        .reduce(either)?;
+
     // One item of a joined list could hold all of its bytes, so treat it as JSON too.
     let shape = match shape {
         Shape::List(..) => Shape::json(operands.iter().map(Shape::text_bytes).sum()),
-        known => known,
+        other => other,
     };
     Some((shape, steps.saturating_add(operands.iter().map(read_cost).sum())))
 }
 
-/// Returns the cost of using a value that may turn out to be large. Whatever uses the value pays, so
-/// that a path is charged only once.
+/// Returns the cost of using a value that may be large. It is charged to the operation that uses
+/// the value, so that a path is charged only once.
 pub fn read_cost(value: &Shape) -> u64 {
     // Comparing many small objects takes longer than scanning their bytes.
     if value.is_dynamic() { scan_cost(value.bytes()).saturating_mul(3) / 2 } else { 0 }
+}
+
+/// Returns every combination of shapes that `operands` may have at runtime.
+fn combinations(operands: &[Shape]) -> Vec<Vec<Shape>> {
+    let mut combinations = vec![Vec::new()];
+    for operand in operands {
+        let prefixes = std::mem::take(&mut combinations);
+        for shape in possible(operand) {
+            for prefix in &prefixes {
+                combinations.push([prefix.as_slice(), std::slice::from_ref(&shape)].concat());
+            }
+        }
+    }
+    combinations
 }
 
 /// Returns the shapes an operand may have at runtime. Objects are treated like lists.
@@ -51,11 +64,13 @@ fn possible(operand: &Shape) -> Vec<Shape> {
                 Shape::List(count, Some(Box::new(item))),
             ]
         }
-        (known, _) => vec![known.clone()],
+        _ => vec![operand.clone()],
     }
 }
 
-fn either((one, one_steps): Signature, (other, other_steps): Signature) -> Signature {
-    let unknown = || Shape::json(one.text_bytes().max(other.text_bytes()));
-    (one.join(&other).unwrap_or_else(unknown), one_steps.max(other_steps))
+/// Returns a signature that bounds both alternatives.
+fn either((left, left_steps): Signature, (right, right_steps): Signature) -> Signature {
+    let shape =
+        left.join(&right).unwrap_or_else(|| Shape::json(left.text_bytes().max(right.text_bytes())));
+    (shape, left_steps.max(right_steps))
 }

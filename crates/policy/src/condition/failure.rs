@@ -1,7 +1,7 @@
 //! Why a condition could not be evaluated.
 //!
-//! A [`Cause`] has no room for a value, and a [`Source`] holds only the condition's own text. So a
-//! message cannot repeat anything that a caller sent.
+//! A [`Cause`] holds no values, and a [`Source`] holds only the condition's own text. So a message
+//! cannot echo anything that a caller sent.
 
 use authrai_core::{
     person::UnknownGroups,
@@ -13,12 +13,12 @@ use super::{
     program::{Node, Source},
 };
 
-/// The most bytes of a path that a message shows, so that the cause always fits after two of them.
+/// Longer paths are truncated, so that a message with two paths still has room for the cause.
 const PATH_SHOWN_MAX_BYTES: usize = 120;
 
-/// A cause and its place. A loop can absorb thousands of them, so only the last step formats one.
+/// A cause and the node where it occurred. Formatted lazily, since a loop can absorb thousands.
 #[derive(Debug, Clone, Copy)]
-pub struct Fault<'a> {
+pub struct NodeError<'a> {
     pub cause: Cause,
     node: &'a Node,
 }
@@ -32,21 +32,24 @@ pub struct Failure {
 }
 
 impl Cause {
-    pub(super) const fn at(self, node: &Node) -> Fault<'_> {
-        Fault { cause: self, node }
+    pub(super) const fn at(self, node: &Node) -> NodeError<'_> {
+        NodeError { cause: self, node }
     }
 }
 
-impl Fault<'_> {
-    /// Chooses between this fault and an `earlier` one. An unrecorded value wins, because the real
-    /// value might have absorbed the other fault.
+impl NodeError<'_> {
+    /// Chooses between this error and an `earlier` one. An unrecorded value wins, because the real
+    /// value might have absorbed the other error.
     pub fn after(self, earlier: Option<Self>) -> Self {
-        earlier.filter(|_| self.cause != Cause::NotRecorded).unwrap_or(self)
+        match earlier {
+            Some(earlier) if self.cause != Cause::NotRecorded => earlier,
+            _ => self,
+        }
     }
 }
 
-impl From<Fault<'_>> for Failure {
-    fn from(Fault { cause, node }: Fault<'_>) -> Self {
+impl From<NodeError<'_>> for Failure {
+    fn from(NodeError { cause, node }: NodeError<'_>) -> Self {
         // These causes are about the node's own value, and the others about its operands.
         let is_about_result = matches!(cause, Cause::Expected { .. } | Cause::CostOutOfRange);
         let sources = if is_about_result {
@@ -77,8 +80,8 @@ impl Failure {
         Self::without_source(Cause::Internal)
     }
 
-    pub(crate) fn unknown_groups(why: UnknownGroups) -> Self {
-        Self::without_source(Cause::UnknownGroups(why))
+    pub(crate) fn unknown_groups(reason: UnknownGroups) -> Self {
+        Self::without_source(Cause::UnknownGroups(reason))
     }
 
     fn without_source(cause: Cause) -> Self {

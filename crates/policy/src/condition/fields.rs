@@ -107,7 +107,7 @@ pub const RECORDS: [(&str, &[Field]); 4] = [
 
 /// Returns the fields of `agent`, `person`, `request` or `call`; `None` for any other name.
 pub fn fields_of(name: &str) -> Option<&'static [Field]> {
-    RECORDS.iter().find(|(known, _)| *known == name).map(|(_, fields)| *fields)
+    RECORDS.iter().find(|(record, _)| *record == name).map(|(_, fields)| *fields)
 }
 
 /// Returns the name and fields of an expression that is a record rather than a value.
@@ -124,6 +124,9 @@ pub fn record(part: &Expr) -> Option<(String, &'static [Field])> {
 
 /// Lists `record`'s field names for an error message.
 pub fn names(record: &str, fields: &[Field]) -> String {
-    let nested = (record == "request").then_some(DELEGATION);
-    fields.iter().map(|(name, _)| *name).chain(nested).collect::<Vec<_>>().join(", ")
+    let mut names: Vec<_> = fields.iter().map(|(name, _)| *name).collect();
+    if record == "request" {
+        names.push(DELEGATION);
+    }
+    names.join(", ")
 }

@@ -37,7 +37,7 @@ pub const ADD: LibraryFunction = LibraryFunction { name: operators::ADD, is_meth
 pub const SUBTRACT: LibraryFunction =
     LibraryFunction { name: operators::SUBSTRACT, is_method: false };
 
-/// The cost of calling into the crate, besides one step for each byte of a string operand.
+/// The fixed cost of calling into the crate. Each byte of a string operand adds one step.
 const CALL_STEPS: u64 = 16;
 
 /// A function in [`FUNCTIONS`].
@@ -150,7 +150,7 @@ const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_4
 
 /// Returns the internal name that replaces the unary function `name`.
 pub fn replacement(name: &str) -> Option<&'static str> {
-    REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, own, _)| *own)
+    REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, internal, _)| *internal)
 }
 
 /// Requires the whole string to be a duration. The crate ignores trailing garbage.
@@ -160,6 +160,7 @@ fn duration(operand: Value) -> Evaluated {
         Value::Duration(_) => return Ok(operand),
         _ => return Err(failure("duration", "expected a string")),
     };
+
     let expected = "expected numbers with the units h, m, s, ms, us or ns, such as '1h30m', of \
                     at most 292 years";
     let nanoseconds = nanoseconds(&text).ok_or_else(|| failure("duration", expected))?;
@@ -171,18 +172,24 @@ fn nanoseconds(text: &str) -> Option<i64> {
     if rest == "0" {
         return Some(0);
     }
-    let is_in_number = |c: char| c.is_ascii_digit() || c == '.';
+
     let mut sum: i128 = 0;
     loop {
-        let (number, after) = rest.split_at(rest.find(|c| !is_in_number(c))?);
-        let (unit, after) = after.split_at(after.find(is_in_number).unwrap_or(after.len()));
+        let (number, after) = rest.split_at(rest.find(|c| !is_number_char(c))?);
+        let (unit, after) = after.split_at(after.find(is_number_char).unwrap_or(after.len()));
         let (_, unit) = UNITS.iter().find(|(name, _)| *name == unit)?;
         sum = sum.checked_add(times(number, *unit)?)?;
+
         if after.is_empty() {
-            return i64::try_from(if text.starts_with('-') { -sum } else { sum }).ok();
+            let signed = if text.starts_with('-') { -sum } else { sum };
+            return i64::try_from(signed).ok();
         }
         rest = after;
     }
+}
+
+const fn is_number_char(c: char) -> bool {
+    c.is_ascii_digit() || c == '.'
 }
 
 /// Multiplies a decimal number by `unit`, without the rounding errors of a double.
@@ -191,6 +198,7 @@ fn times(number: &str, unit: i128) -> Option<i128> {
     if fraction.contains('.') {
         return None;
     }
+
     let fraction = &fraction[..fraction.len().min(FRACTION_DIGITS_MAX)];
     let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
     Some(digits.checked_mul(unit)? / 10_i128.pow(fraction.len() as u32))
@@ -207,13 +215,18 @@ fn timestamp(operand: Value) -> Evaluated {
         Value::Timestamp(time) => Some(time.to_utc()),
         _ => None,
     };
+
     // CEL timestamps have no leap seconds.
-    let time = time.filter(|time| {
-        TIMESTAMP_SECONDS.contains(&time.timestamp()) && time.nanosecond() < 1_000_000_000
-    });
+    if let Some(time) = time
+        && TIMESTAMP_SECONDS.contains(&time.timestamp())
+        && time.nanosecond() < 1_000_000_000
+    {
+        return Ok(Value::Timestamp(time.into()));
+    }
+
     let expected =
         "expected an RFC 3339 timestamp in the years 1 to 9999, such as '2026-07-01T14:00:00Z'";
-    time.map(|time| Value::Timestamp(time.into())).ok_or_else(|| failure("timestamp", expected))
+    Err(failure("timestamp", expected))
 }
 
 /// Fails on numbers too large for a double. The crate returns infinity.
@@ -222,10 +235,10 @@ fn double(operand: Value) -> Evaluated {
         Value::Int(whole) => Ok(Value::Float(whole as f64)),
         Value::String(text) => {
             let has_digits = text.contains(|c: char| c.is_ascii_digit());
-            let number = text.parse::<f64>().ok().filter(|it| it.is_finite() || !has_digits);
-            number
-                .map(Value::Float)
-                .ok_or_else(|| failure("double", "expected a number in its range"))
+            match text.parse::<f64>() {
+                Ok(number) if number.is_finite() || !has_digits => Ok(Value::Float(number)),
+                _ => Err(failure("double", "expected a number in its range")),
+            }
         }
         Value::Float(_) => Ok(operand),
         _ => Err(failure("double", "expected a number or a string")),
@@ -249,9 +262,12 @@ fn failure(function: &str, expected: &str) -> ExecutionError {
 /// Whether a time zone is a name, or an offset with two-digit hours and minutes. The crate also
 /// accepts an empty name and any number of digits.
 pub fn is_time_zone(text: &str) -> bool {
-    let is_pair = |digits: &str| digits.len() == 2 && digits.bytes().all(|it| it.is_ascii_digit());
     match text.strip_prefix(['+', '-']).unwrap_or(text).split_once(':') {
-        Some((hours, minutes)) => is_pair(hours) && is_pair(minutes),
+        Some((hours, minutes)) => is_two_digits(hours) && is_two_digits(minutes),
         None => !text.is_empty(),
     }
+}
+
+fn is_two_digits(text: &str) -> bool {
+    text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit())
 }

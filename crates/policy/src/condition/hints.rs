@@ -2,7 +2,8 @@
 
 use super::fields::Stage;
 
-/// Returns the likely fix for a condition that does not parse.
+/// Returns the likely fix for a condition that does not parse. `error` is the parser's message,
+/// which is all that the `cel` crate reports about the cause.
 pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
     if error.contains("token recognition error at: '=") {
         return Some("`=` is not an operator; compare with `==`");
@@ -10,7 +11,6 @@ pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
     if error.contains("token recognition error") && error.contains('\\') {
         return Some(r"a backslash starts an escape; use a raw string, as in r'\.env$'");
     }
-
     if error.contains("token recognition error at: ''") {
         return Some(
             "this string has no closing quote; in YAML, quote a whole value that contains ` #`",

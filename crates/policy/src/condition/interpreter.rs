@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 use super::{
     arguments,
     cause::Cause,
-    failure::Fault,
+    failure::NodeError,
     operators::{self, BUILT_ITEM_STEPS},
     program::{Access, Body, Guarded, Loop, Node},
     session::Session,
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::PolicyInput;
 
-type Evaluated<'a, T> = Result<T, Fault<'a>>;
+type Evaluated<'a, T> = Result<T, NodeError<'a>>;
 
 /// One evaluation of one condition.
 pub struct Interpreter<'a, 's> {
@@ -38,7 +38,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         Self { input, session, items: Vec::new(), ambiguous_null: None, replaces_nulls: false }
     }
 
-    /// Evaluates a whole condition or cost, for which a greater result is a stricter one.
+    /// Evaluates a whole condition or cost. Greater results are stricter.
     ///
     /// Many servers replace a `null` with the argument's default, so `force != null && force` could
     /// be evaded. This fails if that reading would give a stricter result.
@@ -121,7 +121,7 @@ impl<'a, 's> Interpreter<'a, 's> {
                 let branch = if self.truth(test)? { yes } else { no };
                 self.value(branch)?
             }
-            Node::Loop(of) => self.run_loop(of)?,
+            Node::Loop(each) => self.run_loop(each)?,
             Node::Matches(operand, pattern) => match self.value(operand)? {
                 Value::Text(text) => {
                     self.charge(pattern.search_cost(text.len() as u64), operand)?;
@@ -150,10 +150,10 @@ impl<'a, 's> Interpreter<'a, 's> {
     }
 
     fn member(&mut self, access: &'a Access, node: &'a Node) -> Evaluated<'a, Option<Value<'a>>> {
-        let of = self.value(&access.of)?;
+        let container = self.value(&access.container)?;
         let key = self.value(&access.key)?;
 
-        match (&of, &key) {
+        match (&container, &key) {
             (Value::Object(object), Value::Text(name)) => {
                 self.argument(object, name, node).map_err(|cause| cause.at(node))
             }
@@ -171,8 +171,8 @@ impl<'a, 's> Interpreter<'a, 's> {
             (Value::List(_), _) if !matches!(access.key, Node::Text(_)) => {
                 Err(Cause::expected("an integer", &key).at(&access.key))
             }
-            (_, Value::Int(_)) => Err(Cause::expected("a list", &of).at(&access.of)),
-            _ => Err(Cause::expected("an object", &of).at(&access.of)),
+            (_, Value::Int(_)) => Err(Cause::expected("a list", &container).at(&access.container)),
+            _ => Err(Cause::expected("an object", &container).at(&access.container)),
         }
     }
 
@@ -186,7 +186,12 @@ impl<'a, 's> Interpreter<'a, 's> {
         if !matches!(member, Some(Value::Null)) {
             return Ok(member);
         }
+
         let property = object.declared.member(name);
+        if property.default().is_none() {
+            return Ok(member);
+        }
+
         let sent = match object.members {
             Members::Json(members) => members.get(name),
             Members::Recorded(members) if let Some(Visible::Whole(json)) = members.get(name) => {
@@ -194,27 +199,28 @@ impl<'a, 's> Interpreter<'a, 's> {
             }
             Members::Recorded(_) | Members::Default(_) => None,
         };
-        let Some(sent) = sent.filter(|_| property.default().is_some()) else { return Ok(member) };
+        let Some(sent) = sent else { return Ok(member) };
 
         // A server may replace one null but not another, and two passes cannot cover that.
         let (first, _) = *self.ambiguous_null.get_or_insert((sent, node));
         if !std::ptr::eq(first, sent) {
             return Err(Cause::NullForDefault);
         }
+
         if self.replaces_nulls {
             return arguments::default_of(property, &mut self.session.meter);
         }
         Ok(member)
     }
 
-    /// Evaluates `&&` or `||`. An operand that is `decisive` is the result, whatever the other is.
+    /// Evaluates `&&` or `||`. An operand equal to `decisive` decides, even if the other one fails.
     fn connective(&mut self, operands: &'a [Node; 2], decisive: bool) -> Evaluated<'a, bool> {
         let mut undecided = Ok(!decisive);
         for operand in operands {
             match self.truth(operand) {
                 Ok(truth) if truth == decisive => return Ok(decisive),
                 Ok(_) => {}
-                Err(fault) => undecided = Err(fault.after(undecided.err())),
+                Err(error) => undecided = Err(error.after(undecided.err())),
             }
         }
         undecided
@@ -233,29 +239,30 @@ impl<'a, 's> Interpreter<'a, 's> {
         }
     }
 
-    fn run_loop(&mut self, of: &'a Loop) -> Evaluated<'a, Value<'a>> {
+    fn run_loop(&mut self, each: &'a Loop) -> Evaluated<'a, Value<'a>> {
         // An object is not a list of its names: a tool may read it as a list of its values.
-        let list = match self.value(&of.range)? {
+        let list = match self.value(&each.range)? {
             Value::List(list) => list,
             Value::Metadata(entries) => {
-                self.charge(entries.len() as u64, &of.range)?;
+                self.charge(entries.len() as u64, &each.range)?;
                 List::Built(entries.keys().map(|key| Value::from(key.as_str())).collect())
             }
-            other => return Err(Cause::expected("a list", &other).at(&of.range)),
+            other => return Err(Cause::expected("a list", &other).at(&each.range)),
         };
 
-        let result = match &of.body {
+        let result = match &each.body {
             Body::All(test) => self.search(&list, test, false).map(Value::Bool),
             Body::Exists(test) => self.search(&list, test, true).map(Value::Bool),
             Body::ExistsOne(test) => self.count(&list, test).map(|count| Value::Bool(count == 1)),
             Body::Collect { test, transform } => {
-                self.collect(&of.range, &list, test.as_ref(), transform.as_ref())
+                self.collect(&each.range, &list, test.as_ref(), transform.as_ref())
             }
         };
 
-        // Whichever operation was the last, it is the list that used up the steps.
-        result
-            .map_err(|fault| if fault.cause.is_limit() { fault.cause.at(&of.range) } else { fault })
+        // Blame the list for an exceeded limit, rather than the operation that happened to hit it.
+        result.map_err(
+            |error| if error.cause.is_limit() { error.cause.at(&each.range) } else { error },
+        )
     }
 
     /// Evaluates a part of a loop's body for one item.
@@ -280,7 +287,7 @@ impl<'a, 's> Interpreter<'a, 's> {
             match self.with_item(item, test, Self::truth) {
                 Ok(truth) if truth == decisive => return Ok(decisive),
                 Ok(_) => {}
-                Err(fault) => undecided = Err(fault.after(undecided.err())),
+                Err(error) => undecided = Err(error.after(undecided.err())),
             }
         }
         undecided
@@ -310,10 +317,11 @@ impl<'a, 's> Interpreter<'a, 's> {
             }
 
             self.charge(BUILT_ITEM_STEPS, range)?;
-            collected.push(match transform {
+            let value = match transform {
                 Some(transform) => self.with_item(item, transform, Self::value)?,
                 None => item,
-            });
+            };
+            collected.push(value);
         }
         Ok(Value::List(List::Built(collected.into())))
     }

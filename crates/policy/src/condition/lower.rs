@@ -52,7 +52,7 @@ impl Scope<'_> {
                 items.map(Node::List)
             }
             Expr::Call(call) => self.call(call),
-            Expr::Comprehension(of) => self.comprehension(of),
+            Expr::Comprehension(comprehension) => self.comprehension(comprehension),
             Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => None,
         }
     }
@@ -72,7 +72,7 @@ impl Scope<'_> {
         }
 
         let key = Node::Text(select.field.as_str().into());
-        let access = Box::new(Access { of: self.node(&select.operand)?, key });
+        let access = Box::new(Access { container: self.node(&select.operand)?, key });
         Some(if select.test { Node::Has(access) } else { Node::Member(access) })
     }
 
@@ -93,7 +93,7 @@ impl Scope<'_> {
             [operand, function, other] => Some(Node::Guarded(Box::new(Guarded {
                 guard: Guard::named(name)?,
                 operand: self.node(operand)?,
-                function: text(function)?.into(),
+                function: string_literal(function)?.into(),
                 other: if is_null(other) { None } else { Some(self.node(other)?) },
             }))),
             _ => None,
@@ -104,14 +104,11 @@ impl Scope<'_> {
         let name = call.func_name.as_str();
         if let Some(operand) = compared_with_null(call) {
             let is_null = Node::IsNull(Box::new(self.node(operand)?));
-            return Some(if name == operators::EQUALS {
-                is_null
-            } else {
-                Node::Not(is_null.into())
-            });
+            let node = if name == operators::EQUALS { is_null } else { Node::Not(is_null.into()) };
+            return Some(node);
         }
         if name == MATCHES {
-            let pattern = self.patterns.get(text(right)?)?;
+            let pattern = self.patterns.get(string_literal(right)?)?;
             return Some(Node::Matches(Box::new(self.node(left)?), Arc::clone(pattern)));
         }
 
@@ -120,26 +117,26 @@ impl Scope<'_> {
         Some(match name {
             operators::LOGICAL_AND => Node::And(Box::new([left, right])),
             operators::LOGICAL_OR => Node::Or(Box::new([left, right])),
-            operators::INDEX => Node::Member(Box::new(Access { of: left, key: right })),
+            operators::INDEX => Node::Member(Box::new(Access { container: left, key: right })),
             operators::IN if matches!(right, Node::Arguments) => {
-                Node::Has(Box::new(Access { of: right, key: left }))
+                Node::Has(Box::new(Access { container: right, key: left }))
             }
             _ => Node::Binary(Function::of(call)?, Box::new([left, right])),
         })
     }
 
-    /// Recognizes the macro that the parser expanded by its accumulator.
-    fn comprehension(&self, of: &ComprehensionExpr) -> Option<Node> {
-        let range = self.node(&of.iter_range)?;
+    /// Compiles an expanded macro, which is identified by how it updates its accumulator.
+    fn comprehension(&self, expr: &ComprehensionExpr) -> Option<Node> {
+        let range = self.node(&expr.iter_range)?;
         let source = range.source().map(|source| source.extended("[]"));
         let mut inner = Scope { patterns: self.patterns, variables: self.variables.clone() };
-        inner.variables.push(LoopVariable { name: &of.iter_var, source });
+        inner.variables.push(LoopVariable { name: &expr.iter_var, source });
 
-        let Expr::Call(step) = &of.loop_step.expr else { return None };
-        let body = match (&of.accu_init.expr, step.func_name.as_str(), step.args.as_slice()) {
+        let Expr::Call(step) = &expr.loop_step.expr else { return None };
+        let body = match (&expr.accu_init.expr, step.func_name.as_str(), step.args.as_slice()) {
             (_, operators::LOGICAL_AND, [_, test]) => Body::All(inner.node(test)?),
             (_, operators::LOGICAL_OR, [_, test]) => Body::Exists(inner.node(test)?),
-            (Expr::List(_), operators::ADD, _) => inner.collect(None, &of.loop_step)?,
+            (Expr::List(_), operators::ADD, _) => inner.collect(None, &expr.loop_step)?,
             (Expr::List(_), operators::CONDITIONAL, [test, append, _]) => {
                 inner.collect(Some(inner.node(test)?), append)?
             }
@@ -180,11 +177,11 @@ fn constant(literal: &LiteralValue) -> Option<Node> {
     }
 }
 
-fn text(tree: &IdedExpr) -> Option<&str> {
-    if let Expr::Literal(LiteralValue::String(text)) = &tree.expr {
-        Some(text.inner())
-    } else {
-        None
+/// Returns the value of `tree` if it is a string literal.
+pub fn string_literal(tree: &IdedExpr) -> Option<&str> {
+    match &tree.expr {
+        Expr::Literal(LiteralValue::String(text)) => Some(text.inner()),
+        _ => None,
     }
 }
 

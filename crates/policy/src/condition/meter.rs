@@ -1,7 +1,7 @@
 //! Charges evaluation by the actual size of its operands.
 //!
 //! The checker's costs assume small arguments, but a call may carry a megabyte. So every operation
-//! pays here before it does its work, and fails if it cannot.
+//! is charged before it runs, and fails if too few steps are left.
 
 use authrai_core::limits;
 
@@ -12,7 +12,7 @@ use super::{call::scan_cost, cause::Cause};
 pub struct Meter {
     condition_left: u64,
     call_left: u64,
-    /// What the current thread can still afford, or `None` once the attempt has been abandoned.
+    /// The steps left for the attempt on this thread, or `None` once it has been abandoned.
     /// Unlike the other two limits, this one never decides a rule.
     attempt_left: Option<u64>,
 }
@@ -36,7 +36,7 @@ impl Meter {
         self.condition_left = limits::CONDITION_RUN_STEPS_MAX;
     }
 
-    /// Pays for an operation. One that a limit rejects does not run, and so costs nothing.
+    /// Charges for an operation. One that exceeds a limit does not run, and is not charged.
     pub(super) fn charge(&mut self, steps: u64) -> Result<(), Cause> {
         let condition_left = self.condition_left.checked_sub(steps).ok_or(Cause::ConditionLimit)?;
         let call_left = self.call_left.checked_sub(steps).ok_or(Cause::CallLimit)?;
@@ -47,12 +47,12 @@ impl Meter {
         Ok(())
     }
 
-    /// Pays for reading `bytes` bytes.
+    /// Charges for reading `bytes` bytes.
     pub(super) fn charge_scan(&mut self, bytes: usize) -> Result<(), Cause> {
         self.charge(scan_cost(bytes as u64))
     }
 
-    /// Pays for work that is bounded without the limits, and so must not fail a condition.
+    /// Charges only the attempt. For work that is already bounded, and must not fail a condition.
     pub fn charge_attempt(&mut self, steps: u64) -> Result<(), Cause> {
         self.attempt_left = self.attempt_left.and_then(|left| left.checked_sub(steps));
         if self.is_abandoned() { Err(Cause::CallLimit) } else { Ok(()) }

@@ -5,11 +5,11 @@
 //! request, and for arguments of a nominal size. The `cel` crate parses it, and [`check`] proves
 //! these properties.
 //!
-//! The [`interpreter`] is our own, because the crate's copies what it reads, cannot be stopped, and
-//! puts values into its errors. Ours borrows the arguments, pays a [`meter`] before each operation,
-//! and reports a [`Failure`] that names the argument. It leaves conversions and time arithmetic to
-//! the crate. Where that deviates from the CEL language definition, [`functions`] and [`re2`]
-//! correct it.
+//! We have our own [`interpreter`], because the crate's copies its inputs, cannot be interrupted,
+//! and leaks values into its errors. Ours borrows the arguments, charges a [`meter`] before each
+//! operation, and reports a [`Failure`] that names the argument. It leaves conversions and time
+//! arithmetic to the crate. Where that deviates from the CEL language definition, [`functions`] and
+//! [`re2`] correct it.
 
 mod arguments;
 mod call;
@@ -52,7 +52,7 @@ pub use self::{
     parse::{ConditionError, on_parser_stack},
     session::Session,
 };
-use self::{failure::Fault, interpreter::Interpreter, program::Node};
+use self::{failure::NodeError, interpreter::Interpreter, program::Node};
 use crate::PolicyInput;
 
 /// A compiled expression.
@@ -88,11 +88,12 @@ impl Condition {
                 ),
             });
         }
-        let (mut expression, places) = parse::parse(text)?;
-        let checked = check::check(&expression, stage, steps_max);
-        let checked = checked.and_then(|it| tool::check(&mut expression).map(|()| it));
-        let check::Checked { patterns, steps } =
-            checked.map_err(|error| parse::locate(text, &places, error))?;
+
+        let (mut expression, source) = parse::parse(text)?;
+        let check::Checked { patterns, steps } = check::check(&expression, stage, steps_max)
+            .map_err(|error| parse::locate(text, &source, error))?;
+        tool::check(&mut expression).map_err(|error| parse::locate(text, &source, error))?;
+
         if stage == Stage::Cost {
             rounding::away_from_zero(&mut expression);
         }
@@ -126,7 +127,7 @@ impl Condition {
 }
 
 /// Turns a panic in the `cel` crate's functions into a failure.
-fn contain_panic<'a, T>(evaluate: impl FnOnce() -> Result<T, Fault<'a>>) -> Result<T, Failure> {
+fn contain_panic<'a, T>(evaluate: impl FnOnce() -> Result<T, NodeError<'a>>) -> Result<T, Failure> {
     let outcome = catch_unwind(AssertUnwindSafe(evaluate)).map_err(|_| Failure::internal())?;
     outcome.map_err(Failure::from)
 }

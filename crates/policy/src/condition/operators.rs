@@ -234,13 +234,12 @@ fn equals<'a>(left: &Value<'a>, right: &Value<'a>, session: &mut Session) -> Res
     match (left, right) {
         (Value::Null, _) | (_, Value::Null) => Err(Cause::ContainsNull),
         (Value::LargeNumber, _) | (_, Value::LargeNumber) => Err(Cause::LargeNumber),
-        (Value::List(one), Value::List(other)) => lists_equal(one, other, session),
-        (Value::Object(one), Value::Object(other)) => objects_equal(one, other, session),
-        (Value::Metadata(one), Value::Metadata(other)) => {
-            session
-                .meter
-                .charge_scan(one.iter().map(|(key, text)| key.len() + text.len()).sum())?;
-            Ok(one == other)
+        (Value::List(left), Value::List(right)) => lists_equal(left, right, session),
+        (Value::Object(left), Value::Object(right)) => objects_equal(left, right, session),
+        (Value::Metadata(left), Value::Metadata(right)) => {
+            let bytes = left.iter().map(|(key, text)| key.len() + text.len()).sum();
+            session.meter.charge_scan(bytes)?;
+            Ok(left == right)
         }
         _ => match order(left, right, &mut session.meter) {
             // NaN equals nothing.
@@ -250,36 +249,44 @@ fn equals<'a>(left: &Value<'a>, right: &Value<'a>, session: &mut Session) -> Res
     }
 }
 
-fn lists_equal<'a>(one: &List<'a>, other: &List<'a>, session: &mut Session) -> Result<bool, Cause> {
-    let mut is_equal = one.len() == other.len();
-    for (left, right) in one.items().zip(other.items()) {
+fn lists_equal<'a>(
+    left: &List<'a>,
+    right: &List<'a>,
+    session: &mut Session,
+) -> Result<bool, Cause> {
+    let mut is_equal = left.len() == right.len();
+    for (left, right) in left.items().zip(right.items()) {
         is_equal &= equals(&left, &right, session)?;
     }
     Ok(is_equal)
 }
 
 fn objects_equal<'a>(
-    one: &Object<'a>,
-    other: &Object<'a>,
+    left: &Object<'a>,
+    right: &Object<'a>,
     session: &mut Session,
 ) -> Result<bool, Cause> {
     // The tool may ignore an extra name, or the spelling of a name.
-    let names = one.names(&mut session.meter)?;
-    if names != other.names(&mut session.meter)? {
+    let names = left.names(&mut session.meter)?;
+    if names != right.names(&mut session.meter)? {
         return Err(Cause::DifferentNames);
     }
 
     let mut is_equal = true;
     for name in names {
-        let left = one.member(name, session)?.ok_or(Cause::DifferentNames)?;
-        let right = other.member(name, session)?.ok_or(Cause::DifferentNames)?;
-        is_equal &= equals(&left, &right, session)?;
+        let left_member = left.member(name, session)?.ok_or(Cause::DifferentNames)?;
+        let right_member = right.member(name, session)?.ok_or(Cause::DifferentNames)?;
+        is_equal &= equals(&left_member, &right_member, session)?;
     }
     Ok(is_equal)
 }
 
-fn is_in<'a>(item: &Value<'a>, of: &Value<'a>, session: &mut Session) -> Result<bool, Cause> {
-    match (item, of) {
+fn is_in<'a>(
+    item: &Value<'a>,
+    container: &Value<'a>,
+    session: &mut Session,
+) -> Result<bool, Cause> {
+    match (item, container) {
         (_, Value::List(list)) => {
             let mut is_found = false;
             for other in list.items() {
@@ -295,6 +302,6 @@ fn is_in<'a>(item: &Value<'a>, of: &Value<'a>, session: &mut Session) -> Result<
                 member => Ok(member.is_some()),
             }
         }
-        _ => Err(Cause::mismatch(item, of)),
+        _ => Err(Cause::mismatch(item, container)),
     }
 }

@@ -1,7 +1,7 @@
 //! A condition as the checker sees it: what it reads, and what it does with each value.
 //!
-//! Unlike the parser's tree, an outline has one form for each way of spelling the same thing, and
-//! its macros are not expanded.
+//! Unlike the parser's tree, an outline gives equivalent spellings the same form, and does not
+//! expand macros.
 
 use std::fmt;
 
@@ -180,8 +180,8 @@ impl Term {
         }
     }
 
-    /// Returns the object and the name if the term may test for a member. Whether `'name' in x` does
-    /// depends on the type of `x`.
+    /// Returns the object and member name if the term may be a presence test. `'name' in x` is
+    /// one only if `x` turns out to be an object.
     pub fn tested_member(&self) -> Option<(&Self, &str)> {
         match &self.form {
             Form::Has(object, name) => Some((object, name)),

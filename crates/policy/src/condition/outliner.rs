@@ -9,7 +9,6 @@ use regex_automata::meta::Regex;
 
 use super::{
     call,
-    check::PartError,
     fields::record,
     outline::{Form, Literal, Loop, Matcher, Mode, Outline, Term, Test, VariableType},
     parse, re2,
@@ -22,15 +21,16 @@ const MATCHED_VARIABLES: [&str; 3] = ["call.tool", "agent.name", "request.target
 /// Outlines a condition or cost that [`crate::check()`] has accepted. Must run
 /// [`on_parser_stack`](super::on_parser_stack).
 pub fn outline(text: &str) -> Option<Outline> {
-    let (tree, places) = parse::parse(text).ok()?;
+    let (tree, source) = parse::parse(text).ok()?;
     let mut outliner = Outliner {
         text,
-        places,
+        source,
         size: 0,
         bindings: BTreeMap::new(),
         positions: BTreeMap::new(),
         regexes: BTreeMap::new(),
     };
+
     let root = outliner.term(&tree)?;
     Some(Outline { root, size: outliner.size })
 }
@@ -46,11 +46,11 @@ enum Binding<'a> {
 
 struct Outliner<'a> {
     text: &'a str,
-    places: SourceInfo,
+    source: SourceInfo,
     size: usize,
     /// The enclosing loops' variables.
     bindings: BTreeMap<&'a str, Binding<'a>>,
-    /// Both are by node, since an unrolled loop visits its nodes repeatedly.
+    /// This and `regexes` are cached by node, since an unrolled loop visits nodes repeatedly.
     positions: BTreeMap<u64, Option<(usize, usize)>>,
     regexes: BTreeMap<u64, Option<Regex>>,
 }
@@ -89,21 +89,19 @@ impl<'a> Outliner<'a> {
     }
 
     fn position(&mut self, node: &IdedExpr) -> Option<(usize, usize)> {
-        *self.positions.entry(node.id).or_insert_with(|| {
-            let part = PartError { at: node.id, message: String::new() };
-            parse::locate(self.text, &self.places, part).position
-        })
+        *self
+            .positions
+            .entry(node.id)
+            .or_insert_with(|| parse::position_of(self.text, &self.source, node.id))
     }
 
     fn select(&mut self, select: &'a SelectExpr) -> Option<Form> {
         let name = select.field.clone();
         let Some((variable, fields)) = record(&select.operand.expr) else {
             let object = Box::new(self.term(&select.operand)?);
-            return Some(if select.test {
-                Form::Has(object, name)
-            } else {
-                Form::Member(object, name)
-            });
+            let form =
+                if select.test { Form::Has(object, name) } else { Form::Member(object, name) };
+            return Some(form);
         };
 
         let path = format!("{variable}.{name}");
@@ -113,7 +111,8 @@ impl<'a> Outliner<'a> {
         if path == "call.arguments" {
             return Some(Form::Arguments);
         }
-        let field = fields.iter().find(|(known, _)| *known == name);
+
+        let field = fields.iter().find(|(field, _)| *field == name);
         let ty = field.map_or(VariableType::Unknown, |(_, shape)| variable_type(&shape()));
         Some(Form::Variable(path, ty))
     }
@@ -189,6 +188,7 @@ impl<'a> Outliner<'a> {
             };
             matchers.push(Matcher { text: text.clone(), mode, position: literal.position });
         }
+
         Some(Test { variable: variable.clone(), matchers })
     }
 
@@ -214,6 +214,7 @@ impl<'a> Outliner<'a> {
             Form::Variable(list, VariableType::Strings) => Binding::ItemOf(list.clone()),
             _ => Binding::Item,
         };
+
         self.bindings.insert(&each.iter_var, binding);
         let filter = self.terms(filter)?.pop();
         let collects = self.terms(addition.and_then(collected))?.pop();
@@ -236,6 +237,7 @@ impl<'a> Outliner<'a> {
             self.bindings.insert(&each.iter_var, Binding::Literal(item));
             terms.push(self.term(test)?);
         }
+
         self.bindings.remove(each.iter_var.as_str());
         Some(terms)
     }
@@ -247,14 +249,15 @@ fn null_test(function: &str, operands: &mut Vec<Term>) -> Option<Form> {
     if !matches!(function, operators::EQUALS | operators::NOT_EQUALS) {
         return None;
     }
+
     let [left, right] = operands.as_slice() else { return None };
-    let place = match (&left.form, &right.form) {
+    let index = match (&left.form, &right.form) {
         (Form::Member(..), Form::Literal(Literal::Null)) => 0,
         (Form::Literal(Literal::Null), Form::Member(..)) => 1,
         _ => return None,
     };
 
-    let Form::Member(object, name) = operands.swap_remove(place).form else { return None };
+    let Form::Member(object, name) = operands.swap_remove(index).form else { return None };
     Some(Form::Has(object, name))
 }
 

@@ -47,6 +47,7 @@ pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     if thread::current().name() == Some(NAME) {
         return catch_unwind(AssertUnwindSafe(work)).ok();
     }
+
     thread::scope(|scope| {
         thread::Builder::new()
             .name(NAME.to_owned())
@@ -65,15 +66,18 @@ pub fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), ConditionError> {
 }
 
 /// Maps an error's subexpression to a source position.
-pub fn locate(text: &str, places: &SourceInfo, error: check::PartError) -> ConditionError {
-    let position = places.offset_for(error.at).map(|(start, _)| {
-        // Offsets are in bytes.
-        let before = text.get(..start as usize).unwrap_or_default();
-        let line = before.matches('\n').count() + 1;
-        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-        (line, column)
-    });
-    ConditionError { position, message: error.message }
+pub fn locate(text: &str, source: &SourceInfo, error: check::PartError) -> ConditionError {
+    ConditionError { position: position_of(text, source, error.at), message: error.message }
+}
+
+/// Returns the 1-based line and column, in characters, of the subexpression `id`.
+pub fn position_of(text: &str, source: &SourceInfo, id: u64) -> Option<(usize, usize)> {
+    let (start_byte, _) = source.offset_for(id)?;
+    let before = text.get(..start_byte as usize).unwrap_or_default();
+
+    let line = before.matches('\n').count() + 1;
+    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+    Some((line, column))
 }
 
 /// Converts the parser's first error.
@@ -81,6 +85,7 @@ fn syntax_error(text: &str, errors: &cel::ParseErrors) -> ConditionError {
     let Some(first) = errors.errors.first() else {
         return ConditionError { position: None, message: "is not a CEL expression".to_owned() };
     };
+
     let message = if first.msg.contains("Recursion limit") {
         check::too_deep()
     } else if let Some(fix) = hints::for_syntax(text, &first.msg) {
@@ -88,6 +93,9 @@ fn syntax_error(text: &str, errors: &cel::ParseErrors) -> ConditionError {
     } else {
         first.msg.replace("Syntax error: ", "")
     };
-    let place = |at: isize| usize::try_from(at).unwrap_or(1).max(1);
-    ConditionError { position: Some((place(first.pos.0), place(first.pos.1))), message }
+
+    let (line, column) = first.pos;
+    let line = usize::try_from(line).unwrap_or(1).max(1);
+    let column = usize::try_from(column).unwrap_or(1).max(1);
+    ConditionError { position: Some((line, column)), message }
 }

@@ -22,9 +22,9 @@ pub enum Node {
         depth: usize,
         source: Option<Source>,
     },
-    /// `of.name` or `of[key]`.
+    /// `container.name` or `container[key]`.
     Member(Box<Access>),
-    /// `has(of.name)` or `key in call.arguments`.
+    /// `has(container.name)` or `key in call.arguments`.
     Has(Box<Access>),
     /// `operand == null`.
     IsNull(Box<Self>),
@@ -42,7 +42,7 @@ pub enum Node {
 
 #[derive(Debug)]
 pub struct Access {
-    pub of: Node,
+    pub container: Node,
     pub key: Node,
 }
 
@@ -121,10 +121,10 @@ impl Node {
             Self::Member(access) | Self::Has(access) => access.source(),
             Self::IsNull(operand) => operand.source(),
             Self::Guarded(guarded) => guarded.operand.source(),
-            Self::Loop(of) => match of.body {
-                Body::Collect { transform: None, .. } => of.range.source(),
+            Self::Loop(each) => match each.body {
+                Body::Collect { transform: None, .. } => each.range.source(),
                 Body::All(_) | Body::Exists(_) | Body::ExistsOne(_) | Body::Collect { .. } => {
-                    of.range.source().map(Source::derived)
+                    each.range.source().map(Source::derived)
                 }
             },
             Self::List(_)
@@ -172,7 +172,7 @@ impl Node {
 
 impl Access {
     fn source(&self) -> Option<Source> {
-        let Some(source) = self.of.source() else {
+        let Some(source) = self.container.source() else {
             return self.key.source().map(Source::derived);
         };
 

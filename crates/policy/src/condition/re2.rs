@@ -94,6 +94,7 @@ impl Translator<'_> {
         let Repetition { span, op, ast, .. } = repetition;
         let is_single = !matches!(**ast, Ast::Repetition(_));
         self.require(is_single, span, "put the first repetition in parentheses")?;
+
         let RepetitionKind::Range(
             RepetitionRange::Exactly(count)
             | RepetitionRange::AtLeast(count)
@@ -102,11 +103,11 @@ impl Translator<'_> {
         else {
             return Ok(());
         };
+
         // RE2 treats braces containing a space or leading zero as literal text.
         let mut numbers = self.part(&op.span).split(['{', ',', '}', '?']);
-        let is_plain =
-            |it: &str| it.is_empty() || it.parse::<u32>().is_ok_and(|n| n.to_string() == it);
-        let is_re2 = count <= REPETITIONS_MAX && numbers.all(is_plain);
+        let is_re2 = count <= REPETITIONS_MAX
+            && numbers.all(|number| number.is_empty() || is_plain_number(number));
         self.require(
             is_re2,
             &op.span,
@@ -122,6 +123,10 @@ impl Translator<'_> {
         let after_dash = members.strip_prefix("--").or_else(|| members.strip_prefix("]-"));
         self.require(after_dash.is_none_or(|rest| rest == "]"), span, ESCAPE)
     }
+}
+
+fn is_plain_number(text: &str) -> bool {
+    text.parse::<u32>().is_ok_and(|number| number.to_string() == text)
 }
 
 const ESCAPE: &str = r"in a class, write \[, \], \-, \& and \~ for these characters";
@@ -147,7 +152,11 @@ impl Visitor for Translator<'_> {
                 _ => self.require(false, &assertion.span, r"write \b, or < and > without \")?,
             },
             Ast::Flags(set) => self.flags(&set.flags)?,
-            Ast::Group(group) => group.flags().map_or(Ok(()), |flags| self.flags(flags))?,
+            Ast::Group(group) => {
+                if let Some(flags) = group.flags() {
+                    self.flags(flags)?;
+                }
+            }
             Ast::Literal(literal) => self.literal(literal)?,
             Ast::ClassUnicode(class) => self.unicode_class(class)?,
             Ast::ClassBracketed(class) => self.bracketed_class(&class.span)?,
@@ -164,7 +173,8 @@ impl Visitor for Translator<'_> {
             ClassSetItem::Unicode(class) => self.unicode_class(class)?,
             ClassSetItem::Literal(literal) => self.literal(literal)?,
             ClassSetItem::Range(range) => {
-                self.literal(&range.start).and(self.literal(&range.end))?;
+                self.literal(&range.start)?;
+                self.literal(&range.end)?;
             }
             ClassSetItem::Empty(_) | ClassSetItem::Ascii(_) | ClassSetItem::Union(_) => {}
         }

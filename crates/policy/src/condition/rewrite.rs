@@ -17,26 +17,33 @@ use super::functions;
 pub fn rewrite(part: &mut IdedExpr) {
     match &mut part.expr {
         Expr::Call(call) => {
-            call.target.as_deref_mut().into_iter().chain(&mut call.args).for_each(rewrite);
+            for operand in call.target.as_deref_mut().into_iter().chain(&mut call.args) {
+                rewrite(operand);
+            }
+
             let has_one_operand = usize::from(call.target.is_some()) + call.args.len() == 1;
-            if let Some(own) = functions::replacement(&call.func_name).filter(|_| has_one_operand) {
-                own.clone_into(&mut call.func_name);
+            if has_one_operand && let Some(internal) = functions::replacement(&call.func_name) {
+                internal.clone_into(&mut call.func_name);
             }
             normalize_urls(call);
         }
-        Expr::Comprehension(of) => {
-            rewrite(&mut of.iter_range);
-            rewrite(&mut of.loop_step);
+        Expr::Comprehension(each) => {
+            rewrite(&mut each.iter_range);
+            rewrite(&mut each.loop_step);
         }
-        Expr::List(list) => list.elements.iter_mut().for_each(rewrite),
+        Expr::List(list) => {
+            for element in &mut list.elements {
+                rewrite(element);
+            }
+        }
         Expr::Select(select) if select.test && is_optional(select) => {
             let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
             part.expr = with_text(IdedExpr { id: part.id, expr: field }, operators::NOT_EQUALS, "");
         }
         Expr::Select(select) if select.test && is_optional_list(select) => {
             let field = Expr::Select(SelectExpr { test: false, ..select.clone() });
-            let args = [field, Expr::List(ListExpr::new(Vec::new()))];
-            let args = args.map(|expr| IdedExpr { id: part.id, expr }).into();
+            let empty = Expr::List(ListExpr::new(Vec::new()));
+            let args = [field, empty].map(|expr| IdedExpr { id: part.id, expr }).into();
             let func_name = operators::NOT_EQUALS.to_owned();
             part.expr = Expr::Call(CallExpr { func_name, target: None, args });
         }
@@ -49,7 +56,7 @@ pub fn rewrite(part: &mut IdedExpr) {
 pub fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
     match &mut node.expr {
         Expr::Call(call) => call.target.as_deref_mut().into_iter().chain(&mut call.args).collect(),
-        Expr::Comprehension(of) => vec![&mut of.iter_range, &mut of.loop_step],
+        Expr::Comprehension(each) => vec![&mut each.iter_range, &mut each.loop_step],
         Expr::List(list) => list.elements.iter_mut().collect(),
         Expr::Select(select) => vec![&mut select.operand],
         Expr::Literal(_) | Expr::Ident(_) | Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => {
@@ -74,7 +81,9 @@ fn normalize_urls(call: &mut CallExpr) {
         (operators::EQUALS | operators::NOT_EQUALS | operators::IN, None, operands)
             if operands.iter().any(is_target) =>
         {
-            operands.iter_mut().for_each(normalize_literals);
+            for operand in operands {
+                normalize_literals(operand);
+            }
         }
         ("startsWith", Some(target), [start]) if is_target(target) => {
             normalize_start(target, start);
@@ -88,7 +97,11 @@ fn normalize_literals(part: &mut IdedExpr) {
         Expr::Literal(LiteralValue::String(text)) => {
             *text = normalized(text.inner()).into_owned().into();
         }
-        Expr::List(list) => list.elements.iter_mut().for_each(normalize_literals),
+        Expr::List(list) => {
+            for element in &mut list.elements {
+                normalize_literals(element);
+            }
+        }
         _ => {}
     }
 }
@@ -96,11 +109,13 @@ fn normalize_literals(part: &mut IdedExpr) {
 /// Rewrites `target.startsWith(start)`.
 fn normalize_start(target: &mut IdedExpr, start: &mut IdedExpr) {
     let Expr::Literal(LiteralValue::String(text)) = &mut start.expr else { return };
+
     // The star stands in for the rest of the URL, so that normalization leaves the end of the
     // prefix alone.
     let whole = format!("{}*", text.inner());
     let form = normalized_pattern(&whole);
     let Some(normal) = form.strip_suffix('*') else { return };
+
     let path = normal.split_once("://").and_then(|(_, rest)| rest.split_once('/'));
     if matches!(path, Some((_, ""))) {
         // The target `https://host/` should match this prefix, but normalization strips its slash.
@@ -135,8 +150,7 @@ fn is_optional(select: &SelectExpr) -> bool {
 
 /// Whether the field defaults to `[]`.
 fn is_optional_list(select: &SelectExpr) -> bool {
-    let lists = [("person", "roles"), ("person", "groups")];
-    lists.iter().any(|(variable, field)| is_field(select, variable, field))
+    is_field(select, "person", "roles") || is_field(select, "person", "groups")
 }
 
 pub fn is_field(select: &SelectExpr, variable: &str, field: &str) -> bool {

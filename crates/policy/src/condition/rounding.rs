@@ -15,13 +15,15 @@ pub fn away_from_zero(node: &mut IdedExpr) {
     replace(node, true);
 }
 
-/// `raises_cost` is false in a value that is subtracted or divided by, which must round down.
+/// `raises_cost` is false inside a subtrahend or divisor, which must keep rounding toward zero.
 fn replace(node: &mut IdedExpr, raises_cost: bool) {
     let inverts_right = matches!(&node.expr, Expr::Call(call)
         if [operators::SUBSTRACT, operators::DIVIDE].contains(&call.func_name.as_str()));
-    for (place, child) in children(node).into_iter().enumerate() {
-        replace(child, raises_cost != (inverts_right && place == 1));
+    for (index, child) in children(node).into_iter().enumerate() {
+        let is_inverted = inverts_right && index == 1;
+        replace(child, raises_cost != is_inverted);
     }
+
     if !raises_cost {
         return;
     }
@@ -44,8 +46,10 @@ pub fn divided(dividend: i64, divisor: i64) -> Option<i64> {
 /// than 110.
 pub fn rounded(number: f64) -> f64 {
     let nearest = number.round();
-    match (number - nearest).abs() <= nearest.abs() * 2.0 * f64::EPSILON {
-        true => nearest,
-        false => number.abs().ceil().copysign(number),
+    let tolerance = nearest.abs() * 2.0 * f64::EPSILON;
+    if (number - nearest).abs() <= tolerance {
+        nearest
+    } else {
+        number.abs().ceil().copysign(number)
     }
 }

@@ -40,8 +40,8 @@ impl Shape {
     /// Returns the maximum number of scalar values, including those in nested lists.
     pub fn items(&self) -> u64 {
         match self {
-            Self::List(most, item) => most.saturating_mul(item.as_deref().map_or(1, Self::items)),
-            Self::Dynamic(most, _) => *most,
+            Self::List(len, item) => len.saturating_mul(item.as_deref().map_or(1, Self::items)),
+            Self::Dynamic(len, _) => *len,
             Self::Bool
             | Self::Int
             | Self::Double
@@ -69,8 +69,8 @@ impl Shape {
         Self::texts(limits::SCOPES_MAX, limits::SCOPE_MAX_BYTES as u64)
     }
 
-    pub fn texts(most: usize, bytes: u64) -> Self {
-        Self::List(most as u64, Some(Box::new(Self::Text(bytes))))
+    pub fn texts(len: usize, bytes: u64) -> Self {
+        Self::List(len as u64, Some(Box::new(Self::Text(bytes))))
     }
 
     /// Returns the shape of arbitrary JSON of up to `bytes` bytes.
@@ -86,10 +86,10 @@ impl Shape {
     pub fn text_bytes(&self) -> u64 {
         match self {
             Self::Dynamic(_, bytes) => *bytes,
-            Self::List(most, Some(item)) if item.is_dynamic() => {
-                most.saturating_mul(item.text_bytes())
+            Self::List(len, Some(item)) if item.is_dynamic() => {
+                len.saturating_mul(item.text_bytes())
             }
-            known => known.bytes(),
+            other => other.bytes(),
         }
     }
 
@@ -100,11 +100,11 @@ impl Shape {
                 SCALAR_BYTES
             }
             Self::Text(bytes) => *bytes,
-            Self::List(most, item) => {
+            Self::List(len, item) => {
                 let item = item.as_ref().map_or(0, |item| item.bytes());
-                most.saturating_mul(item.saturating_add(SCALAR_BYTES))
+                len.saturating_mul(item.saturating_add(SCALAR_BYTES))
             }
-            Self::Map(most, key, value) => most.saturating_mul(key.saturating_add(*value)),
+            Self::Map(len, key, value) => len.saturating_mul(key.saturating_add(*value)),
             // The worst case is a list of one-digit numbers.
             Self::Dynamic(_, bytes) => bytes.saturating_mul(SCALAR_BYTES),
         }
@@ -118,11 +118,11 @@ impl Shape {
             | (Self::List(a, item), Self::List(b, None)) => {
                 Some(Self::List(*a.max(b), item.clone()))
             }
-            (Self::List(a, Some(x)), Self::List(b, Some(y))) => {
-                Some(Self::List(*a.max(b), Some(Box::new(x.join(y)?))))
+            (Self::List(a, Some(item)), Self::List(b, Some(other_item))) => {
+                Some(Self::List(*a.max(b), Some(Box::new(item.join(other_item)?))))
             }
-            (Self::Map(a, k, v), Self::Map(b, l, w)) => {
-                Some(Self::Map(*a.max(b), *k.max(l), *v.max(w)))
+            (Self::Map(a, key, value), Self::Map(b, other_key, other_value)) => {
+                Some(Self::Map(*a.max(b), *key.max(other_key), *value.max(other_value)))
             }
             (Self::Dynamic(..), _) | (_, Self::Dynamic(..)) => {
                 Some(Self::json(self.text_bytes().max(other.text_bytes())))
@@ -140,12 +140,12 @@ impl Shape {
     /// a worst case.
     pub fn elements(&self) -> Option<(u64, Self)> {
         match self {
-            Self::List(most, Some(item)) => Some((*most, (**item).clone())),
-            Self::Map(most, key, _) => Some((*most, Self::Text(*key))),
-            Self::Dynamic(most, bytes) => {
+            Self::List(len, Some(item)) => Some((*len, (**item).clone())),
+            Self::Map(len, key, _) => Some((*len, Self::Text(*key))),
+            Self::Dynamic(len, bytes) => {
                 // An inner loop has only its share of the bytes, and so fewer items.
-                let most = (*most).min(bytes / SCALAR_BYTES).clamp(1, NOMINAL_LOOP_ITEMS);
-                Some((most, Self::json(bytes.div_ceil(most))))
+                let len = (*len).min(bytes / SCALAR_BYTES).clamp(1, NOMINAL_LOOP_ITEMS);
+                Some((len, Self::json(bytes.div_ceil(len))))
             }
             _ => None,
         }

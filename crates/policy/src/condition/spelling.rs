@@ -21,16 +21,18 @@ const SCANNED_NAME_MAX_BYTES: usize = 64;
 
 /// Names that a scan compares per step.
 const NAMES_PER_STEP: usize = 2;
-/// The cost of normalizing a name and of looking it up, besides its bytes.
+/// The fixed cost of normalizing a name and looking it up.
 const NORMALIZE_STEPS: u64 = 4;
 const NORMALIZED_BYTES_PER_STEP: u64 = 4;
 
 /// The normalized names of a call's large objects, keyed by each object's address.
 ///
-/// Each object is indexed once per call and at no condition's expense. So padding an object with
-/// names does not make reading one of them more expensive.
+/// Each object is indexed once per call, and no condition is charged for it. So padding an object
+/// with names does not make reading one of them more expensive.
 #[derive(Debug, Default)]
-pub struct Spellings(BTreeMap<usize, HashMap<String, usize>>);
+pub struct Spellings {
+    by_address: BTreeMap<usize, HashMap<String, usize>>,
+}
 
 impl Spellings {
     /// Fails if `object` has another spelling of `name`. The object must outlive this index.
@@ -50,9 +52,9 @@ impl Spellings {
 
         meter.charge(normalize_cost(name))?;
         let address = ptr::from_ref(object).addr();
-        let index = match self.0.entry(address) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => unknown.insert(index(object, meter)?),
+        let index = match self.by_address.entry(address) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(index(object, meter)?),
         };
 
         let spellings = index.get(&normalized(name));
@@ -68,11 +70,11 @@ pub fn check_each<'a>(
     meter: &mut Meter,
 ) -> Result<(), Cause> {
     meter.charge(normalize_cost(name))?;
-    let wanted = normalized(name);
+    let normalized_name = normalized(name);
 
     for other in names {
         meter.charge(normalize_cost(other))?;
-        if other != name && normalized(other) == wanted {
+        if other != name && normalized(other) == normalized_name {
             return Err(Cause::Spelling);
         }
     }
@@ -114,8 +116,10 @@ impl<'a> Parts<'a> {
     }
 
     fn ascii_letters(&self) -> impl Iterator<Item = u8> {
-        let letters = self.inner.bytes().filter(|byte| !SEPARATORS.contains(&char::from(*byte)));
-        letters.map(|byte| byte.to_ascii_lowercase())
+        self.inner
+            .bytes()
+            .filter(|byte| !SEPARATORS.contains(&char::from(*byte)))
+            .map(|byte| byte.to_ascii_lowercase())
     }
 }
 
@@ -126,13 +130,13 @@ fn normalized(name: &str) -> String {
 }
 
 /// Whether two ASCII names have the same [`normalized`] form, without allocating.
-fn is_alike(one: &str, other: &str) -> bool {
-    let one = Parts::of(one);
-    let other = Parts::of(other);
+fn is_alike(left: &str, right: &str) -> bool {
+    let left = Parts::of(left);
+    let right = Parts::of(right);
 
-    one.ascii_letters().eq(other.ascii_letters())
-        && one.leading == other.leading
-        && one.trailing == other.trailing
+    left.ascii_letters().eq(right.ascii_letters())
+        && left.leading == right.leading
+        && left.trailing == right.trailing
 }
 
 #[cfg(test)]

@@ -16,18 +16,26 @@ const MISUSED: &str = "some servers ignore the case of a tool's name, so compare
                        `call.tool == 'x'`, `call.tool in ['x']`, `call.tool.startsWith('x')` or \
                        `call.tool.matches('(?i)x')`";
 
-/// Rejects every use of `call.tool` in `node` that case alone could decide unnoticed.
+/// Rejects every use of `call.tool` in `node` whose result could silently depend on case.
 pub fn check(node: &mut IdedExpr) -> Result<(), PartError> {
     if is_tool(node) {
         return Err(PartError { at: node.id, message: MISUSED.to_owned() });
     }
+
     let is_safe = matches!(&node.expr, Expr::Call(call) if accepts_tool(call));
-    children(node).into_iter().filter(|it| !(is_safe && is_tool(it))).try_for_each(check)
+    for child in children(node) {
+        if is_safe && is_tool(child) {
+            continue;
+        }
+        check(child)?;
+    }
+    Ok(())
 }
 
 fn accepts_tool(call: &CallExpr) -> bool {
     let operands: Vec<&IdedExpr> = call.target.as_deref().into_iter().chain(&call.args).collect();
     let &[left, right] = operands.as_slice() else { return false };
+
     match (call.func_name.as_str(), &right.expr) {
         (operators::IN, Expr::Select(select)) if is_field(select, "agent", "metadata") => false,
         (operators::EQUALS | operators::NOT_EQUALS | operators::IN, _) => {
@@ -43,8 +51,10 @@ fn accepts_tool(call: &CallExpr) -> bool {
 
 /// Whether `pattern` starts with `(?i)` and never clears a flag, as `(?-i)` does.
 fn ignores_case(pattern: &str) -> bool {
-    let clears_flag = |group: &str| group.trim_start_matches(char::is_alphabetic).starts_with('-');
-    pattern.starts_with("(?i)") && !pattern.split("(?").any(clears_flag)
+    pattern.starts_with("(?i)")
+        && !pattern
+            .split("(?")
+            .any(|group| group.trim_start_matches(char::is_alphabetic).starts_with('-'))
 }
 
 fn is_tool(node: &IdedExpr) -> bool {

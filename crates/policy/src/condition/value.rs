@@ -88,7 +88,11 @@ impl<'a> Value<'a> {
 
     /// JSON has one number type, so `5.0` is the integer 5.
     fn of_number(number: &Number) -> Self {
-        match number.as_f64().filter(|_| is_in_exact_range(number)) {
+        if !is_in_exact_range(number) {
+            return Self::LargeNumber;
+        }
+
+        match number.as_f64() {
             Some(whole) if whole.fract() == 0.0 => Self::Int(whole as i64),
             Some(fraction) => Self::Double(fraction),
             None => Self::LargeNumber,

@@ -52,20 +52,26 @@ pub fn guard(node: &mut IdedExpr, item: Option<&str>) {
             for operand in &mut operands {
                 guard(operand, item);
             }
+
             match operands.as_mut_slice() {
                 [left, right] if COMPARISONS.contains(&func_name.as_str()) => {
                     wrap(left, func_name, Some(&**right), item);
                     wrap(right, func_name, Some(&**left), item);
                 }
-                all => all.iter_mut().for_each(|it| wrap(it, func_name, None, item)),
+                operands => {
+                    for operand in operands {
+                        wrap(operand, func_name, None, item);
+                    }
+                }
             }
         }
-        Expr::Comprehension(of) => {
-            guard(&mut of.iter_range, None);
-            let item = is_scope_list(&of.iter_range).then_some(of.iter_var.as_str());
-            guard(&mut of.loop_step, item);
-            if counts_scopes(of) {
-                wrap(&mut of.iter_range, SIZE, None, None);
+        Expr::Comprehension(each) => {
+            guard(&mut each.iter_range, None);
+            let item = is_scope_list(&each.iter_range).then_some(each.iter_var.as_str());
+            guard(&mut each.loop_step, item);
+
+            if counts_scopes(each) {
+                wrap(&mut each.iter_range, SIZE, None, None);
             }
         }
         Expr::List(list) => {
@@ -97,12 +103,22 @@ pub fn steps(call: &CallExpr, operands: &[(Shape, u64)], item: Option<&str>) -> 
         _ => Vec::new(),
     };
     let nodes = call.target.as_deref().into_iter().chain(&call.args);
-    let checks = nodes.zip(operands).enumerate().filter_map(|(index, (node, (own, _)))| {
-        check_of(node, &call.func_name, item)?;
-        let (items, again) = others.get(index).map_or((1, 1), |it| (it.0.items(), it.1));
-        Some(own.items().saturating_mul(items).saturating_add(again))
-    });
-    checks.fold(0, u64::saturating_add)
+
+    let mut total: u64 = 0;
+    for (index, (node, (shape, _))) in nodes.zip(operands).enumerate() {
+        if check_of(node, &call.func_name, item).is_none() {
+            continue;
+        }
+
+        let steps = match others.get(index) {
+            Some((other, other_steps)) => {
+                shape.items().saturating_mul(other.items()).saturating_add(*other_steps)
+            }
+            None => shape.items().saturating_add(1),
+        };
+        total = total.saturating_add(steps);
+    }
+    total
 }
 
 /// Returns the check that an operand of `function` needs.
@@ -112,37 +128,40 @@ fn check_of(operand: &IdedExpr, function: &str, item: Option<&str>) -> Option<&'
         Some(CHECK_SCOPE)
     } else if matches!(&operand.expr, Expr::Select(select) if is_field(select, "call", "tool")) {
         Some(CHECK_TOOL)
+    } else if is_target(operand) && function != SIZE {
+        Some(CHECK_TARGET)
     } else {
-        (is_target(operand) && function != SIZE).then_some(CHECK_TARGET)
+        None
     }
 }
 
 fn wrap(operand: &mut IdedExpr, comparison: &str, other: Option<&IdedExpr>, item: Option<&str>) {
     let Some(check) = check_of(operand, comparison, item) else { return };
-    let args = [
-        mem::replace(&mut operand.expr, Expr::Unspecified),
-        Expr::Literal(LiteralValue::String(comparison.to_owned().into())),
-        other
-            .filter(|it| is_plain(it))
-            .map_or(Expr::Literal(LiteralValue::Null), |it| it.expr.clone()),
-    ];
-    let args = args.map(|expr| IdedExpr { id: operand.id, expr }).into();
+
+    let value = mem::replace(&mut operand.expr, Expr::Unspecified);
+    let comparison = Expr::Literal(LiteralValue::String(comparison.to_owned().into()));
+    let other = match other {
+        Some(other) if is_plain(other) => other.expr.clone(),
+        _ => Expr::Literal(LiteralValue::Null),
+    };
+
+    let args = [value, comparison, other].map(|expr| IdedExpr { id: operand.id, expr }).into();
     operand.expr = Expr::Call(CallExpr { func_name: check.to_owned(), target: None, args });
 }
 
 /// Returns whether a loop is `exists_one` over scopes, the only macro whose accumulator is a
 /// number.
-pub fn counts_scopes(of: &ComprehensionExpr) -> bool {
-    is_scope_list(&of.iter_range)
-        && matches!(of.accu_init.expr, Expr::Literal(LiteralValue::Int(_)))
+pub fn counts_scopes(each: &ComprehensionExpr) -> bool {
+    is_scope_list(&each.iter_range)
+        && matches!(each.accu_init.expr, Expr::Literal(LiteralValue::Int(_)))
 }
 
 /// Returns whether `node` is `request.scope`, or a list that a loop builds from it.
 pub fn is_scope_list(node: &IdedExpr) -> bool {
     match &node.expr {
         Expr::Select(select) => !select.test && is_field(select, "request", "scope"),
-        Expr::Comprehension(of) => {
-            matches!(of.accu_init.expr, Expr::List(_)) && is_scope_list(&of.iter_range)
+        Expr::Comprehension(each) => {
+            matches!(each.accu_init.expr, Expr::List(_)) && is_scope_list(&each.iter_range)
         }
         _ => false,
     }
@@ -191,28 +210,28 @@ impl Guard {
             meter.charge(list.len() as u64)?;
         }
 
-        let own = strings(operand);
+        let values = strings(operand);
         let others = strings(other);
         let scan: u64 = others.iter().map(|text| scan_cost(text.len() as u64)).sum();
-        meter.charge(scan.saturating_mul(own.len() as u64))?;
+        meter.charge(scan.saturating_mul(values.len() as u64))?;
 
         match self {
             Self::Scope => {
                 let is_known = matches!(other, Value::Text(_) | Value::List(_));
-                check_scopes(&own, function, is_known.then_some(others.as_slice()))?;
+                check_scopes(&values, function, is_known.then_some(others.as_slice()))?;
                 check_lists(operand, function, other)
             }
-            Self::Target if has(&own, ANY_TARGET) && !has(&others, ANY_TARGET) => {
+            Self::Target if has(&values, ANY_TARGET) && !has(&others, ANY_TARGET) => {
                 Err(Cause::Wildcard)
             }
             Self::Target => Ok(()),
-            Self::Tool => own.iter().try_for_each(|tool| check_case(tool, function, &others)),
+            Self::Tool => values.iter().try_for_each(|tool| check_case(tool, function, &others)),
         }
     }
 }
 
 fn check_case(tool: &str, comparison: &str, others: &[Text<'_>]) -> Result<(), Cause> {
-    // A longer string cannot be part of the name in any case.
+    // A longer string cannot be part of the name, regardless of case.
     let mut texts = others.iter().filter(|text| text.len() <= tool.len());
     if texts.clone().any(|text| holds(comparison, tool, text)) {
         return Ok(());
@@ -240,13 +259,13 @@ fn check_scopes(
     comparison: &str,
     others: Option<&[Text<'_>]>,
 ) -> Result<(), Cause> {
-    let mut wildcards = scopes.iter().filter(|one| one.ends_with('*'));
+    let mut wildcards = scopes.iter().filter(|scope| scope.ends_with('*'));
     let is_misleading = match others {
         None => wildcards.next().is_some(),
         Some(others) => {
             wildcards
                 .any(|wildcard| others.iter().any(|text| may_include(wildcard, comparison, text)))
-                && !scopes.iter().any(|one| has(others, one))
+                && !scopes.iter().any(|scope| has(others, scope))
         }
     };
 
@@ -280,13 +299,13 @@ fn check_lists(requested: &Value<'_>, comparison: &str, other: &Value<'_>) -> Re
 
     let is_included = lists.iter().any(|list| {
         !list.is_empty()
-            && list.iter().all(|text| scopes.iter().any(|one| scope::covers(one, text)))
+            && list.iter().all(|text| scopes.iter().any(|pattern| scope::covers(pattern, text)))
     });
     if is_included { Err(Cause::CoversList) } else { Ok(()) }
 }
 
-fn has(texts: &[Text<'_>], wanted: &str) -> bool {
-    texts.iter().any(|text| &**text == wanted)
+fn has(texts: &[Text<'_>], needle: &str) -> bool {
+    texts.iter().any(|text| &**text == needle)
 }
 
 /// Returns a string, or the strings in a list.
