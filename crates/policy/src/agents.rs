@@ -26,11 +26,13 @@ enum AgentPattern {
 
 impl AgentLists {
     pub fn of(rule: &Rule) -> Self {
-        let agent_pattern = |text: &String| {
-            text.parse().map_or_else(|_| AgentPattern::Glob(Glob::new(text)), AgentPattern::Id)
-        };
+        let agents = rule
+            .agents
+            .as_ref()
+            .map(|list| list.iter().map(|text| AgentPattern::new(text)).collect());
+
         Self {
-            agents: rule.agents.as_ref().map(|list| list.iter().map(agent_pattern).collect()),
+            agents,
             owners: globs(rule.owners.as_ref()),
             model_providers: globs(rule.model_providers.as_ref()),
             model_names: globs(rule.model_names.as_ref()),
@@ -45,12 +47,13 @@ impl AgentLists {
     }
 
     pub fn matches(&self, agent: &Agent) -> bool {
-        let text =
-            |list: &Option<Vec<Glob>>, value: &str| any(list.as_ref(), |glob| glob.matches(value));
-        text(&self.owners, &agent.owner)
-            && text(&self.model_providers, agent.model_provider.as_deref().unwrap_or_default())
-            && text(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
-            && text(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
+        list_matches(&self.owners, &agent.owner)
+            && list_matches(
+                &self.model_providers,
+                agent.model_provider.as_deref().unwrap_or_default(),
+            )
+            && list_matches(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
+            && list_matches(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
             && self.matches_name(agent)
     }
 
@@ -61,6 +64,13 @@ impl AgentLists {
 }
 
 impl AgentPattern {
+    fn new(text: &str) -> Self {
+        match text.parse() {
+            Ok(id) => Self::Id(id),
+            Err(_) => Self::Glob(Glob::new(text)),
+        }
+    }
+
     fn matches(&self, agent: &Agent) -> bool {
         match self {
             Self::Id(id) => *id == agent.id,
@@ -69,24 +79,30 @@ impl AgentPattern {
     }
 }
 
+/// Returns whether `value` matches a pattern in `list`. An omitted list matches everything.
+fn list_matches(list: &Option<Vec<Glob>>, value: &str) -> bool {
+    any(list.as_ref(), |glob| glob.matches(value))
+}
+
 /// Returns the rules in active `policies` that match `agent`, in evaluation order: token rules,
 /// then call rules. Whether each applies also depends on the request and the rule's condition.
 pub fn rules_for<'a>(
     agent: &Agent,
     policies: impl Iterator<Item = &'a Policy>,
 ) -> Vec<(RuleRef, &'a Rule)> {
-    let mut found = Vec::new();
+    let mut matches = Vec::new();
     for policy in policies.filter(|policy| policy.is_active) {
-        for (place, rule) in (0..=u16::MAX).zip(policy.rules.iter()) {
+        for (index, rule) in (0..=u16::MAX).zip(policy.rules.iter()) {
             if AgentLists::of(rule).matches(agent) {
-                found.push((policy.priority, RuleRef { policy: policy.id, rule: place }, rule));
+                matches.push((policy.priority, RuleRef { policy: policy.id, rule: index }, rule));
             }
         }
     }
-    found.sort_by_key(|(priority, at, rule)| {
+
+    matches.sort_by_key(|(priority, at, rule)| {
         (rule.tools.is_some(), order(*priority, &rule.effect, *at))
     });
-    found.into_iter().map(|(_, at, rule)| (at, rule)).collect()
+    matches.into_iter().map(|(_, at, rule)| (at, rule)).collect()
 }
 
 /// Returns a rule's sort key for evaluation order.

@@ -36,6 +36,7 @@ impl<'a> Candidates<'a> {
         if self.certain.is_some_and(|certain| certain.at.policy == rule.at.policy) {
             return;
         }
+
         if self.rules.is_empty() {
             self.yields_to_denials = has_failed || terms.approvers == Approvers::Subject(());
         }

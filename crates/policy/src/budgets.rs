@@ -1,4 +1,4 @@
-//! Finds the budgets that some calls may be charged to, and those calls' counters.
+//! Finds the budgets and counters that a set of calls may be charged to.
 
 use std::collections::BTreeSet;
 
@@ -49,6 +49,7 @@ impl<'a> BudgetMatcher<'a> {
             }
             (Some(_), Some(_)) | (None, None) => {}
         }
+
         Self { state, calls, agents, people }
     }
 
@@ -75,8 +76,9 @@ impl<'a> BudgetMatcher<'a> {
         if self.calls.agent.is_none() && self.calls.person.is_none() {
             return true;
         }
+
         match counter {
-            // A budget per person counts per agent only if there is no person.
+            // A per-person budget falls back to the agent only if there is no person.
             Counted::Agent(_) if per == Per::Person && self.calls.person.is_some() => false,
             Counted::Agent(id) => self.agents.iter().any(|agent| agent.id == *id),
             Counted::Owner(owner) => self.agents.iter().any(|agent| agent.owner == *owner),

@@ -18,8 +18,8 @@ pub const DEFAULT_TIME_ZONE: &str = "UTC";
 /// How similar a zone's name must be to a misspelled one to be suggested.
 const SIMILARITY_MIN: f64 = 0.7;
 
-/// Returns the periods in which a request that is evaluated at `at` can be stamped, or `None` if
-/// this release does not know the time zone.
+/// Returns the periods that may contain the commit time of a request evaluated at `at`, or `None`
+/// if this release does not know the time zone.
 pub fn periods_at(calendar: &Calendar, at: Millis) -> Option<Periods> {
     let zone: Tz = calendar.time_zone.parse().ok()?;
 
@@ -30,8 +30,8 @@ pub fn periods_at(calendar: &Calendar, at: Millis) -> Option<Periods> {
     Some(Periods { starts_at: first.start, ends_at: first.end, next_ends_at: second.end })
 }
 
-/// Adds the periods around `at` to each charge of a calendar budget. `state` has the policies that
-/// gave `result`.
+/// Adds the periods around `at` to each charge of a calendar budget. `state` must hold the policies
+/// that produced `result`.
 pub fn add_periods(state: &State, result: &mut PolicyResult, at: Millis) {
     for charge in &mut result.throttles {
         let throttle = state.policies.rule_at(charge.rule).and_then(|rule| rule.throttle());
@@ -67,9 +67,11 @@ pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
 
     // The zone nearest to `UTC+2` is `Etc/GMT+2`, which is two hours behind UTC.
     let is_offset = name.contains(|c: char| c.is_ascii_digit());
-    match nearest_zone(name).filter(|_| !is_offset) {
-        Some(zone) => Err(format!("is {name:?}, which is not a time zone; did you mean {zone}?")),
-        None => Err(format!("is {name:?}, which is not a time zone; {EXAMPLE}")),
+    match nearest_zone(name) {
+        Some(zone) if !is_offset => {
+            Err(format!("is {name:?}, which is not a time zone; did you mean {zone}?"))
+        }
+        _ => Err(format!("is {name:?}, which is not a time zone; {EXAMPLE}")),
     }
 }
 
@@ -81,14 +83,16 @@ fn nearest_zone(name: &str) -> Option<&'static str> {
     let mut highest = SIMILARITY_MIN;
     for zone in TZ_VARIANTS.map(Tz::name) {
         let lowercase = zone.to_ascii_lowercase();
-        let of_city = strsim::normalized_damerau_levenshtein(city(&name), city(&lowercase));
+        let city_similarity = strsim::normalized_damerau_levenshtein(city(&name), city(&lowercase));
         // Among zones with the same city, the whole name decides.
-        let similarity = of_city + strsim::normalized_levenshtein(&name, &lowercase) / 100.0;
+        let similarity =
+            city_similarity + strsim::normalized_levenshtein(&name, &lowercase) / 100.0;
         if similarity > highest {
             highest = similarity;
             nearest = Some(zone);
         }
     }
+
     nearest
 }
 

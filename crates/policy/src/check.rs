@@ -99,14 +99,14 @@ pub struct ValidationCost {
 impl ValidationCost {
     /// Counts the parts of these rules.
     pub fn of<'a>(drafts: impl IntoIterator<Item = &'a RuleDraft>) -> Self {
-        let mut effort = Self::default();
+        let mut cost = Self::default();
         for draft in drafts {
-            effort.conditions += expressions(draft).count();
-            effort.has_unknown_time_zone |= draft.time_zone.as_deref().is_some_and(is_unknown_zone);
-            effort.patterns +=
+            cost.conditions += expressions(draft).count();
+            cost.has_unknown_time_zone |= draft.time_zone.as_deref().is_some_and(is_unknown_zone);
+            cost.patterns +=
                 lists(draft).iter().filter_map(|(_, list)| list.map(Vec::len)).sum::<usize>();
         }
-        effort
+        cost
     }
 
     /// Returns whether [`check`] takes only microseconds.
@@ -117,25 +117,57 @@ impl ValidationCost {
 
 /// Validates the rules of a policy.
 pub fn check(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
-    let fault = |message| Err(vec![RuleError { field: "rules".to_owned(), message }]);
-    let (count, most) = (drafts.len(), limits::RULES_MAX);
-    if count == 0 || count > most {
-        return fault(format!("has {count} rules; a policy must have 1 to {most}"));
+    let count = drafts.len();
+    let max = limits::RULES_MAX;
+    if count == 0 || count > max {
+        return Err(policy_error(format!("has {count} rules; a policy must have 1 to {max}")));
     }
+
+    let checked = check_each(drafts)?;
+    let steps = checked.steps;
+    if steps > limits::POLICY_STEPS_PER_TENANT_MAX {
+        return Err(policy_error(format!(
+            "can take up to {steps} steps in total, but the limit is {}; use fewer conditions and \
+             patterns",
+            limits::POLICY_STEPS_PER_TENANT_MAX
+        )));
+    }
+
+    let bytes = checked.stored_bytes();
+    if bytes > limits::POLICY_MAX_BYTES {
+        return Err(policy_error(format!(
+            "take {bytes} bytes when stored, but the limit per policy is {}; use fewer or shorter \
+             patterns and conditions, or split the policy",
+            limits::POLICY_MAX_BYTES
+        )));
+    }
+
+    Ok(checked)
+}
+
+/// Reports a problem with the rules as a whole.
+fn policy_error(message: String) -> Vec<RuleError> {
+    vec![RuleError { field: "rules".to_owned(), message }]
+}
+
+/// Validates each rule, and adds up their worst-case steps.
+fn check_each(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
     let conditions = compile_all(drafts);
     let mut errors = FieldErrors { all: Vec::new(), rule: 0 };
     let mut rules = Vec::with_capacity(drafts.len());
     let mut steps: u64 = 0;
-    for (place, (draft, condition)) in drafts.iter().zip(conditions).enumerate() {
-        errors.rule = place;
+
+    for (index, (draft, condition)) in drafts.iter().zip(conditions).enumerate() {
+        errors.rule = index;
         for (field, compiled) in condition {
             match compiled {
                 Ok(cost) => steps = steps.saturating_add(cost),
                 Err(message) => errors.add(field, message),
             }
         }
+
         check_stage(draft, &mut errors);
-        check_texts(draft, &drafts[..place], &mut errors);
+        check_texts(draft, &drafts[..index], &mut errors);
         check_patterns(draft, &mut errors);
         if let Some(effect) = effect(draft, &mut errors) {
             let rule = rule(draft, effect);
@@ -143,26 +175,11 @@ pub fn check(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
             rules.push(rule);
         }
     }
-    if steps > limits::POLICY_STEPS_PER_TENANT_MAX && errors.all.is_empty() {
-        return fault(format!(
-            "can take up to {steps} steps in total, but the limit is {}; use fewer conditions and \
-             patterns",
-            limits::POLICY_STEPS_PER_TENANT_MAX
-        ));
-    }
+
     if !errors.all.is_empty() {
         return Err(errors.all);
     }
-    let checked = CheckedRules { rules: rules.into(), steps };
-    let bytes = checked.stored_bytes();
-    if bytes > limits::POLICY_MAX_BYTES {
-        return fault(format!(
-            "take {bytes} bytes when stored, but the limit per policy is {}; use fewer or shorter \
-             patterns and conditions, or split the policy",
-            limits::POLICY_MAX_BYTES
-        ));
-    }
-    Ok(checked)
+    Ok(CheckedRules { rules: rules.into(), steps })
 }
 
 struct FieldErrors {
@@ -177,6 +194,7 @@ impl FieldErrors {
             return;
         }
         let field = format!("rules[{}].{field}", self.rule);
+
         self.all.push(RuleError { field, message: message.into() });
     }
 }
@@ -185,7 +203,8 @@ impl FieldErrors {
 fn expressions(draft: &RuleDraft) -> impl Iterator<Item = (&'static str, &String, Stage)> {
     let stage = if draft.tools.is_some() { Stage::Call } else { Stage::Token };
     let condition = draft.condition.as_ref().map(|text| ("condition", text, stage));
-    condition.into_iter().chain(draft.cost.as_ref().map(|text| ("cost", text, Stage::Cost)))
+    let cost = draft.cost.as_ref().map(|text| ("cost", text, Stage::Cost));
+    condition.into_iter().chain(cost)
 }
 
 /// For each of a rule's expressions: its field, and its worst-case steps or its error.
@@ -195,16 +214,28 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
     if ValidationCost::of(drafts).conditions == 0 {
         return vec![Vec::new(); drafts.len()];
     }
-    let all = |compile: fn(&str, Stage) -> Result<u64, String>| -> Vec<Compiled> {
-        let one = |(field, text, stage): (_, &String, _)| (field, compile(text, stage));
-        drafts.iter().map(|draft| expressions(draft).map(one).collect()).collect()
-    };
-    let steps = |text: &str, stage| {
-        Condition::compile(text, stage).map(|known| known.steps).map_err(|error| error.to_string())
-    };
+
     // If the parser panicked, we cannot tell on which expression.
-    condition::on_parser_stack(|| all(steps))
-        .unwrap_or_else(|| all(|_, _| Err("could not be parsed; simplify it".to_owned())))
+    condition::on_parser_stack(|| compile_with(drafts, worst_case_steps)).unwrap_or_else(|| {
+        compile_with(drafts, |_, _| Err("could not be parsed; simplify it".to_owned()))
+    })
+}
+
+fn compile_with(
+    drafts: &[RuleDraft],
+    compile: fn(&str, Stage) -> Result<u64, String>,
+) -> Vec<Compiled> {
+    drafts
+        .iter()
+        .map(|draft| {
+            expressions(draft).map(|(field, text, stage)| (field, compile(text, stage))).collect()
+        })
+        .collect()
+}
+
+fn worst_case_steps(text: &str, stage: Stage) -> Result<u64, String> {
+    let condition = Condition::compile(text, stage).map_err(|error| error.to_string())?;
+    Ok(condition.steps)
 }
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
@@ -246,14 +277,15 @@ fn check_patterns(draft: &RuleDraft, errors: &mut FieldErrors) {
                 format!("has {} patterns; the limit is {}", list.len(), limits::PATTERNS_MAX),
             );
         }
-        for (place, pattern) in list.iter().enumerate() {
-            let wrong = match name {
+
+        for (index, pattern) in list.iter().enumerate() {
+            let error = match name {
                 "scopes" | "except_scopes" => scope_error(pattern),
                 "tools" | "except_tools" => tool_error(pattern),
                 _ => text_error(pattern),
             };
-            if let Some(message) = wrong {
-                errors.add(&format!("{name}[{place}]"), message);
+            if let Some(message) = error {
+                errors.add(&format!("{name}[{index}]"), message);
             }
         }
     }
@@ -267,31 +299,38 @@ fn text_error(pattern: &str) -> Option<String> {
 }
 
 fn tool_error(pattern: &str) -> Option<String> {
-    let is_valid = !pattern.is_empty() && pattern.chars().all(|c| c == '*' || is_tool_char(c));
-    let rule =
-        "must consist of ASCII letters, digits and _ . / -, and `*` matches any number of them";
-    text_error(pattern).or_else(|| (!is_valid).then(|| rule.to_owned()))
-}
-
-fn scope_error(pattern: &str) -> Option<String> {
-    let known = |c: char| scope::is_name_char(c) || ".*".contains(c);
-    if pattern.is_empty() {
-        return Some("is empty; a scope must have at least one character".to_owned());
+    if let Some(error) = text_error(pattern) {
+        return Some(error);
     }
-    if let Some(strange) = pattern.chars().find(|c| !known(*c)) {
-        return Some(format!(
-            "contains {strange:?} in {}; a scope may contain visible ASCII characters except `\"`, \
-             `\\` and `,`, and `*` matches any number of them",
-            scope::shown(pattern)
-        ));
-    }
-    if pattern.len() > limits::SCOPE_MAX_BYTES {
-        return Some(format!("is longer than {} bytes", limits::SCOPE_MAX_BYTES));
+    if pattern.is_empty() || !pattern.chars().all(|c| c == '*' || is_tool_char(c)) {
+        let error =
+            "must consist of ASCII letters, digits and _ . / -, and `*` matches any number of them";
+        return Some(error.to_owned());
     }
     None
 }
 
-/// Returns the fields of the other kind of rule, whether each is given, and why it cannot be.
+fn scope_error(pattern: &str) -> Option<String> {
+    if pattern.is_empty() {
+        return Some("is empty; a scope must have at least one character".to_owned());
+    }
+
+    if let Some(invalid) = pattern.chars().find(|&c| !scope::is_name_char(c) && !".*".contains(c)) {
+        return Some(format!(
+            "contains {invalid:?} in {}; a scope may contain visible ASCII characters except `\"`, \
+             `\\` and `,`, and `*` matches any number of them",
+            scope::shown(pattern)
+        ));
+    }
+
+    if pattern.len() > limits::SCOPE_MAX_BYTES {
+        return Some(format!("is longer than {} bytes", limits::SCOPE_MAX_BYTES));
+    }
+
+    None
+}
+
+/// Lists the fields that belong to the other kind of rule, as `(field, is_given, error)`.
 fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> {
     const FOR_CALLS: &str = "only applies to call rules; add `tools` to this rule";
     const FOR_TOKENS: &str = "only applies to token rules; this rule has `tools`";
@@ -303,6 +342,7 @@ fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> 
             ("cost", draft.cost.is_some(), FOR_CALLS),
         ];
     }
+
     vec![
         ("signed", draft.signed.is_some(), FOR_TOKENS),
         ("single_use", draft.single_use.is_some(), FOR_TOKENS),
@@ -324,9 +364,9 @@ fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> 
 
 /// Rejects fields that belong to the other kind of rule, and a budget that is too vague.
 fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
-    for (field, is_given, rule) in foreign_fields(draft) {
+    for (field, is_given, error) in foreign_fields(draft) {
         if is_given {
-            errors.add(field, rule);
+            errors.add(field, error);
         }
     }
 
@@ -356,16 +396,16 @@ fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
 }
 
 fn check_texts(draft: &RuleDraft, earlier: &[RuleDraft], errors: &mut FieldErrors) {
-    for (field, text, most) in [
+    for (field, text, max) in [
         ("name", &draft.name, limits::NAME_MAX_CHARS),
         ("message", &draft.message, limits::RULE_MESSAGE_MAX_CHARS),
     ] {
         let Some(text) = text else { continue };
-        if text.trim().is_empty() || text.chars().count() > most || text.contains(char::is_control)
-        {
-            errors.add(field, format!("must be one line of 1 to {most} characters"));
+        if text.trim().is_empty() || text.chars().count() > max || text.contains(char::is_control) {
+            errors.add(field, format!("must be one line of 1 to {max} characters"));
         }
     }
+
     if draft.name.is_some() && earlier.iter().any(|other| other.name == draft.name) {
         errors.add("name", "is the name of an earlier rule, and would share its budget");
     }
@@ -373,7 +413,7 @@ fn check_texts(draft: &RuleDraft, earlier: &[RuleDraft], errors: &mut FieldError
 
 /// Validates the effect. Fields that belong to a different effect are errors.
 fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
-    let before = errors.all.len();
+    let earlier_errors = errors.all.len();
     let effect = match draft.effect.as_str() {
         "allow" => Some(Effect::Allow(Allow { max_ttl_s: draft.max_ttl })),
         "deny" => Some(Effect::Deny(())),
@@ -391,9 +431,11 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
             return None;
         }
     };
-    within(errors, "max_ttl", draft.max_ttl, limits::TTL_MAX_S);
-    within(errors, "approval_ttl", draft.approval_ttl, limits::APPROVAL_TTL_MAX_S);
-    for (field, given, owner) in [
+
+    check_range(errors, "max_ttl", draft.max_ttl, limits::TTL_MAX_S);
+    check_range(errors, "approval_ttl", draft.approval_ttl, limits::APPROVAL_TTL_MAX_S);
+
+    for (field, is_given, owner) in [
         ("max_ttl", draft.max_ttl.is_some(), "allow"),
         ("limit", draft.limit.is_some(), "throttle"),
         ("window_seconds", draft.window_seconds.is_some(), "throttle"),
@@ -406,18 +448,22 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         ("single_use", draft.single_use.is_some(), "require_approval"),
         ("approvers", draft.approvers.is_some(), "require_approval"),
     ] {
-        if given && draft.effect != owner {
+        if is_given && draft.effect != owner {
             errors.add(field, format!("only applies to {owner}; this rule is {}", draft.effect));
         }
     }
-    effect.filter(|_| errors.all.len() == before)
+
+    if errors.all.len() > earlier_errors {
+        return None;
+    }
+    effect
 }
 
 fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
     if draft.limit.is_none() {
         errors.add("limit", "is missing; a budget allows `limit` per `period` or `window_seconds`");
     }
-    within(errors, "limit", draft.limit, limits::THROTTLE_LIMIT_MAX);
+    check_range(errors, "limit", draft.limit, limits::THROTTLE_LIMIT_MAX);
 
     let schedule = schedule::check(draft.window_seconds, draft.period, draft.time_zone.as_deref());
     if let Err((field, message)) = &schedule {
@@ -442,6 +488,7 @@ fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
             return None;
         }
     };
+
     Some(Throttle {
         name: draft.name.clone(),
         cost: draft.cost.clone(),
@@ -451,9 +498,9 @@ fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
     })
 }
 
-fn within(errors: &mut FieldErrors, field: &str, value: Option<u64>, most: u64) {
-    if value.is_some_and(|value| value == 0 || value > most) {
-        errors.add(field, format!("must be 1 to {most}"));
+fn check_range(errors: &mut FieldErrors, field: &str, value: Option<u64>, max: u64) {
+    if value.is_some_and(|value| value == 0 || value > max) {
+        errors.add(field, format!("must be 1 to {max}"));
     }
 }
 

@@ -84,15 +84,17 @@ pub enum Baseline {
 impl Baseline {
     /// Looks up the baseline for `request`.
     pub fn of(state: &State, request: RequestRef<'_>, parties: &Parties) -> Self {
-        let (agent, target) = (&parties.agent, request.target_service());
-        let person = parties.person.as_deref();
-        if let Some(why) = person.and_then(|it| state.resources.exclusion(agent.tenant, target, it))
+        let agent = &parties.agent;
+        let target = request.target_service();
+        if let Some(person) = parties.person.as_deref()
+            && let Some(exclusion) = state.resources.exclusion(agent.tenant, target, person)
         {
-            return Self::Excluded(why);
+            return Self::Excluded(exclusion);
         }
         if request.bearer().is_some() && parties.on_approval.is_empty() {
             return Self::Covered;
         }
+
         match RequestSource::of(request, parties) {
             RequestSource::ExchangeToNewTarget => Self::NeedsRuleForTarget,
             RequestSource::Agent if agent.client.allowed_scope.is_none() => Self::NeedsRule,
@@ -118,13 +120,15 @@ impl Baseline {
     /// Overrides what the rules decided for an excluded person, because policies can only narrow
     /// `allowed_people`.
     pub fn enforce(self, result: &mut PolicyResult) {
-        if matches!(self, Self::Excluded(_)) {
-            result.throttles.clear();
-            result.error = None;
-            result.other_errors.clear();
-            if !matches!(result.decision, PolicyDecision::Deny(_)) {
-                result.decision = PolicyDecision::Deny(None);
-            }
+        if !matches!(self, Self::Excluded(_)) {
+            return;
+        }
+
+        result.throttles.clear();
+        result.error = None;
+        result.other_errors.clear();
+        if !matches!(result.decision, PolicyDecision::Deny(_)) {
+            result.decision = PolicyDecision::Deny(None);
         }
     }
 }

@@ -11,7 +11,7 @@
 //! `allow` rule must cover the whole request.
 //!
 //! A request with a call must then pass the call rules too (see `calls.rs`). The result says whether
-//! it rests on an evaluation error (see `errors.rs`).
+//! an evaluation error caused it (see `errors.rs`).
 
 mod errors;
 mod unknown;
@@ -53,6 +53,23 @@ pub struct Matched {
     pub cost: Option<u64>,
 }
 
+impl Matched {
+    fn new(matched: Match<'_>) -> Self {
+        let error = matched.error().map(|failure| failure.detail.clone());
+        let Match { rule, agent, cost, .. } = matched;
+        let cost = if matches!(rule.effect, Effect::Throttle(_)) { cost.ok() } else { None };
+
+        Self {
+            at: rule.at,
+            priority: rule.priority,
+            effect: rule.effect.clone(),
+            agent,
+            error,
+            cost,
+        }
+    }
+}
+
 /// A decision and the rules that matched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Explanation {
@@ -75,22 +92,28 @@ pub struct CompiledPolicy {
 impl CompiledPolicy {
     /// Compiles `policy`. Spawns a thread if it has conditions.
     pub fn new(policy: &Arc<Policy>) -> Self {
-        let rules = |can_parse| -> Vec<_> {
-            let rules = policy.rules.iter().enumerate();
-            let compile = |(place, rule)| CompiledRule::new(policy, place, rule, can_parse);
-            rules.map(compile).map(Arc::new).collect()
+        let parsed = if policy.rules.iter().any(has_expression) {
+            condition::on_parser_stack(|| compile_rules(policy, true))
+        } else {
+            None
         };
-        let has_expression = |rule: &Rule| {
-            rule.condition.is_some() || rule.throttle().is_some_and(|it| it.cost.is_some())
-        };
-        let parsed = policy
-            .rules
-            .iter()
-            .any(has_expression)
-            .then(|| condition::on_parser_stack(|| rules(true)));
-        let rules = parsed.flatten().unwrap_or_else(|| rules(false));
+
+        let rules = parsed.unwrap_or_else(|| compile_rules(policy, false));
         Self { source: Arc::clone(policy), rules }
     }
+}
+
+fn has_expression(rule: &Rule) -> bool {
+    rule.condition.is_some() || rule.throttle().is_some_and(|throttle| throttle.cost.is_some())
+}
+
+fn compile_rules(policy: &Policy, can_parse: bool) -> Vec<Arc<CompiledRule>> {
+    policy
+        .rules
+        .iter()
+        .enumerate()
+        .map(|(index, rule)| Arc::new(CompiledRule::new(policy, index, rule, can_parse)))
+        .collect()
 }
 
 /// A tenant's compiled active policies.
@@ -109,6 +132,7 @@ impl PolicySet {
             .flat_map(|policy| policy.rules.iter().map(Arc::clone))
             .collect();
         rules.sort_by_key(|rule| order(rule.priority, &rule.effect, rule.at));
+
         let (calls, tokens) = rules.into_iter().partition(|rule| rule.is_for_calls());
         Self { tokens: TokenRules::new(tokens), calls: CallRules::new(calls) }
     }
@@ -119,8 +143,8 @@ impl PolicySet {
         self.decide_with(input, default, &calls)
     }
 
-    /// Like [`Self::decide`], but returns `None` as soon as it is clear that the call rules take more
-    /// than `call_steps`. Any other result is the same for every `call_steps`.
+    /// Like [`Self::decide`], but returns `None` as soon as the call rules exceed `call_steps`. The
+    /// limit never changes a decision.
     pub fn decide_within(
         &self,
         input: &PolicyInput<'_>,
@@ -129,12 +153,15 @@ impl PolicySet {
     ) -> Option<PolicyResult> {
         let mut session = Session::within(call_steps);
         let calls = self.calls.matching(input, &mut session, Match::truly_denies);
-        (!session.meter.is_abandoned()).then(|| self.decide_with(input, default, &calls))
+        if session.meter.is_abandoned() {
+            return None;
+        }
+        Some(self.decide_with(input, default, &calls))
     }
 
     /// Returns the worst-case cost of the token rules for `input`, which no argument affects.
     pub fn token_steps(&self, input: &PolicyInput<'_>) -> u64 {
-        token_stage(input).map_or(0, |_| self.tokens.steps)
+        if token_stage(input).is_some() { self.tokens.steps } else { 0 }
     }
 
     /// Decides `input`, given the call rules that match it, and attributes evaluation errors.
@@ -145,20 +172,21 @@ impl PolicySet {
         calls: &[Match<'_>],
     ) -> PolicyResult {
         let mut failed = Vec::new();
-        let tokens = self.matching_tokens(input).inspect(|found| {
-            if found.error().is_some() {
-                failed.push(found.clone());
+        let tokens = self.matching_tokens(input).inspect(|matched| {
+            if matched.error().is_some() {
+                failed.push(matched.clone());
             }
         });
         let result = self.combine(input, default, tokens, calls.iter().cloned());
 
-        failed.extend(calls.iter().filter(|found| found.error().is_some()).cloned());
+        failed.extend(calls.iter().filter(|matched| matched.error().is_some()).cloned());
         if failed.is_empty() {
             return result;
         }
 
-        let certain_tokens = self.matching_tokens(input).filter(|found| found.error().is_none());
-        let certain_calls = calls.iter().filter(|found| found.error().is_none()).cloned();
+        let certain_tokens =
+            self.matching_tokens(input).filter(|matched| matched.error().is_none());
+        let certain_calls = calls.iter().filter(|matched| matched.error().is_none()).cloned();
         let certain = self.combine(input, default, certain_tokens, certain_calls);
         errors::attribute(result, certain, &failed)
     }
@@ -169,7 +197,7 @@ impl PolicySet {
         input: &PolicyInput<'_>,
         default: DefaultEffect,
         token_matches: impl Iterator<Item = Match<'b>>,
-        matches: impl Iterator<Item = Match<'a>>,
+        call_matches: impl Iterator<Item = Match<'a>>,
     ) -> PolicyResult {
         let tokens = match token_stage(input) {
             Some(input) => self.decide_token(&input, default, token_matches),
@@ -178,7 +206,8 @@ impl PolicySet {
         if input.call.is_none() || matches!(tokens.decision, PolicyDecision::Deny(_)) {
             return tokens;
         }
-        calls::restrict(tokens, matches)
+
+        calls::restrict(tokens, call_matches)
     }
 
     fn decide_token<'a>(
@@ -187,12 +216,15 @@ impl PolicySet {
         default: DefaultEffect,
         matches: impl Iterator<Item = Match<'a>>,
     ) -> PolicyResult {
-        let (mut throttles, mut approval) = (Vec::new(), None::<Candidates<'_>>);
+        let mut throttles = Vec::new();
+        let mut approval: Option<Candidates<'_>> = None;
         let mut decision = default_decision(default);
+
         for Match { rule, agent, failure, .. } in matches {
-            if approval.as_ref().is_some_and(|it| it.is_complete_before(rule)) {
+            if approval.as_ref().is_some_and(|candidates| candidates.is_complete_before(rule)) {
                 break;
             }
+
             match &rule.effect {
                 // Counting more throttles would take too long, and ignoring one is not safe.
                 Effect::Throttle(_) if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
@@ -216,6 +248,7 @@ impl PolicySet {
                 }
             }
         }
+
         let decision = match approval {
             Some(_) if self.lacks_rule_for_new_target(input) => PolicyDecision::Deny(None),
             Some(candidates) => candidates.decide(decision),
@@ -228,7 +261,10 @@ impl PolicySet {
     /// extra check and cannot replace that rule.
     fn lacks_rule_for_new_target(&self, input: &PolicyInput<'_>) -> bool {
         input.origin.changes_target
-            && !self.tokens.matching(*input).any(|it| matches!(it.rule.effect, Effect::Allow(_)))
+            && !self
+                .tokens
+                .matching(*input)
+                .any(|matched| matches!(matched.rule.effect, Effect::Allow(_)))
     }
 
     /// Decides `input` and returns all matching rules, including those after the deciding one.
@@ -240,8 +276,8 @@ impl PolicySet {
     /// Returns the error of an `allow` rule that would have granted `input` if its condition held.
     /// Such a rule does not match, so no decision reports it.
     pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<EvaluationError> {
-        let found = self.tokens.failed_allow(&token_stage(input)?)?;
-        Some(found.error()?.of_rule(found.rule.at))
+        let matched = self.tokens.failed_allow(&token_stage(input)?)?;
+        Some(matched.error()?.of_rule(matched.rule.at))
     }
 
     /// Like [`Self::explain`], with the limit of [`Self::decide_within`].
@@ -253,7 +289,10 @@ impl PolicySet {
     ) -> Option<Explanation> {
         let mut session = Session::within(call_steps);
         let calls = self.calls.matching(input, &mut session, |_| false);
-        (!session.meter.is_abandoned()).then(|| self.explain_with(input, default, calls))
+        if session.meter.is_abandoned() {
+            return None;
+        }
+        Some(self.explain_with(input, default, calls))
     }
 
     fn explain_with<'a>(
@@ -264,14 +303,7 @@ impl PolicySet {
     ) -> Explanation {
         let result = self.decide_with(input, default, &calls);
 
-        let mut matches = self.matching_tokens(input).chain(calls).map(|found| Matched {
-            at: found.rule.at,
-            priority: found.rule.priority,
-            effect: found.rule.effect.clone(),
-            agent: found.agent,
-            error: found.error().map(|failure| failure.detail.clone()),
-            cost: found.cost.ok().filter(|_| matches!(found.rule.effect, Effect::Throttle(_))),
-        });
+        let mut matches = self.matching_tokens(input).chain(calls).map(Matched::new);
         let matched = matches.by_ref().take(limits::MATCHES_SHOWN_MAX).collect();
         Explanation { result, matched, more: matches.count() as u64 }
     }
@@ -285,8 +317,8 @@ impl PolicySet {
     }
 }
 
-/// Returns what the token rules decide on. A call made with an access token needs them only for the
-/// scopes that the token lacks.
+/// Returns the input for the token rules, if they apply. For a call made with an access token, they
+/// apply only to the scopes that the token lacks.
 fn token_stage<'a>(input: &PolicyInput<'a>) -> Option<PolicyInput<'a>> {
     if !input.call.is_some_and(|call| call.has_token) {
         return Some(*input);

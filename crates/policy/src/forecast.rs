@@ -1,7 +1,7 @@
 //! Predicts which tools may need approval, before any call or argument is known.
 //!
-//! The prediction errs in one direction only: a rule counts whatever its condition says, and so
-//! does every rule that there is no time left to match.
+//! The prediction is conservative. It ignores conditions, and assumes that every rule matches once
+//! it runs out of steps.
 
 use std::sync::Arc;
 
@@ -28,19 +28,20 @@ impl ApprovalForecast {
     pub fn new<'a>(policies: impl Iterator<Item = &'a Policy>) -> Self {
         let mut rules = Vec::new();
         for policy in policies.filter(|policy| policy.is_active) {
-            for (place, rule) in policy.rules.iter().enumerate() {
-                // A token rule's condition can become true by the time a token is refreshed. Without
-                // one, the rule has had its say in the decision on the scope.
+            for (index, rule) in policy.rules.iter().enumerate() {
+                // A token rule's condition can become true by the time a token is refreshed. An
+                // unconditional one was already applied when the scope was granted.
                 let can_apply_later = rule.tools.is_some() || rule.condition.is_some();
                 if can_apply_later && matches!(rule.effect, Effect::RequireApproval(_)) {
-                    rules.push(CompiledRule::new(policy, place, rule, false));
+                    rules.push(CompiledRule::new(policy, index, rule, false));
                 }
             }
         }
+
         Self { rules, steps_left: Self::STEPS_MAX }
     }
 
-    /// Whether some call of `tool` could need approval, if `token` is allowed now and makes it.
+    /// Whether some call to `tool` with `token` could need approval. `token` must be allowed now.
     pub fn may_need_approval(&mut self, token: &PolicyInput<'_>, tool: &Tool) -> bool {
         let arguments = Arc::default();
         let call = CallInput {

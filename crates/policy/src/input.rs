@@ -38,9 +38,12 @@ impl RequestOrigin {
         let Parties { delegation_chain, parent_agent, provider, trusted_issuer, .. } = parties;
         let is_for_another =
             !delegation_chain.ancestors.is_empty() || delegation_chain.on_behalf_of.is_some();
-        let issuer = provider.as_ref().map(|it| &it.issuer);
-        let issuer = issuer.or(trusted_issuer.as_ref().map(|it| &it.issuer));
+        let issuer = match provider {
+            Some(provider) => Some(&provider.issuer),
+            None => trusted_issuer.as_ref().map(|trusted| &trusted.issuer),
+        };
         let (grant_type, client_auth) = Self::grant_and_client(request);
+
         Self {
             grant_type,
             client_auth,

@@ -59,10 +59,11 @@ impl TokenRules {
     /// Returns the first `allow` rule that cannot be evaluated, unless a rule before it decides.
     pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<Match<'_>> {
         let mut session = Session::default();
-        let mut found =
-            self.rules.iter().filter_map(|rule| match_or_failure(rule, input, &mut session));
-        let first = found.find(|found| !matches!(found.rule.effect, Effect::Throttle(_)));
-        first.filter(Match::is_failed_allow)
+        self.rules
+            .iter()
+            .filter_map(|rule| match_or_failure(rule, input, &mut session))
+            .find(|matched| !matches!(matched.rule.effect, Effect::Throttle(_)))
+            .filter(Match::is_failed_allow)
     }
 
     /// Returns the matching rules in order. They have their own allowance, so that a call's
@@ -100,11 +101,12 @@ impl CallRules {
                 }
             }
         }
+
         Self { rules, by_resource, everywhere }
     }
 
-    /// Returns the rules that match the call, for each agent in its delegation chain, up to the
-    /// first one that `is_last`. The result is incomplete if the attempt of `session` is abandoned.
+    /// Returns the rules that match the call, for each agent in its delegation chain. Stops after
+    /// the first match that `is_last`, or when the session's attempt is abandoned.
     pub fn matching<'a>(
         &'a self,
         input: &PolicyInput<'_>,
@@ -112,12 +114,15 @@ impl CallRules {
         is_last: fn(&Match<'a>) -> bool,
     ) -> Vec<Match<'a>> {
         let mut matches = Vec::new();
-        let Some(call) = input.call.filter(|_| !self.rules.is_empty()) else { return matches };
-        let selected = self.selecting(input, &call.tool.to_ascii_lowercase(), session);
+        let Some(call) = input.call else { return matches };
+        if self.rules.is_empty() {
+            return matches;
+        }
 
+        let selected = self.selecting(input, &call.tool.to_ascii_lowercase(), session);
         let reads_arguments = selected.iter().any(|rule| rule.may_read_arguments());
-        let parsed = if reads_arguments { parse_large(call.arguments, session) } else { None };
-        let parsed = parsed.map(Arc::new);
+        let parsed =
+            if reads_arguments { parse_large(call.arguments, session).map(Arc::new) } else { None };
         let call = CallInput { arguments: parsed.as_ref().unwrap_or(call.arguments), ..call };
 
         for agent in iter::once(input.agent).chain(call.delegators.iter().map(AsRef::as_ref)) {
@@ -133,6 +138,7 @@ impl CallRules {
                 }
             }
         }
+
         matches
     }
 
@@ -170,7 +176,7 @@ fn evaluate<'a>(
     input: &PolicyInput<'_>,
     session: &mut Session,
 ) -> Option<Match<'a>> {
-    match_or_failure(rule, input, session).filter(|found| !found.is_failed_allow())
+    match_or_failure(rule, input, session).filter(|matched| !matched.is_failed_allow())
 }
 
 /// Like [`evaluate`], but also returns an `allow` rule that cannot be evaluated.

@@ -22,6 +22,18 @@ pub enum RuleCondition {
 }
 
 impl RuleCondition {
+    fn compile(text: Option<&str>, stage: Stage, can_parse: bool) -> Self {
+        let Some(text) = text else { return Self::Always };
+        if !can_parse {
+            return Self::Unknown;
+        }
+        Condition::compile_known(text, stage).map_or(Self::Unknown, Self::If)
+    }
+
+    const fn may_read_arguments(&self) -> bool {
+        matches!(self, Self::If(condition) if condition.may_read_arguments)
+    }
+
     /// Returns the worst-case cost for arguments of the nominal size.
     pub const fn steps(&self) -> u64 {
         match self {
@@ -66,8 +78,7 @@ pub struct Parts {
 impl Parts {
     /// Returns the parts referenced by this condition source.
     fn named_in(text: &str) -> Self {
-        let has = |name| text.contains(name);
-        Self { scope: has("scope"), target: has("target_service") }
+        Self { scope: text.contains("scope"), target: text.contains("target_service") }
     }
 
     /// Returns the parts in which `input` asks for more than one scope or target.
@@ -93,22 +104,17 @@ fn lowercase(patterns: Option<&Vec<String>>) -> Option<Vec<String>> {
 
 impl CompiledRule {
     /// Compiles a rule. Without `can_parse`, its expressions count as failing.
-    pub fn new(policy: &Policy, place: usize, rule: &Rule, can_parse: bool) -> Self {
-        let compile = |text: Option<&String>, kind| match text {
-            None => RuleCondition::Always,
-            Some(text) => {
-                let compiled = can_parse.then(|| Condition::compile_known(text, kind).ok());
-                compiled.flatten().map_or(RuleCondition::Unknown, RuleCondition::If)
-            }
-        };
+    pub fn new(policy: &Policy, index: usize, rule: &Rule, can_parse: bool) -> Self {
+        let cost = rule.throttle().and_then(|throttle| throttle.cost.as_deref());
         let stage = if rule.tools.is_some() { Stage::Call } else { Stage::Token };
+
         Self {
             tools: globs(lowercase(rule.tools.as_ref()).as_ref()),
             except_tools: globs(rule.except_tools.as_ref()).unwrap_or_default(),
             except_scopes: globs(rule.except_scopes.as_ref()).unwrap_or_default(),
             resources: rule.resources.clone(),
-            cost: compile(rule.throttle().and_then(|it| it.cost.as_ref()), Stage::Cost),
-            at: RuleRef { policy: policy.id, rule: u16::try_from(place).unwrap_or(u16::MAX) },
+            cost: RuleCondition::compile(cost, Stage::Cost, can_parse),
+            at: RuleRef { policy: policy.id, rule: u16::try_from(index).unwrap_or(u16::MAX) },
             priority: policy.priority,
             effect: rule.effect.clone(),
             scopes: globs(rule.scopes.as_ref()),
@@ -118,7 +124,7 @@ impl CompiledRule {
             signed: rule.signed,
             selector_steps: selector_cost::selector_steps(rule),
             tool_steps: selector_cost::tool_steps(rule),
-            when: compile(rule.condition.as_ref(), stage),
+            when: RuleCondition::compile(rule.condition.as_deref(), stage, can_parse),
             reads: Parts::named_in(rule.condition.as_deref().unwrap_or_default()),
         }
     }
@@ -130,9 +136,7 @@ impl CompiledRule {
 
     /// Whether the rule's condition or cost may read the call's arguments.
     pub fn may_read_arguments(&self) -> bool {
-        [&self.when, &self.cost]
-            .into_iter()
-            .any(|expression| matches!(expression, RuleCondition::If(condition) if condition.may_read_arguments))
+        self.when.may_read_arguments() || self.cost.may_read_arguments()
     }
 
     /// Returns the resources that the rule names, or `None` if it covers all of them.
@@ -140,8 +144,8 @@ impl CompiledRule {
         self.resources.as_deref()
     }
 
-    /// Whether the rule's `tools` select this name. Some servers ignore case, so the spelling may
-    /// select a rule but never an exception.
+    /// Whether the rule's `tools` select this name. Some servers ignore case, so `tools` does too.
+    /// Exceptions stay case-sensitive.
     pub fn selects_tool(&self, lowercase_name: &str) -> bool {
         any(self.tools.as_ref(), |glob| glob.matches(lowercase_name))
     }
@@ -180,16 +184,22 @@ impl CompiledRule {
             && self.signed.is_none_or(|signed| signed == input.signed)
             && self.agents.matches(input.agent)
             && self.may_select_person(input.person)
-            && match self.effect {
-                Effect::Allow(allow) => {
-                    allow.max_ttl_s.is_none_or(|most| input.ttl_s <= most)
-                        && self.covers(input)
-                        && (!input.origin.changes_target || self.names_target(input))
-                }
-                Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
-                    self.overlaps(input)
-                }
+            && self.access_matches(input)
+    }
+
+    /// Whether the requested access matches. An `allow` rule must cover all of it, but any other
+    /// rule only needs to overlap it.
+    fn access_matches(&self, input: &PolicyInput<'_>) -> bool {
+        match self.effect {
+            Effect::Allow(allow) => {
+                allow.max_ttl_s.is_none_or(|max| input.ttl_s <= max)
+                    && self.covers(input)
+                    && (!input.origin.changes_target || self.names_target(input))
             }
+            Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
+                self.overlaps(input)
+            }
+        }
     }
 
     /// Whether the called tool is listed under one of the rule's `except_scopes`. The scopes that
@@ -211,7 +221,10 @@ impl CompiledRule {
 
     /// Returns why the rule's `groups` cannot be evaluated for `input`.
     pub fn unknown_groups(&self, input: &PolicyInput<'_>) -> Option<UnknownGroups> {
-        self.groups.as_ref().and(input.person)?.groups.as_ref().err().copied()
+        match input.person?.groups {
+            Err(reason) if self.groups.is_some() => Some(reason),
+            _ => None,
+        }
     }
 
     /// Whether the rule selects the request's target specifically.
@@ -241,12 +254,12 @@ impl CompiledRule {
     fn covers(&self, input: &PolicyInput<'_>) -> bool {
         input.scope.iter().all(|scope| any(self.scopes.as_ref(), |glob| glob.covers_scope(scope)))
             && self.covers_resource(input)
-            && any(self.target_services.as_ref(), |it| it.covers(input.target_service))
+            && any(self.target_services.as_ref(), |pattern| pattern.covers(input.target_service))
     }
 
     fn overlaps(&self, input: &PolicyInput<'_>) -> bool {
         let scopes = self.scopes.as_ref();
         any(scopes, |glob| input.scope.iter().any(|scope| glob.overlaps_scope(scope)))
-            && any(self.target_services.as_ref(), |it| it.overlaps(input.target_service))
+            && any(self.target_services.as_ref(), |pattern| pattern.overlaps(input.target_service))
     }
 }

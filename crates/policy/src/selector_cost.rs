@@ -36,9 +36,12 @@ pub fn tool_steps(rule: &Rule) -> u64 {
 }
 
 fn searches(patterns: Option<&[String]>, per_star: u64) -> u64 {
-    let inner_pieces = patterns
+    patterns
         .into_iter()
         .flatten()
-        .map(|pattern| pattern.matches('*').count().saturating_sub(1));
-    inner_pieces.map(|pieces| 1 + per_star * pieces as u64).sum()
+        .map(|pattern| {
+            let inner_pieces = pattern.matches('*').count().saturating_sub(1) as u64;
+            1 + per_star * inner_pieces
+        })
+        .sum()
 }

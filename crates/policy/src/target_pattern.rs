@@ -30,15 +30,17 @@ impl TargetPattern {
             }
         }
         forms.dedup();
-        let is_specific =
-            Parts::of(pattern).map_or(pattern, |url| url.host).contains(char::is_alphanumeric)
-                || !pattern.contains('*');
-        let compile = |form: &String| Self {
-            whole: Glob::new(form),
-            origin: origin(form).map(Glob::new),
-            is_specific,
-        };
-        forms.iter().map(compile).collect()
+
+        let host = Parts::of(pattern).map_or(pattern, |url| url.host);
+        let is_specific = host.contains(char::is_alphanumeric) || !pattern.contains('*');
+        forms
+            .iter()
+            .map(|form| Self {
+                whole: Glob::new(form),
+                origin: origin(form).map(Glob::new),
+                is_specific,
+            })
+            .collect()
     }
 
     /// Whether a token for `target` could be used at a resource matching the pattern.
@@ -53,8 +55,12 @@ impl TargetPattern {
         if target == ANY_TARGET {
             return self.whole.matches_all() || self.whole.is_exactly(ANY_TARGET);
         }
-        let has_origin = |glob: &Glob| origin(target).is_some_and(|origin| glob.matches(origin));
-        self.matches(target) && self.origin.as_ref().is_none_or(has_origin)
+        if !self.matches(target) {
+            return false;
+        }
+
+        let Some(pattern) = &self.origin else { return true };
+        origin(target).is_some_and(|origin| pattern.matches(origin))
     }
 
     /// Returns whether the pattern covers `target` and is not a catch-all.

@@ -1,4 +1,4 @@
-//! Finds out whether a decision rests on an evaluation error.
+//! Determines whether an evaluation error caused a decision.
 //!
 //! A restricting rule that cannot be evaluated matches. To tell whether that made a difference, the
 //! request is decided once more without such rules.
@@ -18,45 +18,49 @@ pub fn attribute(
     certain: PolicyResult,
     failed: &[Match<'_>],
 ) -> PolicyResult {
+    let changed_outcome =
+        mem::discriminant(&result.decision) != mem::discriminant(&certain.decision);
+
     match result.decision {
-        // A rule that really denies the request is the better reason.
+        // Prefer to report a rule that denies the request without an error.
         PolicyDecision::Deny(_) if matches!(certain.decision, PolicyDecision::Deny(Some(_))) => {
             certain
         }
         PolicyDecision::Deny(rule) => {
-            let deciding = failed.iter().find(|found| Some(found.rule.at) == rule);
-            let cause = deciding.or(failed.first().filter(|_| differ(&result, &certain)));
-            let other_errors = errors_of(failed, |found| is_charged(found, &result));
+            let mut cause = failed.iter().find(|matched| Some(matched.rule.at) == rule);
+            if cause.is_none() && changed_outcome {
+                cause = failed.first();
+            }
+
+            let other_errors = errors_of(failed, |matched| is_charged(matched, &result));
             PolicyResult { error: cause.and_then(error_of), other_errors, ..result }
         }
         PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_) => {
-            let mut other_errors = errors_of(failed, |found| {
-                is_charged(found, &result) || is_required(found, &result)
+            let mut other_errors = errors_of(failed, |matched| {
+                is_charged(matched, &result) || is_required(matched, &result)
             });
 
-            let cause = failed.iter().find(|found| is_required(found, &result));
-            let error = cause.filter(|_| differ(&result, &certain)).and_then(error_of);
-            other_errors
-                .retain(|other| error.as_ref().is_none_or(|error| error.rule != other.rule));
+            let cause = failed.iter().find(|matched| is_required(matched, &result));
+            let error = if changed_outcome { cause.and_then(error_of) } else { None };
+            if let Some(error) = &error {
+                other_errors.retain(|other| other.rule != error.rule);
+            }
             PolicyResult { error, other_errors, ..result }
         }
     }
 }
 
-fn differ(one: &PolicyResult, other: &PolicyResult) -> bool {
-    mem::discriminant(&one.decision) != mem::discriminant(&other.decision)
+fn is_charged(matched: &Match<'_>, result: &PolicyResult) -> bool {
+    result.throttles.iter().any(|charge| charge.rule == matched.rule.at)
 }
 
-fn is_charged(found: &Match<'_>, result: &PolicyResult) -> bool {
-    result.throttles.iter().any(|charge| charge.rule == found.rule.at)
+fn is_required(matched: &Match<'_>, result: &PolicyResult) -> bool {
+    let PolicyDecision::RequireApproval(rules) = &result.decision else { return false };
+    rules.as_slice().contains(&matched.rule.at)
 }
 
-fn is_required(found: &Match<'_>, result: &PolicyResult) -> bool {
-    matches!(&result.decision, PolicyDecision::RequireApproval(rules) if rules.as_slice().contains(&found.rule.at))
-}
-
-fn error_of(found: &Match<'_>) -> Option<Arc<EvaluationError>> {
-    found.error().map(|failure| Arc::new(failure.of_rule(found.rule.at)))
+fn error_of(matched: &Match<'_>) -> Option<Arc<EvaluationError>> {
+    matched.error().map(|failure| Arc::new(failure.of_rule(matched.rule.at)))
 }
 
 /// Returns one error for each of the `failed` rules that `is_relevant`.
@@ -65,12 +69,12 @@ fn errors_of(
     is_relevant: impl Fn(&Match<'_>) -> bool,
 ) -> Vec<Arc<EvaluationError>> {
     let mut errors: Vec<Arc<EvaluationError>> = Vec::new();
-    for found in failed.iter().filter(|found| is_relevant(found)) {
+    for matched in failed.iter().filter(|matched| is_relevant(matched)) {
         if errors.len() == limits::EVALUATION_ERRORS_MAX {
             break;
         }
-        if errors.iter().all(|error| error.rule != found.rule.at) {
-            errors.extend(error_of(found));
+        if errors.iter().all(|error| error.rule != matched.rule.at) {
+            errors.extend(error_of(matched));
         }
     }
     errors

@@ -13,32 +13,34 @@ impl PolicySet {
     /// Decides a request whose call may have arguments that were not recorded. Returns `None` if
     /// the outcome depends on them.
     ///
-    /// Call rules only restrict, so the real outcome lies between the two in which none and all of
-    /// the undecidable rules match. A cost that reads such an argument counts as 0.
+    /// Call rules only restrict, so the real outcome lies between two bounds: no undecidable rule
+    /// matches, or all of them do. A cost that reads an unrecorded argument counts as 0.
     pub fn decide_recorded(
         &self,
         input: &PolicyInput<'_>,
         default: DefaultEffect,
     ) -> Option<PolicyResult> {
         let mut calls = self.calls.matching(input, &mut Session::default(), Match::truly_denies);
-        for call in calls.iter_mut().filter(|it| it.cost.as_ref().is_err_and(Failure::is_blind)) {
-            call.cost = Ok(0);
+        for call in &mut calls {
+            if call.cost.as_ref().is_err_and(Failure::is_blind) {
+                call.cost = Ok(0);
+            }
         }
 
-        let most = self.decide_with(input, default, &calls);
+        let strictest = self.decide_with(input, default, &calls);
         let count = calls.len();
-        calls.retain(|found| !found.failure.as_ref().is_some_and(Failure::is_blind));
+        calls.retain(|matched| !matched.failure.as_ref().is_some_and(Failure::is_blind));
         if calls.len() == count {
-            return Some(most);
+            return Some(strictest);
         }
 
-        let least = self.decide_with(input, default, &calls);
-        match (least.decision, most.decision) {
-            (PolicyDecision::Deny(_), _) => Some(least),
-            // This one has the errors of the undecidable rules.
+        let mildest = self.decide_with(input, default, &calls);
+        match (mildest.decision, strictest.decision) {
+            (PolicyDecision::Deny(_), _) => Some(mildest),
+            // The strictest result includes the errors of the undecidable rules.
             (PolicyDecision::Allow(_), PolicyDecision::Allow(_))
             | (PolicyDecision::RequireApproval(_), PolicyDecision::RequireApproval(_)) => {
-                Some(most)
+                Some(strictest)
             }
             (PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_), _) => None,
         }
@@ -47,22 +49,21 @@ impl PolicySet {
     /// Returns every rule that matches `input`, or that cannot be evaluated for it.
     pub fn matching_rules(&self, input: &PolicyInput<'_>) -> Vec<RuleRef> {
         let calls = self.calls.matching(input, &mut Session::default(), |_| false);
-        self.matching_tokens(input).chain(calls).map(|found| found.rule.at).collect()
+        self.matching_tokens(input).chain(calls).map(|matched| matched.rule.at).collect()
     }
 
-    /// Returns the rules that could match `input` if its target were another one.
+    /// Returns the rules that could match `input` with a different target.
     pub fn rules_for_any_target(&self, input: &PolicyInput<'_>) -> Vec<RuleRef> {
         let anywhere = PolicyInput { target_service: ANY_TARGET, ..*input };
         let mut rules = self.matching_rules(&anywhere);
 
         // An `allow` rule for one target does not match a request for all.
         if token_stage(input).is_some() {
-            let selective = self.tokens.rules.iter().filter(|rule| rule.reads_target());
-            rules.extend(
-                selective
-                    .filter(|rule| matches!(rule.effect, Effect::Allow(_)))
-                    .map(|rule| rule.at),
-            );
+            for rule in &self.tokens.rules {
+                if rule.reads_target() && matches!(rule.effect, Effect::Allow(_)) {
+                    rules.push(rule.at);
+                }
+            }
         }
         rules
     }
@@ -74,8 +75,9 @@ impl PolicySet {
             PolicyDecision::Allow(rule) | PolicyDecision::Deny(rule) => rule,
             PolicyDecision::RequireApproval(_) => None,
         };
-        let calls = self.calls.rules.iter().filter(|_| input.call.is_some());
-        let rules = calls.chain(&self.tokens.rules);
+        let calls = if input.call.is_some() { self.calls.rules.as_slice() } else { &[] };
+        let rules = calls.iter().chain(&self.tokens.rules);
+
         for rule in rules.filter(|rule| !matches!(rule.effect, Effect::Throttle(_))) {
             if rule.reads_target() {
                 return true;
