@@ -449,7 +449,7 @@ proptest! {
             }
             // A replay either gets the real result, or knows that it may not.
             let replayed = evaluate(&condition, &recorded(&arguments, &["a"]));
-            if !replayed.as_ref().is_err_and(Failure::is_blind) {
+            if !replayed.as_ref().is_err_and(Failure::is_unrecorded) {
                 prop_assert_eq!(replayed.ok(), real.ok(), "{} for {}", text, arguments);
             }
         }

@@ -89,7 +89,7 @@ impl Failure {
     }
 
     /// Whether the result depends on an argument that the audit log did not record.
-    pub fn is_blind(&self) -> bool {
+    pub fn is_unrecorded(&self) -> bool {
         self.kind == Kind::NotRecorded
     }
 

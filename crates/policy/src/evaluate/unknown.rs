@@ -22,14 +22,14 @@ impl PolicySet {
     ) -> Option<PolicyResult> {
         let mut calls = self.calls.matching(input, &mut Session::default(), Match::truly_denies);
         for call in &mut calls {
-            if call.cost.as_ref().is_err_and(Failure::is_blind) {
+            if call.cost.as_ref().is_err_and(Failure::is_unrecorded) {
                 call.cost = Ok(0);
             }
         }
 
         let strictest = self.decide_with(input, default, &calls);
         let count = calls.len();
-        calls.retain(|matched| !matched.failure.as_ref().is_some_and(Failure::is_blind));
+        calls.retain(|matched| !matched.failure.as_ref().is_some_and(Failure::is_unrecorded));
         if calls.len() == count {
             return Some(strictest);
         }
