@@ -46,82 +46,104 @@ enum Candidate<'a> {
     Token(TokenId),
 }
 
-/// The sort key: match quality, then permanently inactive objects last, then shortest name, then
-/// newest.
-type SortKey = (MatchQuality, bool, usize, Reverse<[u8; 16]>);
+/// Orders matches, best first. Fields are compared in declaration order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    quality: MatchQuality,
+    /// Revoked agents and hidden tools come last.
+    is_inactive: bool,
+    name_len: usize,
+    /// Newest first, since IDs start with a timestamp.
+    id: Reverse<[u8; 16]>,
+}
 
 /// The candidates that match so far.
 struct Matches<'a> {
-    sight: CallerView<'a>,
+    caller: CallerView<'a>,
     /// The query, in lowercase.
-    wanted: String,
+    query: String,
     terms: SearchTerms,
     /// The resource whose normalized URL equals the query.
     resource: Option<Object<'a>>,
     /// The best matches so far, up to twice `limit`.
-    found: Vec<(SortKey, Candidate<'a>)>,
+    best: Vec<(Rank, Candidate<'a>)>,
     limit: usize,
     /// The maximum number of objects to scan per list.
-    most: usize,
-    is_cut: bool,
+    scan_limit: usize,
+    is_truncated: bool,
 }
 
 /// Returns the `limit` best matches for `text`. An empty query matches everything, newest first.
 pub fn find(
-    sight: CallerView<'_>,
+    caller: CallerView<'_>,
     text: &str,
     kind: Option<SearchKind>,
     limit: usize,
 ) -> SearchResults {
     let mut matches = Matches {
-        sight,
-        wanted: text.to_lowercase(),
+        caller,
+        query: text.to_lowercase(),
         terms: SearchTerms::new(text),
-        resource: Object::with_url(sight.state, sight.reader.tenant, text),
-        found: Vec::new(),
+        resource: Object::with_url(caller.state, caller.reader.tenant, text),
+        best: Vec::new(),
         limit,
-        most: if text.is_empty() { limit } else { SEARCHED_MAX_ITEMS },
-        is_cut: false,
+        scan_limit: if text.is_empty() { limit } else { SEARCHED_MAX_ITEMS },
+        is_truncated: false,
     };
-    for one in SearchKind::ALL.into_iter().filter(|one| sight.can_list(*one)) {
-        // These would crowd out everything else.
-        let is_crowd = matches!(one, SearchKind::Token | SearchKind::Approval)
-            || one == SearchKind::Tool && text.is_empty();
-        if kind.map_or(!is_crowd, |wanted| wanted == one) {
-            matches.examine_kind(one);
+
+    for listed in SearchKind::ALL {
+        let is_selected = match (kind, listed) {
+            (Some(kind), _) => kind == listed,
+            // These would crowd out everything else.
+            (None, SearchKind::Token | SearchKind::Approval) => false,
+            (None, SearchKind::Tool) => !text.is_empty(),
+            (None, _) => true,
+        };
+        if is_selected && caller.can_list(listed) {
+            matches.examine_kind(listed);
         }
     }
-    matches.keep_best();
-    let Matches { found, is_cut: truncated, .. } = matches;
-    let data = found.iter().filter_map(|(_, candidate)| match *candidate {
-        Candidate::Object(it) => sight.object(it),
-        Candidate::Tool(resource, tool) => sight.tool(resource, tool),
-        Candidate::Grant(it) => sight.grant(it),
-        Candidate::Approval(it) => sight.approval(it),
-        Candidate::Token(id) => sight.token(sight.token_record(id)?),
-    });
-    SearchResults { data: data.collect(), truncated, ..SearchResults::default() }
+
+    matches.into_results()
 }
 
 impl<'a> Matches<'a> {
+    fn into_results(mut self) -> SearchResults {
+        self.keep_best();
+
+        let caller = self.caller;
+        let data = self.best.iter().filter_map(|(_, candidate)| match *candidate {
+            Candidate::Object(object) => caller.object(object),
+            Candidate::Tool(resource, tool) => caller.tool(resource, tool),
+            Candidate::Grant(grant) => caller.grant(grant),
+            Candidate::Approval(approval) => caller.approval(approval),
+            Candidate::Token(id) => caller.token(caller.token_record(id)?),
+        });
+        SearchResults {
+            data: data.collect(),
+            truncated: self.is_truncated,
+            ..SearchResults::default()
+        }
+    }
+
     fn examine_kind(&mut self, kind: SearchKind) {
-        let CallerView { state, reader, at } = self.sight;
-        let (tenant, org) = (reader.tenant, reader.tenant.org);
+        let CallerView { state, reader, at } = self.caller;
+        let tenant = reader.tenant;
+        let org = tenant.org;
+
         match kind {
             SearchKind::Agent => {
-                self.objects(
-                    &state.agents,
-                    &AgentStatus::ALL.map(|it| (tenant, it)),
-                    Object::Agent,
-                );
+                let lists = AgentStatus::ALL.map(|status| (tenant, status));
+                self.objects(&state.agents, &lists, Object::Agent);
             }
             SearchKind::Person => {
-                let lists = [PersonStatus::Active, PersonStatus::Suspended].map(|it| (org, it));
+                let lists =
+                    [PersonStatus::Active, PersonStatus::Suspended].map(|status| (org, status));
                 self.objects(&state.people, &lists, Object::Person);
             }
             SearchKind::ApiKey => {
                 let mut lists = org.tenants().to_vec();
-                lists.retain(|of| *of == tenant || tenant == Tenant::live(org));
+                lists.retain(|list| *list == tenant || tenant == Tenant::live(org));
                 self.objects(&state.api_keys, &lists, Object::ApiKey);
             }
             SearchKind::Policy => self.objects(&state.policies, &[tenant], Object::Policy),
@@ -144,26 +166,33 @@ impl<'a> Matches<'a> {
                 self.objects(&state.organizations, &[()], Object::Organization);
             }
             SearchKind::Organization => {
-                let own = state.organizations.get(&org).into_iter();
-                self.examine(own.map(|it| Candidate::Object(Object::Organization(it))));
+                let organization = state
+                    .organizations
+                    .get(&org)
+                    .map(|organization| Candidate::Object(Object::Organization(organization)));
+                self.examine(organization.into_iter());
             }
             SearchKind::Grant => {
-                let live = state.grants.list(&tenant).rev().take(SEARCHED_MAX_ITEMS);
-                self.is_cut |= state.grants.count(&tenant) > SEARCHED_MAX_ITEMS;
-                self.examine(
-                    live.filter(|it| state.is_live(it, at)).map(|it| Candidate::Grant(it)),
-                );
+                let live = state
+                    .grants
+                    .list(&tenant)
+                    .rev()
+                    .take(SEARCHED_MAX_ITEMS)
+                    .filter(|grant| state.is_live(grant, at));
+                self.is_truncated |= state.grants.count(&tenant) > SEARCHED_MAX_ITEMS;
+                self.examine(live.map(|grant| Candidate::Grant(grant)));
             }
             SearchKind::Approval => {
                 for status in ApprovalStatus::ALL {
                     let newest = state.approvals.list(&(tenant, status)).rev();
-                    self.examine(newest.map(|it| Candidate::Approval(it)));
+                    self.examine(newest.map(|approval| Candidate::Approval(approval)));
                 }
             }
             SearchKind::Token => {
-                let (all, span) = (TokenSearch::default(), Span::new(0, self.most));
-                let newest = state.tokens_page(tenant, &all, at / 1000, span);
-                self.is_cut |= newest.next.is_some();
+                let all = TokenSearch::default();
+                let newest =
+                    state.tokens_page(tenant, &all, at / 1000, Span::new(0, self.scan_limit));
+                self.is_truncated |= newest.next.is_some();
                 self.examine(newest.page.iter().map(|(id, _)| Candidate::Token(*id)));
             }
             // Events are not in the state.
@@ -178,97 +207,122 @@ impl<'a> Matches<'a> {
         object: fn(&'a R) -> Object<'a>,
     ) {
         for list in lists {
-            self.examine(table.list(list).rev().map(|it| Candidate::Object(object(it))));
+            self.examine(table.list(list).rev().map(|record| Candidate::Object(object(record))));
         }
     }
 
     fn examine(&mut self, mut newest: impl Iterator<Item = Candidate<'a>>) {
-        for candidate in newest.by_ref().take(self.most) {
-            let place = self.place(candidate);
-            self.found.extend(place.map(|place| (place, candidate)));
-            if self.found.len() >= 2 * self.limit {
+        for candidate in newest.by_ref().take(self.scan_limit) {
+            if let Some(rank) = self.rank(candidate) {
+                self.best.push((rank, candidate));
+            }
+            if self.best.len() >= 2 * self.limit {
                 self.keep_best();
             }
         }
-        self.is_cut |= newest.next().is_some();
+
+        self.is_truncated |= newest.next().is_some();
     }
 
     /// Sorts the matches and drops those beyond the limit.
     fn keep_best(&mut self) {
-        self.found.sort_unstable_by_key(|(place, _)| *place);
-        self.is_cut |= self.found.len() > self.limit;
-        self.found.truncate(self.limit);
+        self.best.sort_unstable_by_key(|(rank, _)| *rank);
+        self.is_truncated |= self.best.len() > self.limit;
+        self.best.truncate(self.limit);
     }
 
-    fn place(&self, candidate: Candidate<'_>) -> Option<SortKey> {
-        let (id, has_ended) = match candidate {
-            Candidate::Object(Object::Agent(it)) => (it.id.0, it.status == AgentStatus::Revoked),
-            Candidate::Object(it) => (it.ulid(), false),
+    fn rank(&self, candidate: Candidate<'_>) -> Option<Rank> {
+        let (id, is_inactive) = match candidate {
+            Candidate::Object(Object::Agent(agent)) => {
+                (agent.id.0, agent.status == AgentStatus::Revoked)
+            }
+            Candidate::Object(object) => (object.ulid(), false),
             Candidate::Tool(resource, tool) => (resource.id.0, tool.hidden),
-            Candidate::Grant(it) => (it.id.0, false),
-            Candidate::Approval(it) => (it.id.0, false),
+            Candidate::Grant(grant) => (grant.id.0, false),
+            Candidate::Approval(approval) => (approval.id.0, false),
             Candidate::Token(id) => (id.0, false),
         };
-        let (fit, length) = match candidate {
-            _ if self.wanted.is_empty() => {
-                return Some((MatchQuality::Whole, false, 0, Reverse(id)));
+        let id = Reverse(id);
+        if self.query.is_empty() {
+            return Some(Rank {
+                quality: MatchQuality::Whole,
+                is_inactive: false,
+                name_len: 0,
+                id,
+            });
+        }
+
+        let (quality, name_len) = match candidate {
+            Candidate::Object(object) => {
+                (self.match_object(object)?, object.label().map_or(0, |name| name.len()))
             }
-            Candidate::Object(it) => (self.fit_of(it)?, it.label().map_or(0, |name| name.len())),
-            Candidate::Tool(resource, tool) => (self.fit_of_tool(resource, tool)?, tool.name.len()),
-            Candidate::Grant(it) => (self.fit(&it.client.name)?, it.client.name.len()),
-            Candidate::Approval(it) => {
-                (self.fit(&self.sight.state.agents.get(&it.agent)?.name)?, 0)
+            Candidate::Tool(resource, tool) => (self.match_tool(resource, tool)?, tool.name.len()),
+            Candidate::Grant(grant) => {
+                (self.match_text(&grant.client.name)?, grant.client.name.len())
+            }
+            Candidate::Approval(approval) => {
+                let agent = self.caller.state.agents.get(&approval.agent)?;
+                (self.match_text(&agent.name)?, 0)
             }
             Candidate::Token(_) => return None,
         };
-        Some((fit, has_ended, length, Reverse(id)))
+        Some(Rank { quality, is_inactive, name_len, id })
     }
 
-    fn fit_of(&self, object: Object<'_>) -> Option<MatchQuality> {
-        if self.resource.is_some_and(|it| it.ulid() == object.ulid()) {
+    fn match_object(&self, object: Object<'_>) -> Option<MatchQuality> {
+        if self.resource.is_some_and(|resource| resource.ulid() == object.ulid()) {
             return Some(MatchQuality::Whole);
         }
-        let of_address = object.address().and_then(|it| self.fit(&it));
-        let of_address = of_address
-            .map(|fit| if fit == MatchQuality::Whole { fit } else { MatchQuality::InAddress });
-        let of_name = object.name().and_then(|it| self.fit(&it));
-        let is_in_id =
-            || self.wanted.len() >= ID_PART_MIN_CHARS && self.fit(&object.id()).is_some();
-        let has_words = || {
-            let owner =
-                if let Object::Agent(it) = object { Some(it.owner.as_str().into()) } else { None };
-            self.terms.are_in([object.name(), object.address(), owner].into_iter().flatten())
+
+        let by_name = object.name().and_then(|name| self.match_text(&name));
+        let by_address = match object.address().and_then(|address| self.match_text(&address)) {
+            Some(MatchQuality::Whole) => Some(MatchQuality::Whole),
+            Some(_) => Some(MatchQuality::InAddress),
+            None => None,
         };
-        of_name
-            .into_iter()
-            .chain(of_address)
-            .min()
-            .or_else(|| has_words().then_some(MatchQuality::AllWords))
-            .or_else(|| is_in_id().then_some(MatchQuality::InId))
+        if let Some(quality) = [by_name, by_address].into_iter().flatten().min() {
+            return Some(quality);
+        }
+
+        let owner = match object {
+            Object::Agent(agent) => Some(agent.owner.as_str().into()),
+            _ => None,
+        };
+        if self.terms.are_in([object.name(), object.address(), owner].into_iter().flatten()) {
+            return Some(MatchQuality::AllWords);
+        }
+
+        let is_in_id =
+            self.query.len() >= ID_PART_MIN_CHARS && self.match_text(&object.id()).is_some();
+        is_in_id.then_some(MatchQuality::InId)
     }
 
-    fn fit_of_tool(&self, resource: &ProtectedResource, tool: &Tool) -> Option<MatchQuality> {
+    fn match_tool(&self, resource: &ProtectedResource, tool: &Tool) -> Option<MatchQuality> {
         let names = [Some(tool.name.as_str()), tool.title.as_deref()].into_iter().flatten();
-        let of_names = names.clone().filter_map(|name| self.fit(name)).min();
+        if let Some(quality) = names.clone().filter_map(|name| self.match_text(name)).min() {
+            return Some(quality);
+        }
 
-        // The resource's name only narrows a search, or it would find all of its tools.
+        // The resource's name can narrow a search, but on its own would match all of its tools.
         let has_words = self.terms.are_in(names.chain([resource.name.as_str()]))
             && !self.terms.are_in([resource.name.as_str()]);
-        of_names.or(has_words.then_some(MatchQuality::AllWords))
+        has_words.then_some(MatchQuality::AllWords)
     }
 
-    fn fit(&self, text: &str) -> Option<MatchQuality> {
+    fn match_text(&self, text: &str) -> Option<MatchQuality> {
         let text = text.to_lowercase();
         // Substring search preprocesses the needle even when the haystack is too short.
-        if text.len() < self.wanted.len() {
+        if text.len() < self.query.len() {
             return None;
         }
-        let fits = text.match_indices(&self.wanted).map(|(start, _)| match start {
-            0 if text.len() == self.wanted.len() => MatchQuality::Whole,
-            0 => MatchQuality::Start,
-            _ if text[..start].ends_with(char::is_alphanumeric) => MatchQuality::Inside,
-            _ => MatchQuality::StartOfWord,
-        });
-        fits.min()
+
+        text.match_indices(&self.query)
+            .map(|(start, _)| match start {
+                0 if text.len() == self.query.len() => MatchQuality::Whole,
+                0 => MatchQuality::Start,
+                _ if text[..start].ends_with(char::is_alphanumeric) => MatchQuality::Inside,
+                _ => MatchQuality::StartOfWord,
+            })
+            .min()
     }
 }

@@ -8,7 +8,7 @@ use authrai_core::{
 };
 use authrai_http::{limits::PAGE_MAX, problem::ApiResult};
 use authrai_node::{
-    audit::{AuditError, AuditLog, Filter, Order, QueryError},
+    audit::{AuditError, AuditLog, Filter, Order, Page, QueryError},
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS},
 };
 use authrai_wire::search::{SearchKind, SearchResult, SearchResults};
@@ -37,7 +37,7 @@ const NAMES: [&str; 5] = ["name", "domain", "identifier", "issuer", "url"];
 
 /// One search's queries against the caller's chain.
 pub struct History<'a> {
-    sight: CallerView<'a>,
+    caller: CallerView<'a>,
     log: &'a AuditLog,
     /// How many more records the search may read. Large records count several times.
     budget: u64,
@@ -45,8 +45,8 @@ pub struct History<'a> {
 
 impl<'a> History<'a> {
     /// Starts with a full budget.
-    pub const fn new(sight: CallerView<'a>, log: &'a AuditLog) -> Self {
-        Self { sight, log, budget: SEARCH_LOG_MAX_RECORDS }
+    pub const fn new(caller: CallerView<'a>, log: &'a AuditLog) -> Self {
+        Self { caller, log, budget: SEARCH_LOG_MAX_RECORDS }
     }
 
     /// Whether the budget is spent, so [`History::find`] may have missed something.
@@ -73,27 +73,36 @@ impl<'a> History<'a> {
 
     /// Looks up an ID that is not in the state.
     pub async fn find(&mut self, id: &str) -> ApiResult<Option<SearchResult>> {
-        let prefix = id.split('_').next();
-        let kind = DELETABLE.iter().find(|(own, _)| prefix == Some(own)).map(|(_, kind)| *kind);
-        match (id.parse(), id.parse(), kind) {
-            _ if self.is_spent() || !self.sight.can_list(SearchKind::Event) => Ok(None),
-            (Ok(event), ..) => self.event(event).await,
-            (_, Ok(token), _) if self.sight.can_list(SearchKind::Token) => self.token(token).await,
-            (.., Some(kind)) if self.sight.can_list(kind) => self.deleted(kind, id).await,
+        if self.is_spent() || !self.caller.can_list(SearchKind::Event) {
+            return Ok(None);
+        }
+
+        if let Ok(event) = id.parse() {
+            return self.event(event).await;
+        }
+        if let Ok(token) = id.parse()
+            && self.caller.can_list(SearchKind::Token)
+        {
+            return self.token(token).await;
+        }
+        match deletable_kind(id) {
+            Some(kind) if self.caller.can_list(kind) => self.deleted(kind, id).await,
             _ => Ok(None),
         }
     }
 
-    /// An event ID encodes its timestamp.
+    /// Finds an event by the timestamp that its ID encodes.
     async fn event(&mut self, id: EventId) -> ApiResult<Option<SearchResult>> {
-        let (at, id) = (id.minted_at_ms(), id.to_string());
+        let at = id.minted_at_ms();
+        let id = id.to_string();
         let filter = Filter { from_ms: Some(at), to_ms: Some(at + 1), ..Filter::default() };
+
         let mut span = Span::new(0, PAGE_MAX as usize);
         loop {
             let (events, next) = self.page(filter.clone(), Order::Ascending, span).await?;
-            let found = events.iter().find(|event| event["id"] == id);
-            if found.is_some() || next.is_none() || self.is_spent() {
-                return Ok(found.map(of_event));
+            let event = events.iter().find(|event| event["id"] == id);
+            if event.is_some() || next.is_none() || self.is_spent() {
+                return Ok(event.map(of_event));
             }
             span.after = next;
         }
@@ -104,27 +113,36 @@ impl<'a> History<'a> {
         let span = Span::new(0, events.len());
         let filter = Filter { token: Some(id), events, ..Filter::default() };
         let (events, _) = self.page(filter, Order::Ascending, span).await?;
+
         let named = |name: &str| events.iter().find(|event| event["event"] == name);
-        let issued =
-            named("token.issued").and_then(|it| Some((it, text(&it["agent_id"]).parse().ok()?)));
+        let issued = named("token.issued").and_then(|event| {
+            let agent = text(&event["agent_id"]).parse().ok()?;
+            Some((event, agent))
+        });
         let Some((issued, agent)) = issued else {
             // Only a miss requires a scan, so charge the budget here.
             self.budget = self.budget.saturating_sub(AUDIT_ISSUANCE_MAX_RECORDS);
             return Ok(None);
         };
+
         let status = match (named("token.consumed"), named("token.revoked")) {
             (Some(_), _) => "consumed",
             (None, Some(_)) => "revoked",
             (None, None) if self.has_revoked_all(agent, issued).await? => "revoked",
             (None, None) => "expired",
         };
-        let scope = issued["data"]["scope"].as_array().into_iter().flatten();
-        let scope: Vec<_> = scope.map(|it| text(it).to_owned()).collect();
+        let scope: Vec<_> = issued["data"]["scope"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|scope| text(scope).to_owned())
+            .collect();
+
         Ok(Some(SearchResult {
-            detail: Some(self.sight.access(&scope, text(&issued["data"]["target_service"]))),
+            detail: Some(self.caller.access(&scope, text(&issued["data"]["target_service"]))),
             status: Some(status),
             seq: issued["seq"].as_u64(),
-            ..self.sight.of_agent(SearchKind::Token, id, agent)
+            ..self.caller.of_agent(SearchKind::Token, id, agent)
         }))
     }
 
@@ -137,29 +155,39 @@ impl<'a> History<'a> {
             to_ms: rfc3339::parse_ms(text(&issued["data"]["expires_at"])),
             ..Filter::default()
         };
-        Ok(!self.page(filter, Order::Ascending, Span::new(0, 1)).await?.0.is_empty())
+
+        let (revocations, _) = self.page(filter, Order::Ascending, Span::new(0, 1)).await?;
+        Ok(!revocations.is_empty())
     }
 
     /// Describes an object using the last event of its own kind in its history.
     async fn deleted(&mut self, kind: SearchKind, id: &str) -> ApiResult<Option<SearchResult>> {
         let noun = kind.as_str();
-        let events = event_names().iter().copied().filter(|it| it.split('.').next() == Some(noun));
+        let events =
+            event_names().iter().copied().filter(|name| name.split('.').next() == Some(noun));
         let filter =
             Filter { events: events.collect(), about: Some(id.into()), ..Filter::default() };
         let (last, _) = self.page(filter, Order::Descending, Span::new(0, 1)).await?;
+        let Some(event) = last.first() else { return Ok(None) };
+
         // A key's history also includes what it did to other keys.
         let member = format!("{noun}_id");
-        let own = last.first().filter(|it| it[&member] == id || it["data"][&member] == id);
-        Ok(own.map(|event| {
-            let name = NAMES.iter().find_map(|name| event["data"][name].as_str()).unwrap_or(id);
-            let status = Some(match (kind, text(&event["data"]["status"])) {
-                (SearchKind::Grant, _) => "ended",
-                (SearchKind::Approval, "denied") => "denied",
-                (SearchKind::Approval, "consumed") => "consumed",
-                (SearchKind::Approval, _) => "expired",
-                _ => "deleted",
-            });
-            SearchResult { status, seq: event["seq"].as_u64(), ..SearchResult::new(kind, id, name) }
+        if event[&member] != id && event["data"][&member] != id {
+            return Ok(None);
+        }
+
+        let name = NAMES.iter().find_map(|name| event["data"][name].as_str()).unwrap_or(id);
+        let status = Some(match (kind, text(&event["data"]["status"])) {
+            (SearchKind::Grant, _) => "ended",
+            (SearchKind::Approval, "denied") => "denied",
+            (SearchKind::Approval, "consumed") => "consumed",
+            (SearchKind::Approval, _) => "expired",
+            _ => "deleted",
+        });
+        Ok(Some(SearchResult {
+            status,
+            seq: event["seq"].as_u64(),
+            ..SearchResult::new(kind, id, name)
         }))
     }
 
@@ -171,7 +199,7 @@ impl<'a> History<'a> {
         span: Span<u64>,
     ) -> ApiResult<(Vec<Value>, Option<u64>)> {
         self.budget = self.budget.saturating_sub(AUDIT_CHUNK_MAX_RECORDS as u64);
-        let tenant = self.sight.reader.tenant;
+        let tenant = self.caller.reader.tenant;
         let page = match self.log.page(tenant, filter, order, span).await {
             Err(QueryError::Audit(AuditError::Lost(gap))) => {
                 // Report a truncated result, so that the rest of the search still works.
@@ -180,18 +208,27 @@ impl<'a> History<'a> {
             }
             page => page?,
         };
+
         let bytes: usize = page.events.iter().map(|event| event.text.len()).sum();
         self.budget = self.budget.saturating_sub(bytes as u64 / AUDIT_EVENT_USUAL_BYTES);
         if page.events.is_empty() {
             return Ok((Vec::new(), page.next_seq));
         }
+
         // Parsing a page of several megabytes must not block other requests.
-        let parse = move || {
-            let events = page.events.iter().filter_map(|it| serde_json::from_str(&it.text).ok());
-            (events.collect::<Vec<Value>>(), page.next_seq)
-        };
-        Ok(self.log.run(tenant, 1, parse).await?)
+        let next_seq = page.next_seq;
+        let events = self.log.run(tenant, 1, move || parse_events(&page)).await?;
+        Ok((events, next_seq))
     }
+}
+
+fn deletable_kind(id: &str) -> Option<SearchKind> {
+    let id_prefix = id.split('_').next()?;
+    DELETABLE.iter().find(|(prefix, _)| *prefix == id_prefix).map(|(_, kind)| *kind)
+}
+
+fn parse_events(page: &Page) -> Vec<Value> {
+    page.events.iter().filter_map(|event| serde_json::from_str(&event.text).ok()).collect()
 }
 
 fn of_event(event: &Value) -> SearchResult {

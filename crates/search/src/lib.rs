@@ -50,25 +50,28 @@ struct Search {
 /// read, or the queue is full.
 pub async fn search(
     caller: &AnyCaller,
-    question: ParsedQuery,
+    query: ParsedQuery,
     kind: Option<SearchKind>,
     limit: Option<u64>,
 ) -> ApiResult<Response> {
-    let (app, reader) = (caller.app.clone(), caller.reader());
-    let is_text = matches!(question, ParsedQuery::Text(_));
+    let app = caller.app.clone();
+    let reader = caller.reader();
+    let is_text = matches!(query, ParsedQuery::Text(_));
     if !is_text || matches!(kind, None | Some(SearchKind::Event)) {
         // The ID, secret or event may have just been created through another node.
         catch_up(&app, Client::Organization(reader.tenant.org)).await?;
     }
+
     let view = Arc::clone(&caller.view());
     let search = Search { at: now_ms(&app, &view.state), app, view, reader };
     search.check_kind(kind)?;
+
     let limit = limit.unwrap_or(if is_text { PAGE_DEFAULT } else { PAGE_MAX }) as usize;
     let has_no_name = matches!(kind, Some(SearchKind::Token | SearchKind::Event));
-    let found = match question {
+    let results = match query {
         ParsedQuery::Text(text) if text.is_empty() && kind == Some(SearchKind::Event) => {
             let _permit = search.permit().await?;
-            History::new(search.sight(), &search.app.audit).newest(limit).await?
+            History::new(search.caller(), &search.app.audit).newest(limit).await?
         }
         ParsedQuery::Text(text) if kind == Some(SearchKind::Event) && request_id(&text).is_ok() => {
             search.by_request(&text, limit).await?
@@ -80,34 +83,20 @@ pub async fn search(
                  have filters",
             ));
         }
-        ParsedQuery::Text(text) => {
-            // Clients choose request IDs, so any word may be one.
-            let events = if kind.is_none() {
-                search.by_request(&text, limit).await?
-            } else {
-                SearchResults::default()
-            };
-            let find = move |it: CallerView<'_>| {
-                let mut found = by_text::find(it, &text, kind, limit);
-                found.data.extend(events.data);
-                found.truncated |= events.truncated || found.data.len() > limit;
-                found.data.truncate(limit);
-                found
-            };
-            return search.render(find).await;
-        }
+        ParsedQuery::Text(text) => return search.render_by_text(text, kind, limit).await,
         ParsedQuery::Keys(keys) => search.by_keys(&keys).await?,
         ParsedQuery::Secret(secret) => search.by_secret(secret).await?,
     };
-    let mut data = found.data;
+
+    let mut data = results.data;
     data.retain(|result| kind.is_none_or(|kind| kind == result.kind));
-    let truncated = found.truncated || data.len() > limit;
+    let truncated = results.truncated || data.len() > limit;
     data.truncate(limit);
     search.render(move |_| SearchResults { data, truncated, ..SearchResults::default() }).await
 }
 
 impl Search {
-    fn sight(&self) -> CallerView<'_> {
+    fn caller(&self) -> CallerView<'_> {
         CallerView { state: &self.view.state, reader: self.reader, at: self.at }
     }
 
@@ -118,12 +107,16 @@ impl Search {
 
     /// Rejects a kind that the caller cannot see, rather than returning a misleading empty result.
     fn check_kind(&self, kind: Option<SearchKind>) -> ApiResult<()> {
-        let hidden = kind.filter(|kind| !self.sight().can_list(*kind));
-        let Some(needed) = hidden.and_then(SearchKind::permission) else { return Ok(()) };
+        let Some(kind) = kind else { return Ok(()) };
+        let Some(permission) = kind.permission() else { return Ok(()) };
+        if self.caller().can_list(kind) {
+            return Ok(());
+        }
+
         Err(Code::MISSING_PERMISSION.problem(format!(
             "Searching for this kind requires the permission {}. Use a key or role that has it, \
              or omit kind.",
-            needed.as_str()
+            permission.as_str()
         )))
     }
 
@@ -132,45 +125,86 @@ impl Search {
         self,
         find: impl FnOnce(CallerView<'_>) -> SearchResults + Send + 'static,
     ) -> ApiResult<Response> {
-        let (pages, org) = (self.app.pages.clone(), self.reader.tenant.org);
-        let make = move || {
-            let found = find(self.sight());
-            SearchResults { names: Names::of(&self.view.state, &self.reader, &found.data), ..found }
+        let pages = self.app.pages.clone();
+        let org = self.reader.tenant.org;
+
+        pages
+            .render(org, move || {
+                let results = find(self.caller());
+                let names = Names::of(&self.view.state, &self.reader, &results.data);
+                SearchResults { names, ..results }
+            })
+            .await
+    }
+
+    /// Renders the objects that match `text`, followed by the events of the request with that ID.
+    async fn render_by_text(
+        self,
+        text: String,
+        kind: Option<SearchKind>,
+        limit: usize,
+    ) -> ApiResult<Response> {
+        // Clients choose request IDs, so any word may be one.
+        let events = match kind {
+            None => self.by_request(&text, limit).await?,
+            Some(_) => SearchResults::default(),
         };
-        pages.render(org, make).await
+
+        self.render(move |caller| {
+            let mut results = by_text::find(caller, &text, kind, limit);
+            results.data.extend(events.data);
+            results.truncated |= events.truncated || results.data.len() > limit;
+            results.data.truncate(limit);
+            results
+        })
+        .await
     }
 
     /// Returns the events of the request whose ID is `text`, if the caller can see them.
     async fn by_request(&self, text: &str, limit: usize) -> ApiResult<SearchResults> {
-        let id = request_id(text).ok().filter(|_| self.sight().can_list(SearchKind::Event));
-        let Some(id) = id else { return Ok(SearchResults::default()) };
+        let Ok(id) = request_id(text) else { return Ok(SearchResults::default()) };
+        if !self.caller().can_list(SearchKind::Event) {
+            return Ok(SearchResults::default());
+        }
+
         let _permit = self.permit().await?;
-        History::new(self.sight(), &self.app.audit).of_request(id, limit).await
+        History::new(self.caller(), &self.app.audit).of_request(id, limit).await
     }
 
     /// Looks up each key in the state, falling back to the audit log.
     async fn by_keys(&self, keys: &[String]) -> ApiResult<SearchResults> {
         let _permit = self.permit().await?;
-        let (mut data, mut history) = (Vec::new(), History::new(self.sight(), &self.app.audit));
+        let mut history = History::new(self.caller(), &self.app.audit);
+
+        let mut data = Vec::new();
         for key in keys {
-            data.extend(match self.sight().with_key(key) {
-                None => history.find(key).await?,
-                found => found,
-            });
+            if let Some(result) = self.caller().with_key(key) {
+                data.push(result);
+            } else if let Some(result) = history.find(key).await? {
+                data.push(result);
+            }
         }
+
         let truncated = history.is_spent();
         Ok(SearchResults { data, truncated, ..SearchResults::default() })
     }
 
     async fn by_secret(&self, secret: String) -> ApiResult<SearchResults> {
         let search = self.clone();
-        let find = move || by_secret::find(&search.app, &search.view, search.sight(), &secret);
-        let nothing = SearchResults::default();
-        match self.app.pages.run(self.reader.tenant.org, find).await? {
-            SecretMatch::Found(result) => Ok(SearchResults { data: vec![result], ..nothing }),
+        let owner = self
+            .app
+            .pages
+            .run(self.reader.tenant.org, move || {
+                by_secret::find(&search.app, &search.view, search.caller(), &secret)
+            })
+            .await?;
+
+        let empty = SearchResults::default();
+        match owner {
+            SecretMatch::Found(result) => Ok(SearchResults { data: vec![result], ..empty }),
             SecretMatch::Gone(id) => self.by_keys(&[id]).await,
-            SecretMatch::Unknown => Ok(nothing),
-            SecretMatch::Uncertain => Ok(SearchResults { truncated: true, ..nothing }),
+            SecretMatch::Unknown => Ok(empty),
+            SecretMatch::Uncertain => Ok(SearchResults { truncated: true, ..empty }),
         }
     }
 }

@@ -38,50 +38,76 @@ impl ParsedQuery {
         if let Some(id) = generated_request_id(text) {
             return Ok(Self::Text(id.to_owned()));
         }
-        let parts = || text.split(',').map(str::trim).filter(|part| !part.is_empty());
-        let is_list_of_urls = parts().count() > 1 && parts().any(|part| part.contains("://"));
+
+        let is_list_of_urls =
+            list_items(text).count() > 1 && list_items(text).any(|item| item.contains("://"));
         if !is_list_of_urls && ids_in(text).next().is_none() {
             return Ok(Self::Text(text.trim().to_owned()));
         }
-        let mut seen = HashSet::new();
-        let keys =
-            parts().flat_map(|it| it.contains(':').then_some(it).into_iter().chain(ids_in(it)));
-        let keys: Vec<_> = keys.filter(|key| seen.insert(*key)).map(str::to_owned).collect();
-        match keys.len() as u64 {
-            ..=PAGE_MAX => Ok(Self::Keys(keys)),
-            more => Err(format!("must have at most {PAGE_MAX} IDs or URLs; got {more}")),
+
+        let keys = keys_in(text);
+        if keys.len() as u64 > PAGE_MAX {
+            return Err(format!("must have at most {PAGE_MAX} IDs or URLs; got {}", keys.len()));
         }
+        Ok(Self::Keys(keys))
     }
 }
 
-/// Returns the first request ID in `text` that a node generated. An error body or a log line has
-/// other IDs too, and its events lead to those.
+fn list_items(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|item| !item.is_empty())
+}
+
+/// Returns the distinct URLs and IDs in a comma-separated list, in order.
+fn keys_in(text: &str) -> Vec<String> {
+    let mut seen = HashSet::new();
+    let mut keys = Vec::new();
+
+    for item in list_items(text) {
+        let url = item.contains(':').then_some(item);
+        for key in url.into_iter().chain(ids_in(item)) {
+            if seen.insert(key) {
+                keys.push(key.to_owned());
+            }
+        }
+    }
+    keys
+}
+
+/// Splits `text` into words made of ASCII letters, digits and `symbols`.
+fn words<'a>(text: &'a str, symbols: &'static str) -> impl Iterator<Item = &'a str> {
+    text.split(move |c: char| !c.is_ascii_alphanumeric() && !symbols.contains(c))
+}
+
+/// Returns the first node-generated request ID in `text`. It takes precedence over the other IDs in
+/// a pasted error body or log line, because the request's events link to them.
 fn generated_request_id(text: &str) -> Option<&str> {
-    let is_generated = |word: &&str| {
-        word.strip_prefix("req-")
-            .is_some_and(|rest| rest.len() == 24 && rest.bytes().all(|it| it.is_ascii_hexdigit()))
-    };
-    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').find(is_generated)
+    words(text, "-").find(|word| {
+        let Some(digits) = word.strip_prefix("req-") else { return false };
+        digits.len() == 24 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+    })
 }
 
 /// Returns the first secret in `text`, which may be a whole log line.
 fn secret_in(text: &str) -> Option<&str> {
-    let words = |signs: &'static str| {
-        text.split(move |c: char| !c.is_ascii_alphanumeric() && !signs.contains(c))
-    };
-    let of_webhook = || {
-        let mut tails = words("_+/=").filter_map(|it| it.get(it.find(SIGNING_SECRET_PREFIX)?..));
-        tails.find(|it| it.len() >= SIGNING_SECRET_PREFIX.len() + SECRET_MIN_CHARS)
-    };
-    words("_-.").find(|it| is_secret(it)).map(|it| it.trim_end_matches('.')).or_else(of_webhook)
+    if let Some(secret) = words(text, "_-.").find(|word| is_secret(word)) {
+        return Some(secret.trim_end_matches('.'));
+    }
+
+    // A webhook's signing secret uses the standard base64 alphabet.
+    words(text, "_+/=")
+        .filter_map(|word| word.get(word.find(SIGNING_SECRET_PREFIX)?..))
+        .find(|secret| secret.len() >= SIGNING_SECRET_PREFIX.len() + SECRET_MIN_CHARS)
 }
 
 /// Whether a word looks like one of this cluster's secrets, or a large part of one.
 fn is_secret(word: &str) -> bool {
-    let of_keys = KeyKind::ALL.map(KeyKind::prefix).into_iter();
-    let of_tokens = [Prefix::Live, Prefix::Test].map(Prefix::as_str);
-    let mut prefixes = of_keys.chain(of_tokens).chain([BARE_TOKEN, REFRESH_PREFIX, CODE_PREFIX]);
-    prefixes.any(|it| word.strip_prefix(it).is_some_and(|rest| rest.len() >= SECRET_MIN_CHARS))
+    KeyKind::ALL
+        .into_iter()
+        .map(KeyKind::prefix)
+        .chain([Prefix::Live, Prefix::Test].map(Prefix::as_str))
+        .chain([BARE_TOKEN, REFRESH_PREFIX, CODE_PREFIX])
+        .filter_map(|prefix| word.strip_prefix(prefix))
+        .any(|rest| rest.len() >= SECRET_MIN_CHARS)
 }
 
 #[cfg(test)]

@@ -27,13 +27,17 @@ impl<'a> CallerView<'a> {
     /// Whether the caller can list objects of this kind.
     pub fn can_list(self, kind: SearchKind) -> bool {
         let is_own_chain = kind == SearchKind::Event && self.reader.is_operator();
-        is_own_chain || kind.permission().is_none_or(|it| self.reader.permissions.contains(it))
+        is_own_chain
+            || kind
+                .permission()
+                .is_none_or(|permission| self.reader.permissions.contains(permission))
     }
 
     /// Returns the object with this ID, or the resource with this URL.
     pub fn with_key(self, key: &str) -> Option<SearchResult> {
-        let named = || self.object(self.reader.find(self.state, key)?);
-        named()
+        self.reader
+            .find(self.state, key)
+            .and_then(|object| self.object(object))
             .or_else(|| self.token(self.token_record(key.parse().ok()?)?))
             .or_else(|| self.grant(self.state.grants.get(&key.parse().ok()?)?))
             .or_else(|| self.approval(self.state.approvals.get(&key.parse().ok()?)?))
@@ -41,25 +45,32 @@ impl<'a> CallerView<'a> {
 
     /// Returns the result for a named object.
     pub fn object(self, object: Object<'_>) -> Option<SearchResult> {
-        let switch = |is_on| Some(if is_on { "enabled" } else { "disabled" });
+        if !self.reader.can_read(object) {
+            return None;
+        }
+
         let (kind, status) = match object {
-            _ if !self.reader.can_read(object) => return None,
-            Object::Agent(it) => (SearchKind::Agent, Some(it.status.as_str())),
-            Object::Person(it) => (SearchKind::Person, Some(it.status.as_str())),
-            Object::ApiKey(it) => (SearchKind::ApiKey, Some(self.key_status(it))),
-            Object::Policy(it) => {
-                (SearchKind::Policy, Some(if it.is_active { "active" } else { "inactive" }))
+            Object::Agent(agent) => (SearchKind::Agent, Some(agent.status.as_str())),
+            Object::Person(person) => (SearchKind::Person, Some(person.status.as_str())),
+            Object::ApiKey(key) => (SearchKind::ApiKey, Some(self.key_status(key))),
+            Object::Policy(policy) => {
+                (SearchKind::Policy, Some(if policy.is_active { "active" } else { "inactive" }))
             }
             Object::Resource(_) => (SearchKind::Resource, None),
-            Object::Webhook(it) => (SearchKind::Webhook, switch(it.disabled.is_none())),
-            Object::Domain(it) => (SearchKind::Domain, Some(it.status.as_str())),
-            Object::IdentityProvider(it) => {
-                (SearchKind::IdentityProvider, switch(it.settings.enabled))
+            Object::Webhook(webhook) => {
+                (SearchKind::Webhook, Some(enabled_status(webhook.disabled.is_none())))
             }
-            Object::TrustedIssuer(it) => (SearchKind::TrustedIssuer, switch(it.enabled)),
-            Object::Organization(it) => (SearchKind::Organization, Some(it.status.as_str())),
+            Object::Domain(domain) => (SearchKind::Domain, Some(domain.status.as_str())),
+            Object::IdentityProvider(provider) => {
+                (SearchKind::IdentityProvider, Some(enabled_status(provider.settings.enabled)))
+            }
+            Object::TrustedIssuer(issuer) => {
+                (SearchKind::TrustedIssuer, Some(enabled_status(issuer.enabled)))
+            }
+            Object::Organization(org) => (SearchKind::Organization, Some(org.status.as_str())),
             Object::OperatorKey(_) => return None,
         };
+
         let id = object.id();
         let name = object.label().map_or_else(|| id.clone(), Cow::into_owned);
         Some(SearchResult { detail: detail(object), status, ..SearchResult::new(kind, id, name) })
@@ -67,11 +78,15 @@ impl<'a> CallerView<'a> {
 
     /// Returns the result for one of a resource's tools.
     pub fn tool(self, resource: &ProtectedResource, tool: &Tool) -> Option<SearchResult> {
+        if !self.reader.can_read(Object::Resource(resource)) {
+            return None;
+        }
+
         let detail = match &tool.title {
             Some(title) => format!("{title} at {}", resource.name),
             None => resource.name.clone(),
         };
-        self.reader.can_read(Object::Resource(resource)).then(|| SearchResult {
+        Some(SearchResult {
             detail: Some(detail),
             status: tool.hidden.then_some("hidden"),
             ..SearchResult::new(SearchKind::Tool, resource.id, &tool.name)
@@ -84,24 +99,28 @@ impl<'a> CallerView<'a> {
 
     /// Returns a token's record in the caller's tenant. The record outlives the token by a minute.
     pub fn token_record(self, id: TokenId) -> Option<&'a TokenRecord> {
-        let is_own = |it: &&TokenRecord| {
-            self.state.agents.tenant_of(it.live.agent) == Some(self.reader.tenant)
-        };
-        self.state.tokens.get(&id).filter(is_own)
+        self.state.tokens.get(&id).filter(|record| {
+            self.state.agents.tenant_of(record.live.agent) == Some(self.reader.tenant)
+        })
     }
 
     /// Returns the result for a [`CallerView::token_record`].
     pub fn token(self, record: &TokenRecord) -> Option<SearchResult> {
+        if !self.can_list(SearchKind::Token) {
+            return None;
+        }
+
         let live = record.live;
         let status = match self.state.effective_status(record) {
-            _ if !self.can_list(SearchKind::Token) => return None,
             _ if self.state.tokens.is_consumed(live.id) => "consumed",
             EffectiveStatus::Ended => "revoked",
             _ if u64::from(live.expires_at) <= self.at / 1000 => "expired",
             EffectiveStatus::Paused => "paused",
             EffectiveStatus::Valid => "valid",
         };
-        let detail = record.access.as_ref().map(|it| self.access(&it.scope, &it.target_service));
+
+        let detail =
+            record.access.as_ref().map(|access| self.access(&access.scope, &access.target_service));
         let result = self.of_agent(SearchKind::Token, live.id, live.agent);
         Some(SearchResult { detail, status: Some(status), ..result })
     }
@@ -109,8 +128,12 @@ impl<'a> CallerView<'a> {
     /// Returns the result for a grant, which its person can also read.
     pub fn grant(self, grant: &Grant) -> Option<SearchResult> {
         let is_own = self.reader.party == Some(Party::Person(grant.person));
-        (is_own || self.reader.has(Permission::GrantsRead, grant.tenant)).then(|| SearchResult {
-            detail: self.state.people.get(&grant.person).and_then(|it| it.name.clone()),
+        if !is_own && !self.reader.has(Permission::GrantsRead, grant.tenant) {
+            return None;
+        }
+
+        Some(SearchResult {
+            detail: self.state.people.get(&grant.person).and_then(|person| person.name.clone()),
             status: Some(if self.state.is_live(grant, self.at) { "active" } else { "ended" }),
             ..SearchResult::new(SearchKind::Grant, grant.id, &grant.client.name)
                 .of_agent(grant.agent)
@@ -121,12 +144,14 @@ impl<'a> CallerView<'a> {
     pub fn approval(self, approval: &Approval) -> Option<SearchResult> {
         let is_own = approval.tenant == self.reader.tenant
             && self.reader.party.is_some_and(|party| self.state.is_named_in(approval, party));
-        (is_own || self.reader.has(Permission::ApprovalsRead, approval.tenant)).then(|| {
-            SearchResult {
-                detail: Some(self.access(&approval.scope, &approval.target_service)),
-                status: Some(approval.status_at(self.at).as_str()),
-                ..self.of_agent(SearchKind::Approval, approval.id, approval.agent)
-            }
+        if !is_own && !self.reader.has(Permission::ApprovalsRead, approval.tenant) {
+            return None;
+        }
+
+        Some(SearchResult {
+            detail: Some(self.access(&approval.scope, &approval.target_service)),
+            status: Some(approval.status_at(self.at).as_str()),
+            ..self.of_agent(SearchKind::Approval, approval.id, approval.agent)
         })
     }
 
@@ -148,16 +173,20 @@ impl<'a> CallerView<'a> {
 
     /// Returns the name for an ID or URL, falling back to the key itself.
     fn name_of(self, key: &str) -> String {
-        let found = self.reader.find(self.state, key).and_then(Object::label);
-        found.map_or_else(|| key.to_owned(), Cow::into_owned)
+        let label = self.reader.find(self.state, key).and_then(Object::label);
+        label.map_or_else(|| key.to_owned(), Cow::into_owned)
     }
+}
+
+const fn enabled_status(is_enabled: bool) -> &'static str {
+    if is_enabled { "enabled" } else { "disabled" }
 }
 
 fn detail(object: Object<'_>) -> Option<String> {
     match object {
-        Object::Agent(it) => Some(it.owner.clone()),
-        Object::ApiKey(it) => Some(format!("{} key …{}", it.tenant.environment, it.last_four)),
-        Object::Policy(it) => it.description.clone(),
+        Object::Agent(agent) => Some(agent.owner.clone()),
+        Object::ApiKey(key) => Some(format!("{} key …{}", key.tenant.environment, key.last_four)),
+        Object::Policy(policy) => policy.description.clone(),
         other => other.address().map(Cow::into_owned),
     }
 }
