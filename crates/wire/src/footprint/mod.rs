@@ -1,5 +1,5 @@
-//! What a person or an API key can still use or know. Offboarding and the response to a leaked key
-//! share this.
+//! The access and secrets that a person or an API key may still have. Used for offboarding, and for
+//! containing a leaked key.
 
 pub mod reports;
 pub mod seen_secrets;

@@ -1,6 +1,14 @@
 //! The previews and results of updating or offboarding a person, and of containing a leaked key.
 
-use authrai_core::{Millis, Party, Sponsor, id::Environment};
+use std::sync::Arc;
+
+use authrai_core::{
+    Millis, Party, Sponsor,
+    grant::Grant,
+    id::{Environment, PersonId},
+    person,
+    session::Session,
+};
 use authrai_http::{
     extract::{FromQuery, Parameters, request_body, rules},
     objects::Object,
@@ -114,28 +122,58 @@ pub struct RevokedAccess {
 impl RevokedAccess {
     /// Describes the access that depends on the party.
     pub fn of(footprint: Footprint<'_>) -> Self {
-        let Footprint { state, party, at, .. } = footprint;
-        let sessions =
-            |id| state.sessions.list(&id).filter(move |it| state.person_of(it, at).is_some());
-        let grants = |id| state.grants.of_person(id).filter(move |it| state.is_live(it, at));
-        let depends =
-            |sponsors: &[Sponsor]| footprint.backs_any(sponsors) && state.sponsors_hold(sponsors);
-        let local = footprint.other_people().filter(|other| other.link.is_none());
-        let others = local.filter(|other| {
-            other.sign_in_link.iter().any(|link| at < link.expires_at && depends(&link.sponsors))
-                || sessions(other.id).any(|it| depends(&it.sponsors))
-                || grants(other.id).any(|it| depends(&it.sponsors))
-        });
-        let others = others.map(|it| AffectedObject::new(Object::Person(it), Environment::Live));
-        let keys = footprint.usable_keys().filter(|key| footprint.sponsors(key));
-        let keys = keys.map(|key| AffectedObject::new(Object::ApiKey(key), key.tenant.environment));
-        let (person, mut has_more) = (Sponsor { party, epoch: 0 }.person(), false);
+        let keys = footprint
+            .usable_keys()
+            .filter(|key| footprint.sponsors(key))
+            .map(|key| AffectedObject::new(Object::ApiKey(key), key.tenant.environment));
+        let people = footprint
+            .other_people()
+            .filter(|person| footprint.signs_out(person))
+            .map(|person| AffectedObject::new(Object::Person(person), Environment::Live));
+        let person = match footprint.party {
+            Party::Person(id) => Some(id),
+            Party::ApiKey(_) => None,
+        };
+
+        let mut has_more = false;
         Self {
-            sessions: person.into_iter().flat_map(sessions).count(),
-            grants: person.into_iter().flat_map(grants).count(),
+            sessions: person.map_or(0, |id| footprint.live_sessions(id).count()),
+            grants: person.map_or(0, |id| footprint.live_grants(id).count()),
             api_keys: capped(keys, &mut has_more),
-            signs_out: capped(others, &mut has_more),
+            signs_out: capped(people, &mut has_more),
             has_more,
         }
+    }
+}
+
+impl<'a> Footprint<'a> {
+    /// Returns whether a local person would lose a sign-in link, session or grant with the party.
+    fn signs_out(self, person: &person::Person) -> bool {
+        if person.link.is_some() {
+            return false;
+        }
+
+        person
+            .sign_in_link
+            .as_ref()
+            .is_some_and(|link| self.at < link.expires_at && self.would_end(&link.sponsors))
+            || self.live_sessions(person.id).any(|session| self.would_end(&session.sponsors))
+            || self.live_grants(person.id).any(|grant| self.would_end(&grant.sponsors))
+    }
+
+    /// Returns whether a credential with these sponsors works now, but would end with the party.
+    fn would_end(self, sponsors: &[Sponsor]) -> bool {
+        self.backs_any(sponsors) && self.state.sponsors_hold(sponsors)
+    }
+
+    fn live_sessions(self, person: PersonId) -> impl Iterator<Item = &'a Arc<Session>> {
+        self.state
+            .sessions
+            .list(&person)
+            .filter(move |session| self.state.person_of(session, self.at).is_some())
+    }
+
+    fn live_grants(self, person: PersonId) -> impl Iterator<Item = &'a Arc<Grant>> {
+        self.state.grants.of_person(person).filter(move |grant| self.state.is_live(grant, self.at))
     }
 }

@@ -82,22 +82,51 @@ pub(super) struct Exposure<'a> {
     pub(super) environment: Environment,
     remedy: &'static str,
     pub(super) is_contained: bool,
-    /// What stops the credential from working, unless it is contained or only its owner can.
+    /// What disables the credential. `None` if it is contained, or if only rotating it helps.
     pub(super) suspension: Option<Suspension>,
 }
 
-/// Whether a remedy applies, its text, and what contains the credential meanwhile.
-type Remedy = (bool, &'static str, Option<Suspension>);
+/// An object that has credentials.
+#[derive(Clone, Copy)]
+struct Holder<'a> {
+    object: Object<'a>,
+    tenant: Tenant,
+    /// False if the credentials are already turned off.
+    is_enabled: bool,
+}
 
-/// Lists `object` once per remedy that applies. `works` is false if it is already turned off.
-fn exposures<const N: usize>(
-    (object, tenant, works): (Object<'_>, Tenant, bool),
-    remedies: [Remedy; N],
-) -> impl Iterator<Item = Exposure<'_>> {
-    remedies.into_iter().filter(|(applies, ..)| *applies).map(move |(_, remedy, suspension)| {
-        let (environment, suspension) = (tenant.environment, suspension.filter(|_| works));
-        Exposure { object, environment, remedy, is_contained: !works, suspension }
-    })
+impl<'a> Holder<'a> {
+    const fn new(object: Object<'a>, tenant: Tenant) -> Self {
+        Self { object, tenant, is_enabled: true }
+    }
+
+    const fn enabled(self, is_enabled: bool) -> Self {
+        Self { is_enabled, ..self }
+    }
+
+    /// Reports an exposed credential, which `suspension` contains until `remedy` is applied.
+    fn exposure(self, remedy: &'static str, suspension: Option<Suspension>) -> Exposure<'a> {
+        Exposure {
+            object: self.object,
+            environment: self.tenant.environment,
+            remedy,
+            is_contained: !self.is_enabled,
+            suspension: if self.is_enabled { suspension } else { None },
+        }
+    }
+}
+
+/// Builds one list of [`SeenSecrets`], and sets `has_more` if it is truncated.
+fn describe(mut exposures: Vec<Exposure<'_>>, has_more: &mut bool) -> Vec<SeenSecret> {
+    // An object can have several exposed identities, sessions or roles.
+    exposures.dedup_by_key(|exposure| (exposure.object.ulid(), exposure.remedy));
+
+    let secrets = exposures.into_iter().map(|exposure| SeenSecret {
+        object: AffectedObject::new(exposure.object, exposure.environment),
+        remedy: exposure.remedy,
+        contained: exposure.is_contained,
+    });
+    capped(secrets, has_more)
 }
 
 impl<'a> Footprint<'a> {
@@ -113,16 +142,8 @@ impl<'a> Footprint<'a> {
             resources,
             sessions,
             people,
-        ] = self.exposures().map(|mut all| {
-            // An object can have several such identities, sessions or roles.
-            all.dedup_by_key(|exposure| (exposure.object.ulid(), exposure.remedy));
-            let described = all.into_iter().map(|it| SeenSecret {
-                object: AffectedObject::new(it.object, it.environment),
-                remedy: it.remedy,
-                contained: it.is_contained,
-            });
-            capped(described, &mut has_more)
-        });
+        ] = self.exposures().map(|exposures| describe(exposures, &mut has_more));
+
         SeenSecrets {
             api_keys,
             agents,
@@ -147,152 +168,173 @@ impl<'a> Footprint<'a> {
     /// Returns one list per field of [`SeenSecrets`].
     pub(super) fn exposures(self) -> [Vec<Exposure<'a>>; 8] {
         [
-            self.api_keys().collect(),
-            self.agents().collect(),
-            self.trusted_issuers().collect(),
-            self.identity_providers().collect(),
-            self.webhooks().collect(),
-            self.resources().collect(),
-            self.other_people().flat_map(|person| self.sign_ins(person)).collect(),
+            self.api_keys(),
+            self.agents(),
+            self.trusted_issuers(),
+            self.identity_providers(),
+            self.webhooks(),
+            self.resources(),
+            self.other_people().flat_map(|person| self.sessions(person)).collect(),
             self.people(),
         ]
     }
 
-    fn api_keys(self) -> impl Iterator<Item = Exposure<'a>> {
-        self.usable_keys().flat_map(move |key| {
-            let outlives = self.reaches(&key.secret_set_by) && !self.sponsors(key);
-            let disable = Some(Suspension::DisableApiKey(key.id));
-            let remedy = (outlives, "Rotate it without a grace period.", disable);
-            exposures((Object::ApiKey(key), key.tenant, key.enabled), [remedy])
-        })
+    fn api_keys(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for key in self.usable_keys() {
+            // A key that depends on the party ends with it.
+            if self.reaches(&key.secret_set_by) && !self.sponsors(key) {
+                let holder = Holder::new(Object::ApiKey(key), key.tenant).enabled(key.enabled);
+                let remedy = "Rotate it without a grace period.";
+                exposures.push(holder.exposure(remedy, Some(Suspension::DisableApiKey(key.id))));
+            }
+        }
+        exposures
     }
 
-    fn agents(self) -> impl Iterator<Item = Exposure<'a>> {
-        self.tenants().flat_map(move |it| self.state.agents.unrevoked(it)).flat_map(move |agent| {
-            let set_jwks = self.reaches(&agent.keys_set_by) && !agent.client.keys.is_empty();
+    fn agents(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for agent in self.tenants().flat_map(|tenant| self.state.agents.unrevoked(tenant)) {
+            let holder = Holder::new(Object::Agent(agent), agent.tenant);
+            let pausable = holder.enabled(agent.status == AgentStatus::Active);
             let pause = Some(Suspension::PauseAgent(agent.id));
-            let remedies = [
-                (
-                    self.reaches(&agent.secret_set_by),
-                    "Rotate its key, and revoke its tokens.",
-                    pause,
-                ),
-                (set_jwks, "Replace every key in its jwks, and revoke its tokens.", pause),
-                (
-                    self.reaches(&agent.redirects_set_by),
-                    "Check that only you control its redirect_uris.",
-                    pause,
-                ),
-            ];
-            let identities = self.state.identities.list(&agent.id).flat_map(move |it| {
-                let remedy = "Remove any workload identity that you do not recognize or control.";
-                let remove = Some(Suspension::RemoveIdentity((agent.id, it.id)));
-                let is_known =
-                    self.reaches(&it.set_by) && self.state.trusted_issuers.contains(&it.issuer);
-                exposures((Object::Agent(agent), agent.tenant, true), [(is_known, remedy, remove)])
-            });
-            let works = agent.status == AgentStatus::Active;
-            exposures((Object::Agent(agent), agent.tenant, works), remedies).chain(identities)
-        })
+
+            if self.reaches(&agent.secret_set_by) {
+                let remedy = "Rotate its key, and revoke its tokens.";
+                exposures.push(pausable.exposure(remedy, pause));
+            }
+            if self.reaches(&agent.keys_set_by) && !agent.client.keys.is_empty() {
+                let remedy = "Replace every key in its jwks, and revoke its tokens.";
+                exposures.push(pausable.exposure(remedy, pause));
+            }
+            if self.reaches(&agent.redirects_set_by) {
+                let remedy = "Check that only you control its redirect_uris.";
+                exposures.push(pausable.exposure(remedy, pause));
+            }
+
+            for identity in self.state.identities.list(&agent.id) {
+                if self.reaches(&identity.set_by)
+                    && self.state.trusted_issuers.contains(&identity.issuer)
+                {
+                    let remedy =
+                        "Remove any workload identity that you do not recognize or control.";
+                    let remove = Some(Suspension::RemoveIdentity((agent.id, identity.id)));
+                    exposures.push(holder.exposure(remedy, remove));
+                }
+            }
+        }
+        exposures
     }
 
-    fn trusted_issuers(self) -> impl Iterator<Item = Exposure<'a>> {
-        let all = self.tenants().flat_map(move |it| self.state.trusted_issuers.list(&it));
-        all.flat_map(move |it| {
-            let remedy = "Check that only you control its URLs and keys.";
-            let disable = Some(Suspension::DisableIssuer(it.id));
-            let is_known = self.reaches(&it.set_by);
-            exposures(
-                (Object::TrustedIssuer(it), it.tenant, it.enabled),
-                [(is_known, remedy, disable)],
-            )
-        })
+    fn trusted_issuers(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for issuer in self.tenants().flat_map(|tenant| self.state.trusted_issuers.list(&tenant)) {
+            if self.reaches(&issuer.set_by) {
+                let holder = Holder::new(Object::TrustedIssuer(issuer), issuer.tenant);
+                let remedy = "Check that only you control its URLs and keys.";
+                let disable = Some(Suspension::DisableIssuer(issuer.id));
+                exposures.push(holder.enabled(issuer.enabled).exposure(remedy, disable));
+            }
+        }
+        exposures
     }
 
-    fn identity_providers(self) -> impl Iterator<Item = Exposure<'a>> {
-        self.state.identity_providers.list(&self.org).flat_map(move |it| {
-            let (object, tenant) = (Object::IdentityProvider(it), Tenant::live(it.org));
-            let of_sign_in = [
-                (
-                    self.reaches(&it.keys_set_by),
-                    "Check that only you control its issuer, its keys and the accounts that it admits.",
-                    Some(Suspension::DisableProvider(it.id)),
-                ),
-                (
-                    it.settings.sealed_client_secret.is_some() && self.reaches(&it.client_secret_set_by),
-                    "Replace its client secret.",
-                    None,
-                ),
-            ];
+    fn identity_providers(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for provider in self.state.identity_providers.list(&self.org) {
+            let holder =
+                Holder::new(Object::IdentityProvider(provider), Tenant::live(provider.org));
+            let sign_in = holder.enabled(provider.settings.enabled);
+
+            if self.reaches(&provider.keys_set_by) {
+                let remedy = "Check that only you control its issuer, its keys and the accounts \
+                              that it admits.";
+                let disable = Some(Suspension::DisableProvider(provider.id));
+                exposures.push(sign_in.exposure(remedy, disable));
+            }
+            if provider.settings.sealed_client_secret.is_some()
+                && self.reaches(&provider.client_secret_set_by)
+            {
+                exposures.push(sign_in.exposure("Replace its client secret.", None));
+            }
+
             // SCIM works even while the provider is disabled.
-            let of_scim = (
-                it.scim_secret_hash.is_some() && self.reaches(&it.scim_secret_set_by),
-                "Replace its SCIM secret.",
-                Some(Suspension::RemoveScimSecret(it.id)),
-            );
-            let sign_in = exposures((object, tenant, it.settings.enabled), of_sign_in);
-            sign_in.chain(exposures((object, tenant, true), [of_scim]))
-        })
+            if provider.scim_secret_hash.is_some() && self.reaches(&provider.scim_secret_set_by) {
+                let remove = Some(Suspension::RemoveScimSecret(provider.id));
+                exposures.push(holder.exposure("Replace its SCIM secret.", remove));
+            }
+        }
+        exposures
     }
 
-    fn webhooks(self) -> impl Iterator<Item = Exposure<'a>> {
-        self.tenants().flat_map(move |it| self.state.webhooks.list(&it)).flat_map(move |it| {
-            let (object, is_chat) = (Object::Webhook(it), it.format.is_chat());
-            let remedy = match is_chat {
-                true => "Replace its URL, and remove the old one in the chat service.",
-                false => "Check that only you control its URL.",
-            };
-            let of_url =
-                (self.reaches(&it.url_set_by), remedy, Some(Suspension::DisableWebhook(it.id)));
+    fn webhooks(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for webhook in self.tenants().flat_map(|tenant| self.state.webhooks.list(&tenant)) {
+            let holder = Holder::new(Object::Webhook(webhook), webhook.tenant);
+            let is_chat = webhook.format.is_chat();
+
+            if self.reaches(&webhook.url_set_by) {
+                // Lifting a restore's suspension would turn it back on.
+                let is_enabled = webhook.disabled.is_none()
+                    || self.state.is_suspended(TrustAnchor::Webhook(webhook.id));
+                let remedy = if is_chat {
+                    "Replace its URL, and remove the old one in the chat service."
+                } else {
+                    "Check that only you control its URL."
+                };
+                let disable = Some(Suspension::DisableWebhook(webhook.id));
+                exposures.push(holder.enabled(is_enabled).exposure(remedy, disable));
+            }
+
             // Disabling the webhook would not stop anyone from forging its messages.
-            let remedy = "Rotate its signing secret without a grace period.";
-            let of_secret = (!is_chat && self.reaches(&it.secret_set_by), remedy, None);
-            // Lifting a restore's suspension would turn it back on.
-            let works =
-                it.disabled.is_none() || self.state.is_suspended(TrustAnchor::Webhook(it.id));
-            let url = exposures((object, it.tenant, works), [of_url]);
-            url.chain(exposures((object, it.tenant, true), [of_secret]))
-        })
+            if !is_chat && self.reaches(&webhook.secret_set_by) {
+                let remedy = "Rotate its signing secret without a grace period.";
+                exposures.push(holder.exposure(remedy, None));
+            }
+        }
+        exposures
     }
 
-    fn resources(self) -> impl Iterator<Item = Exposure<'a>> {
-        let all = self.tenants().flat_map(move |tenant| self.state.resources.list(&tenant));
-        all.flat_map(move |resource| {
-            let secret = resource.gateway_secret.as_ref();
-            let of_secret = (
-                secret.is_some_and(|secret| self.reaches(&secret.set_by)),
-                "Replace its gateway secret.",
-                Some(Suspension::RemoveGatewaySecret(resource.id)),
-            );
-            let of_upstream = (
-                self.reaches(&resource.upstream_set_by),
-                "Check its upstream's URL and endpoints, and replace any client secret.",
-                Some(Suspension::RemoveUpstream(resource.id)),
-            );
-            exposures((Object::Resource(resource), resource.tenant, true), [of_secret, of_upstream])
-        })
+    fn resources(self) -> Vec<Exposure<'a>> {
+        let mut exposures = Vec::new();
+        for resource in self.tenants().flat_map(|tenant| self.state.resources.list(&tenant)) {
+            let holder = Holder::new(Object::Resource(resource), resource.tenant);
+
+            if resource.gateway_secret.as_ref().is_some_and(|secret| self.reaches(&secret.set_by)) {
+                let remove = Some(Suspension::RemoveGatewaySecret(resource.id));
+                exposures.push(holder.exposure("Replace its gateway secret.", remove));
+            }
+            if self.reaches(&resource.upstream_set_by) {
+                let remedy =
+                    "Check its upstream's URL and endpoints, and replace any client secret.";
+                let remove = Some(Suspension::RemoveUpstream(resource.id));
+                exposures.push(holder.exposure(remedy, remove));
+            }
+        }
+        exposures
     }
 
     /// Lists a person's link, sessions and grants that derive from the party.
-    fn sign_ins(self, person: &'a Arc<Person>) -> Vec<Exposure<'a>> {
+    fn sign_ins(self, person: &'a Person) -> Vec<SignIn<'a>> {
         let Self { state, at, .. } = self;
 
-        let mut found = Vec::new();
+        let mut sign_ins = Vec::new();
         if let Some(link) = &person.sign_in_link
             && self.reaches_sign_in(&link.issuers, &link.sponsors)
             && at < link.expires_at
             && (state.sponsors_hold(&link.sponsors) || !self.backs_any(&link.sponsors))
         {
-            found.push(SignIn {
+            sign_ins.push(SignIn {
                 sponsors: &link.sponsors,
                 is_current: true,
                 environment: Environment::Live,
                 end: Suspension::RemoveSignInLink(person.id),
             });
         }
+
         for session in state.sessions.list(&person.id) {
             if self.reaches_sign_in(&session.link_issuers, &session.sponsors) {
-                found.push(SignIn {
+                sign_ins.push(SignIn {
                     sponsors: &session.sponsors,
                     is_current: session.epoch == person.epoch && at < session.expires_at,
                     environment: Environment::Live,
@@ -300,9 +342,10 @@ impl<'a> Footprint<'a> {
                 });
             }
         }
+
         for grant in state.grants.of_person(person.id) {
             if self.reaches_sign_in(&grant.link_issuers, &grant.sponsors) {
-                found.push(SignIn {
+                sign_ins.push(SignIn {
                     sponsors: &grant.sponsors,
                     is_current: grant.epoch == person.epoch && at < grant.expires_at,
                     environment: grant.tenant.environment,
@@ -311,9 +354,16 @@ impl<'a> Footprint<'a> {
             }
         }
 
+        sign_ins
+    }
+
+    fn sessions(self, person: &'a Arc<Person>) -> Vec<Exposure<'a>> {
+        let sign_ins = self.sign_ins(person);
+
         // This includes sign-ins whose sponsoring key is disabled, since enabling it revives them.
-        let lasting =
-            found.iter().filter(|sign_in| sign_in.is_current && !self.backs_any(sign_in.sponsors));
+        let lasting = sign_ins
+            .iter()
+            .filter(|sign_in| sign_in.is_current && !self.backs_any(sign_in.sponsors));
         let mut exposures: Vec<_> = lasting
             .map(|sign_in| Exposure {
                 object: Object::Person(person),
@@ -324,10 +374,10 @@ impl<'a> Footprint<'a> {
             })
             .collect();
 
-        if exposures.is_empty() && !found.is_empty() {
-            let works = found
+        if exposures.is_empty() && !sign_ins.is_empty() {
+            let works = sign_ins
                 .iter()
-                .any(|sign_in| sign_in.is_current && state.sponsors_hold(sign_in.sponsors));
+                .any(|sign_in| sign_in.is_current && self.state.sponsors_hold(sign_in.sponsors));
             exposures.push(Exposure {
                 object: Object::Person(person),
                 environment: Environment::Live,
@@ -345,25 +395,27 @@ impl<'a> Footprint<'a> {
         let people =
             statuses.into_iter().flat_map(|status| self.state.people.list(&(self.org, status)));
 
-        let mut found = Vec::new();
+        let mut exposures = Vec::new();
         for person in people {
-            let object = Object::Person(person);
+            let holder = Holder::new(Object::Person(person), tenant);
             for (role, set_by) in &person.roles_set_by {
-                let remove = Some(Suspension::RemoveRole((person.id, *role)));
-                let remedy = (self.reaches(set_by), "Review their assigned roles.", remove);
-                found.extend(exposures((object, tenant, true), [remedy]));
+                if self.reaches(set_by) {
+                    let remove = Some(Suspension::RemoveRole((person.id, *role)));
+                    exposures.push(holder.exposure("Review their assigned roles.", remove));
+                }
             }
 
-            // The next sync could lift a suspension by SCIM.
-            let works = person.status == PersonStatus::Active || person.is_suspended_by_scim;
-            let remedy = (
-                self.reaches(&person.readmitted_by),
-                "Check that they should have access: they may have been suspended or blocked before.",
-                Some(Suspension::SuspendPerson(person.id)),
-            );
-            found.extend(exposures((object, tenant, works), [remedy]));
+            if self.reaches(&person.readmitted_by) {
+                // The next sync could lift a suspension by SCIM.
+                let is_enabled =
+                    person.status == PersonStatus::Active || person.is_suspended_by_scim;
+                let remedy = "Check that they should have access: they may have been suspended or \
+                              blocked before.";
+                let suspend = Some(Suspension::SuspendPerson(person.id));
+                exposures.push(holder.enabled(is_enabled).exposure(remedy, suspend));
+            }
         }
-        found
+        exposures
     }
 }
 

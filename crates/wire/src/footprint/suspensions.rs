@@ -6,7 +6,7 @@ use authrai_core::{
     Leak,
     approval::ApprovalStatus,
     change_set::{Contain, Suspension},
-    id::{AgentId, Environment, OrgId, Tenant},
+    id::{AgentId, Environment, OrgId},
     limits,
     token::TokenRecord,
 };
@@ -57,11 +57,12 @@ pub struct Suspensions {
 }
 
 impl Contained {
-    /// Counts `suspensions` too.
+    /// Adds `suspensions` to the counts.
     pub fn and(mut self, suspensions: &Suspensions) -> Self {
         let mut providers = BTreeSet::new();
         let mut resources = BTreeSet::new();
         let mut people = BTreeSet::new();
+
         for (suspension, _) in &suspensions.all {
             match suspension {
                 Suspension::DisableApiKey(_) => self.api_keys += 1,
@@ -88,6 +89,7 @@ impl Contained {
                 | Suspension::LiftQuarantine(_) => {}
             }
         }
+
         Self { tokens: self.tokens + suspensions.tokens, ..self }
     }
 }
@@ -100,11 +102,13 @@ impl Suspensions {
         let mut already_off = Vec::new();
         for exposure in footprint.exposures().into_iter().flatten() {
             let environment = exposure.environment;
-            all.extend(exposure.suspension.map(|suspension| (suspension, environment)));
+            if let Some(suspension) = exposure.suspension {
+                all.insert((suspension, environment));
+            }
 
             // The party may know this agent's own key, so all of its tokens are suspect.
-            if let (Object::Agent(agent), None | Some(Suspension::PauseAgent(_))) =
-                (exposure.object, exposure.suspension)
+            if let Object::Agent(agent) = exposure.object
+                && matches!(exposure.suspension, None | Some(Suspension::PauseAgent(_)))
             {
                 agents.insert((agent.id, environment));
             }
@@ -120,26 +124,24 @@ impl Suspensions {
         all.extend(footprint.approvals());
 
         let has_credentials = !all.is_empty();
-        let tokens = || footprint.tenants().flat_map(|it| footprint.tokens(it, &agents));
-        let is_flood = tokens().nth(CONTAINED_TOKENS_MAX).is_some();
+        let is_flood = footprint.tokens(&agents).nth(CONTAINED_TOKENS_MAX).is_some();
         let mut count = 0;
-        for (token, environment) in tokens() {
-            let (id, agent) = (token.live.id, token.live.agent);
-            let is_whole = is_flood || agents.contains(&(agent, environment));
-            let revoke = if is_whole {
+        for (token, environment) in footprint.tokens(&agents) {
+            let agent = token.live.agent;
+            let revoke = if is_flood || agents.contains(&(agent, environment)) {
                 Suspension::RevokeAgentTokens(agent)
             } else {
-                Suspension::RevokeToken(id)
+                Suspension::RevokeToken(token.live.id)
             };
             all.insert((revoke, environment));
             count += 1;
         }
+
         // An agent without tokens may still have grants.
-        all.extend(
-            agents
-                .iter()
-                .map(|(id, environment)| (Suspension::RevokeAgentTokens(*id), *environment)),
-        );
+        for (agent, environment) in agents {
+            all.insert((Suspension::RevokeAgentTokens(agent), environment));
+        }
+
         Self {
             org: footprint.org,
             leak: footprint.leak(),
@@ -153,20 +155,21 @@ impl Suspensions {
     /// Splits the suspensions into log entries, and returns the last one separately. It exists even if
     /// nothing is left to suspend, because an earlier request may not have reached every node yet.
     pub fn commands(&self) -> (Vec<Contain>, Contain) {
+        let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
+        let mut batches = all.chunks(limits::SUSPENSIONS_MAX - 1);
+
+        let last = self.command(batches.next_back().unwrap_or_default());
+        let earlier = batches.map(|batch| self.command(batch)).collect();
+        (earlier, last)
+    }
+
+    fn command(&self, batch: &[(Suspension, Environment)]) -> Contain {
         let step = if self.has_credentials {
             Suspension::Quarantine(self.leak)
         } else {
             Suspension::LiftQuarantine(self.leak)
         };
-        let command = |part: &[(Suspension, Environment)]| Contain {
-            org: self.org,
-            steps: [&[(step, Environment::Live)], part].concat(),
-        };
-
-        let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
-        let mut parts = all.chunks(limits::SUSPENSIONS_MAX - 1);
-        let last = command(parts.next_back().unwrap_or_default());
-        (parts.map(command).collect(), last)
+        Contain { org: self.org, steps: [&[(step, Environment::Live)], batch].concat() }
     }
 }
 
@@ -174,28 +177,31 @@ impl Footprint<'_> {
     /// Returns the live tokens of `agents`, and those that derive from the party.
     fn tokens(
         &self,
-        tenant: Tenant,
         agents: &BTreeSet<(AgentId, Environment)>,
     ) -> impl Iterator<Item = (&TokenRecord, Environment)> {
-        let all =
-            self.state.live_tokens(tenant, self.at / 1000).map(move |it| (it, tenant.environment));
-        all.filter(|(it, environment)| {
-            agents.contains(&(it.live.agent, *environment)) || self.reaches_token(it)
-        })
+        self.tenants()
+            .flat_map(|tenant| {
+                let tokens = self.state.live_tokens(tenant, self.at / 1000);
+                tokens.map(move |token| (token, tenant.environment))
+            })
+            .filter(|(token, environment)| {
+                agents.contains(&(token.live.agent, *environment)) || self.reaches_token(token)
+            })
     }
 
-    /// Returns the cancellations of the open approvals with a review that derives from the party.
+    /// Returns a cancellation for each open approval with a review that derives from the party.
     fn approvals(&self) -> Vec<(Suspension, Environment)> {
-        let mut found = Vec::new();
+        let mut cancellations = Vec::new();
         for tenant in self.tenants() {
             for status in [ApprovalStatus::Pending, ApprovalStatus::Approved] {
                 for approval in self.state.approvals.list(&(tenant, status)) {
                     if approval.reviews.iter().any(|review| self.reaches(&review.secret_holders)) {
-                        found.push((Suspension::CancelApproval(approval.id), tenant.environment));
+                        cancellations
+                            .push((Suspension::CancelApproval(approval.id), tenant.environment));
                     }
                 }
             }
         }
-        found
+        cancellations
     }
 }

@@ -18,7 +18,7 @@ pub struct Footprint<'a> {
     pub state: &'a State,
     pub org: OrgId,
     pub party: Party,
-    /// Ignore what derives only from what the party did before this time.
+    /// The party's actions before this time are trusted.
     pub since: Millis,
     pub at: Millis,
 }
@@ -40,7 +40,7 @@ impl<'a> Footprint<'a> {
 
     /// Returns whether the party could have requested, approved or replayed the token.
     pub(super) fn reaches_token(self, token: &TokenRecord) -> bool {
-        // Tokens share their holders, so those do not say when each was issued.
+        // Tokens share one record of their holders, so it cannot date an individual token.
         let is_recent = u64::from(token.issued_at) >= self.since / 1000;
         token.access.as_ref().is_some_and(|access| {
             (is_recent || access.is_replayable) && self.reaches(&access.requesters)
@@ -64,11 +64,13 @@ impl<'a> Footprint<'a> {
 
     /// Returns the organization's other keys that work, or could work again.
     pub(super) fn usable_keys(self) -> impl Iterator<Item = &'a Arc<ApiKey>> {
-        self.tenants().flat_map(move |it| self.state.api_keys.list(&it)).filter(move |key| {
-            let status = self.state.key_status(key, self.at);
-            self.party != Party::ApiKey(key.id)
-                && !matches!(status, ApiKeyStatus::Expired | ApiKeyStatus::Revoked)
-        })
+        self.tenants().flat_map(move |tenant| self.state.api_keys.list(&tenant)).filter(
+            move |key| {
+                let status = self.state.key_status(key, self.at);
+                self.party != Party::ApiKey(key.id)
+                    && !matches!(status, ApiKeyStatus::Expired | ApiKeyStatus::Revoked)
+            },
+        )
     }
 
     /// Returns whether the key depends on the party.
@@ -76,16 +78,18 @@ impl<'a> Footprint<'a> {
         let keys = &self.state.api_keys;
         match self.party {
             Party::ApiKey(id) => keys.descends_from(key.id, id),
-            Party::Person(_) => keys.sponsors(key.id).iter().any(|it| it.party == self.party),
+            Party::Person(_) => {
+                keys.sponsors(key.id).iter().any(|sponsor| sponsor.party == self.party)
+            }
         }
     }
 
     /// Returns whether one of `sponsors` stops working when the party does.
     pub(super) fn backs_any(self, sponsors: &[Sponsor]) -> bool {
-        let is_dependent = |id| self.state.api_keys.get(&id).is_some_and(|key| self.sponsors(key));
-        sponsors.iter().any(|sponsor| {
-            sponsor.party == self.party
-                || matches!(sponsor.party, Party::ApiKey(id) if is_dependent(id))
+        sponsors.iter().any(|sponsor| match sponsor.party {
+            party if party == self.party => true,
+            Party::ApiKey(id) => self.state.api_keys.get(&id).is_some_and(|key| self.sponsors(key)),
+            Party::Person(_) => false,
         })
     }
 
