@@ -103,17 +103,21 @@ impl ApprovalRequest {
         let agent = approval.agent.to_string();
         let source = approval.source.as_ref();
         let parent = source.and_then(|source| source.parent);
+        let may_act = source.and_then(|source| source.may_act);
+
         Self {
             scope: approval.scope.clone(),
             ttl: approval.ttl_s.map(schema::TtlSeconds),
             target_service: approval.target_service.clone(),
             intent: approval.intent.clone(),
-            subject: source.map(|source| source.subject.clone()).filter(|it| *it != agent),
+            subject: source
+                .map(|source| source.subject.clone())
+                .filter(|subject| *subject != agent),
             subject_name: subject_name(state, approval),
             authorization_details: approval.call.as_deref().and_then(shown),
             single_use: approval.single_use || approval.call.is_some(),
             parent_token_id: parent.map(|parent| schema::TokenId(parent.to_string())),
-            may_act: source.and_then(|it| it.may_act).map(|id| schema::AgentId(id.to_string())),
+            may_act: may_act.map(|id| schema::AgentId(id.to_string())),
             agent_id: schema::AgentId(agent),
         }
     }
@@ -141,16 +145,28 @@ pub fn name_of(state: &State, party: Party) -> Option<String> {
 
 /// Returns the names that the approval page shows to anyone who can read it.
 pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> Names {
-    let source = approval.source.as_ref();
-    let agents = source.and_then(|it| it.may_act).into_iter().chain([approval.agent]);
-    let parties = approval.reviews.iter().map(|review| review.by).chain(approval.answered_by);
-    let ids = agents.map(|id| id.to_string()).chain(parties.map(|party| party.to_string()));
+    let mut keys = vec![approval.agent.to_string()];
+    if let Some(source) = &approval.source {
+        keys.push(source.subject.clone());
+        keys.extend(source.may_act.map(|agent| agent.to_string()));
+    }
+
+    keys.extend(approval.reviews.iter().map(|review| review.by.to_string()));
+    keys.extend(approval.answered_by.map(|party| party.to_string()));
+    for requirement in &approval.requirements {
+        keys.extend(requirement.rules.iter().map(|rule| rule.policy.to_string()));
+    }
+
     // The agent chooses the target, so passing an ID as the target must reveal nothing.
-    let target = Some(approval.target_service.clone()).filter(|target| target.contains(':'));
-    let others = [source.map(|source| source.subject.clone()), target].into_iter().flatten();
-    let rules = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
-    let policies = rules.map(|rule| rule.policy.to_string());
-    Names::revealed(state, approval.tenant, ids.chain(others).chain(policies))
+    if approval.target_service.contains(':') {
+        keys.push(approval.target_service.clone());
+    }
+
+    Names::revealed(state, approval.tenant, keys)
+}
+
+fn party_id(party: Party) -> schema::PartyId {
+    schema::PartyId(party.to_string())
 }
 
 /// One reviewer's approval.
@@ -340,28 +356,32 @@ impl Approval {
         let resource = state.resources.at(approval.tenant, &approval.target_service);
         let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
         let layout = Layout::of(state, approval);
-        let id = |party: Party| schema::PartyId(party.to_string());
-        let asked_by: BTreeSet<_> = approval.requesters.parties(approval.allows_local()).collect();
+        let requesters: BTreeSet<_> =
+            approval.requesters.parties(approval.allows_local()).collect();
 
         let status = approval.status_at(at);
         let progress = state.approval_progress(approval, at);
         let waiting_for = waiting_for(&progress);
-        let reviews = approval.reviews.iter().filter(|review| {
-            progress.iter().any(|progress| progress.approved_by.contains(&review.by))
-        });
-        let reviews = reviews.map(|review| Review {
-            by: id(review.by),
-            name: name_of(state, review.by),
-            at: time(review.at),
-            comment: review.comment.clone(),
-        });
+        let reviews = approval
+            .reviews
+            .iter()
+            .filter(|review| {
+                progress.iter().any(|progress| progress.approved_by.contains(&review.by))
+            })
+            .map(|review| Review {
+                by: party_id(review.by),
+                name: name_of(state, review.by),
+                at: time(review.at),
+                comment: review.comment.clone(),
+            });
+
         Self {
             id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(status.as_str()),
             tool: approval.call.as_ref().map(|call| call.tool.clone()),
             tool_title: tool.and_then(|tool| tool.title.clone()),
             summary: call_summary::summary(state, approval)
-                .map(|all| all.into_iter().map(Into::into).collect()),
+                .map(|parts| parts.into_iter().map(Into::into).collect()),
             argument_count: layout.count as u64,
             fits_batch: layout.fits_batch() && approval.scope.len() <= BATCHED_LINES_MAX,
             arguments: layout.arguments.into_iter().map(Into::into).collect(),
@@ -379,8 +399,8 @@ impl Approval {
             budgets: outlook::budgets(viewer, approval, forecast),
             obstacle: outlook::obstacle(viewer, approval, forecast),
             reviews: reviews.collect(),
-            asked_by: asked_by.into_iter().map(id).collect(),
-            answered_by: approval.answered_by.map(id),
+            asked_by: requesters.into_iter().map(party_id).collect(),
+            answered_by: approval.answered_by.map(party_id),
             answered_at: approval.answered_at.map(time),
             reason: approval.reason.clone(),
             token_id: approval.token.map(|token| schema::TokenId(token.to_string())),

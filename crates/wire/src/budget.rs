@@ -1,4 +1,4 @@
-//! DTOs for budgets, and what has been spent of them.
+//! DTOs for budgets and their spending.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -121,9 +121,9 @@ pub struct BudgetList {
     pub total: u64,
 }
 
-/// A counter, before it is known whether it is listed.
+/// A counter, before sorting and truncation.
 struct Counter<'a> {
-    place: RuleRef,
+    rule_ref: RuleRef,
     rule: &'a Rule,
     throttle: &'a Throttle,
     counted: Option<Counted>,
@@ -131,7 +131,7 @@ struct Counter<'a> {
 }
 
 impl BudgetList {
-    /// Returns up to `limit` counters of `policies` at `at` that `calls` may be charged to.
+    /// Returns up to `limit` counters in `policies` that `calls` may be charged to, as of `at`.
     pub fn new<'a>(
         state: &'a State,
         reader: &Reader,
@@ -149,8 +149,9 @@ impl BudgetList {
         let mut data = Vec::new();
         let mut bytes = 0;
         for counter in all.iter().take(limit) {
-            let unit =
-                units.entry(counter.place).or_insert_with(|| state.budget_unit(counter.place));
+            let unit = units
+                .entry(counter.rule_ref)
+                .or_insert_with(|| state.budget_unit(counter.rule_ref));
             let budget = Budget::new(counter, *unit);
             bytes += written_bytes(&budget);
             if bytes > PAGE_MAX_BYTES {
@@ -158,6 +159,7 @@ impl BudgetList {
             }
             data.push(budget);
         }
+
         Self { names: Names::of(state, reader, &data), data, total: all.len() as u64 }
     }
 }
@@ -176,17 +178,18 @@ fn counters<'a>(
             continue;
         }
 
-        let place = RuleRef { policy: policy.id, rule: index };
+        let rule_ref = RuleRef { policy: policy.id, rule: index };
         let before = counters.len();
-        for (counted, window) in state.open_windows(policy.tenant, place, at, periods_at) {
+        for (counted, window) in state.open_windows(policy.tenant, rule_ref, at, periods_at) {
             if matcher.is_charged(throttle.per, counted) {
                 let counted = Some(counted.clone());
-                counters.push(Counter { place, rule, throttle, counted, window: Some(window) });
+                counters.push(Counter { rule_ref, rule, throttle, counted, window: Some(window) });
             }
         }
+
         if counters.len() == before {
             let counted = matcher.counter(throttle.per);
-            counters.push(Counter { place, rule, throttle, counted, window: None });
+            counters.push(Counter { rule_ref, rule, throttle, counted, window: None });
         }
     }
     counters
@@ -204,7 +207,7 @@ impl Counter<'_> {
 
 impl Budget {
     fn new(counter: &Counter<'_>, unit: Option<&Unit>) -> Self {
-        let Counter { place, rule, throttle, counted, window } = counter;
+        let Counter { rule_ref, rule, throttle, counted, window } = counter;
         let (per, holder) = match counted {
             Some(Counted::Agent(id)) => ("agent", Some(id.to_string())),
             Some(Counted::Person(id)) => ("person", Some(id.to_string())),
@@ -215,8 +218,8 @@ impl Budget {
         let calendar = throttle.schedule.calendar();
 
         Self {
-            policy_id: schema::PolicyId(place.policy.to_string()),
-            rule: place.rule,
+            policy_id: schema::PolicyId(rule_ref.policy.to_string()),
+            rule: rule_ref.rule,
             name: throttle.name.clone(),
             per: schema::Per(per),
             holder,

@@ -5,7 +5,7 @@
 
 use authrai_core::protected_resource::Tool;
 
-/// The comparison operators and their words. An operator precedes those that it contains.
+/// The comparison operators and their words. Longer ones come first, so `>=` is not read as `>`.
 const OPERATORS: [(&str, &str); 6] = [
     (">=", "is at least"),
     ("<=", "is at most"),
@@ -15,8 +15,8 @@ const OPERATORS: [(&str, &str); 6] = [
     ("<", "is below"),
 ];
 
-/// Returns `condition` in words, such as `cents is above 100.00 EUR`, in the units of `tool`. Returns
-/// `None` unless the words say exactly the same. They are not escaped.
+/// Returns `condition` in words, such as `cents is above 100.00 EUR`, in the units of `tool`.
+/// Returns `None` if there is no exact translation. The result is not escaped.
 pub(crate) fn in_words(condition: &str, tool: Option<&Tool>) -> Option<String> {
     let mut alternatives = Vec::new();
     for alternative in condition.split("||") {

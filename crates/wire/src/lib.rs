@@ -86,9 +86,10 @@ fn time_s(at: Seconds) -> schema::Timestamp {
 /// Parses an RFC 3339 time to milliseconds since the Unix epoch.
 fn timestamp(value: Value) -> Checked<Millis> {
     let text = rules::string(value)?;
-    let at = rfc3339::parse_ms(&text)
-        .filter(|_| text.len() <= authrai_http::limits::TIMESTAMP_MAX_BYTES);
-    at.ok_or_else(|| NOT_A_TIME.into())
+    if text.len() > authrai_http::limits::TIMESTAMP_MAX_BYTES {
+        return Err(NOT_A_TIME.into());
+    }
+    rfc3339::parse_ms(&text).ok_or_else(|| NOT_A_TIME.into())
 }
 
 /// Validates a name or owner.
@@ -103,8 +104,14 @@ pub fn description(value: Value) -> Checked<String> {
 
 /// Returns the normalized target for a `resource` filter, which may be a resource's ID.
 fn target_of(state: &State, tenant: Tenant, resource: &str) -> String {
-    let known = resource.parse().ok().and_then(|id| state.resources.find(tenant, id));
-    authrai_token::target::normalized(known.map_or(resource, |it| &it.identifier)).into_owned()
+    let registered = resource.parse().ok().and_then(|id| state.resources.find(tenant, id));
+    let target = registered.map_or(resource, |registered| &registered.identifier);
+    authrai_token::target::normalized(target).into_owned()
+}
+
+/// Returns how a query parameter spells `value`.
+const fn bool_name(value: bool) -> &'static str {
+    if value { "true" } else { "false" }
 }
 
 fn environment(value: Value) -> Checked<Environment> {

@@ -1,4 +1,4 @@
-//! The query parameters of the lists of calls.
+//! Query parameters for listing calls.
 
 use authrai_core::{
     Millis,
@@ -49,7 +49,11 @@ impl FromQuery for ActivityFilter {
             from: parameters.read_with("from", time_in_query),
             to: parameters.read_with("to", time_in_query),
         };
-        if filter.from.zip(filter.to).is_some_and(|(from, to)| from >= to) {
+
+        if let Some(from) = filter.from
+            && let Some(to) = filter.to
+            && from >= to
+        {
             parameters.add_error("from", "must be before `to`");
         }
         filter

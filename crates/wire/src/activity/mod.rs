@@ -169,11 +169,11 @@ impl CallList {
         reader: &Reader,
         audience: Audience,
         span: Span<EventId>,
-        found: &Activity,
+        page: &Activity,
     ) -> Self {
         let mut data = Vec::new();
         let mut bytes = 0;
-        for recorded in &found.calls {
+        for recorded in &page.calls {
             let call = Call::new(state, reader.tenant, audience, recorded);
             bytes += written_bytes(&call);
             if bytes > PAGE_MAX_BYTES && !data.is_empty() {
@@ -182,18 +182,21 @@ impl CallList {
             data.push(call);
         }
 
-        let is_full = data.len() < found.calls.len();
-        let has_more = found.has_more || is_full;
-        let activity::Totals { allowed, denied, throttled, pending } = found.totals;
+        let is_full = data.len() < page.calls.len();
+        let has_more = page.has_more || is_full;
+        let cursor = if has_more { data.last().map(|call| &call.id) } else { None };
+        let limit = if is_full { data.len() } else { span.limit };
+        let activity::Totals { allowed, denied, throttled, pending } = page.totals;
+
         Self {
-            names: names(state, reader, audience, &data, &found.calls),
+            names: names(state, reader, audience, &data, &page.calls),
             totals: CallTotals { allowed, denied, throttled, pending },
-            total: found.total,
-            limit: if is_full { data.len() } else { span.limit } as u64,
+            total: page.total,
+            limit: limit as u64,
             offset: span.offset as u64,
             has_more,
-            next_starting_after: data.last().filter(|_| has_more).map(|call| call.id.0.clone()),
-            complete_from: found.complete_from.map(timestamp),
+            next_starting_after: cursor.map(|schema::EventId(id)| id.clone()),
+            complete_from: page.complete_from.map(timestamp),
             data,
         }
     }
@@ -201,9 +204,15 @@ impl CallList {
 
 impl Call {
     /// Describes a single call, with its names.
-    pub fn named(state: &State, reader: &Reader, audience: Audience, found: &RecordedCall) -> Self {
-        let call = Self::new(state, reader.tenant, audience, found);
-        let names = names(state, reader, audience, slice::from_ref(&call), slice::from_ref(found));
+    pub fn named(
+        state: &State,
+        reader: &Reader,
+        audience: Audience,
+        recorded: &RecordedCall,
+    ) -> Self {
+        let call = Self::new(state, reader.tenant, audience, recorded);
+        let names =
+            names(state, reader, audience, slice::from_ref(&call), slice::from_ref(recorded));
         Self { names: Some(names), ..call }
     }
 
@@ -220,7 +229,12 @@ impl Call {
             Some(ApprovalOutcome::Ended(ApprovalEnd::Denied { by, .. })) => vec![by.clone()],
             Some(_) | None => data.approved_by.clone(),
         };
-        let arguments = data.arguments.iter();
+        let policy = if is_auditor { event.policy } else { None };
+        let arguments = data
+            .arguments
+            .iter()
+            .map(|(path, value)| AuditedArgument::new(data, tool, path, value))
+            .collect();
 
         Self {
             id: schema::EventId(event.id.to_string()),
@@ -238,15 +252,10 @@ impl Call {
             resource_id: resource.map(|resource| schema::ResourceId(resource.id.to_string())),
             tool: data.tool.clone(),
             tool_title: tool.and_then(|tool| tool.title.clone()),
-            arguments: arguments
-                .map(|(path, value)| AuditedArgument::new(data, tool, path, value))
-                .collect(),
+            arguments,
             reason: explanation.reason().map(|reason| one_line(&reason)),
-            policy_id: event
-                .policy
-                .filter(|_| is_auditor)
-                .map(|id| schema::PolicyId(id.to_string())),
-            rule: data.rule.filter(|_| is_auditor),
+            policy_id: policy.map(|id| schema::PolicyId(id.to_string())),
+            rule: if is_auditor { data.rule } else { None },
             condition: explanation.condition().map(str::to_owned),
             rule_changed: is_auditor && rule.as_ref().is_some_and(|rule| !rule.is_current),
             approval_id: event.approval().map(|id| schema::ApprovalId(id.to_string())),
@@ -268,14 +277,17 @@ impl AuditedArgument {
             literal => literal.to_string(),
         };
 
-        // The text of any other value is quoted, or is not a number.
+        // Only a number gets a unit, never a string that looks like one.
         let is_number = (is_encoded || value.is_number()) && text.parse::<f64>().is_ok();
-        let unit = tool.and_then(|tool| tool.units.get(path)).filter(|_| is_number);
-        Self { path: word(path), amount: unit.map(|unit| line(&unit.format(&text))), text }
+        let amount = match tool.and_then(|tool| tool.units.get(path)) {
+            Some(unit) if is_number => Some(line(&unit.format(&text))),
+            _ => None,
+        };
+        Self { path: word(path), amount, text }
     }
 }
 
-/// Returns the names in `calls`. A person needs no permission to see whom their own calls involved.
+/// Returns the display names for `calls`. People need no permission for those in their own calls.
 fn names(
     state: &State,
     reader: &Reader,
@@ -286,15 +298,23 @@ fn names(
     if audience == Audience::Caller {
         let mut keys = BTreeSet::new();
         for call in calls {
-            keys.extend([call.agent_id.0.clone(), call.target_service.clone()]);
-            keys.extend(call.person_id.as_ref().map(|id| id.0.clone()));
-            keys.extend(call.resource_id.as_ref().map(|id| id.0.clone()));
+            let schema::AgentId(agent_id) = &call.agent_id;
+            keys.insert(agent_id.clone());
+            keys.insert(call.target_service.clone());
+            if let Some(schema::PersonId(id)) = &call.person_id {
+                keys.insert(id.clone());
+            }
+            if let Some(schema::ResourceId(id)) = &call.resource_id {
+                keys.insert(id.clone());
+            }
         }
         return Names::revealed(state, reader.tenant, keys);
     }
 
     let deleted_policies = recorded.iter().filter_map(|call| {
-        Some((call.event.policy?.to_string(), call.rule.as_ref()?.deleted_policy.clone()?))
+        let id = call.event.policy?;
+        let name = call.rule.as_ref()?.deleted_policy.clone()?;
+        Some((id.to_string(), name))
     });
     Names::of(state, reader, &calls).and(deleted_policies)
 }

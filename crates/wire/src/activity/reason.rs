@@ -1,7 +1,7 @@
-//! Explains what became of a call, from what was recorded when it was decided.
+//! Explains a call's outcome, using what was recorded when it was decided.
 //!
-//! A rule is quoted only as it was then. The caller's own view has no condition, limit or policy,
-//! since the caller was not told those either.
+//! Rules are quoted as they were at the time. The caller's own view omits conditions, limits and
+//! policies, as the original response did.
 
 use authrai_core::{
     approval::ApprovalStatus,
@@ -16,7 +16,7 @@ use authrai_node::audit::activity::{
 
 use crate::condition_words::in_words;
 
-/// Who reads about a call.
+/// Who an explanation is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Audience {
     /// Someone who can read the audit log, which includes every version of every policy.
@@ -37,8 +37,11 @@ impl Explanation<'_> {
     /// Returns why the call has not run, or `None` if it was allowed. The text is not escaped.
     pub fn reason(&self) -> Option<String> {
         let RecordedCall { event, decision, approval, .. } = self.call;
+        if *decision == Decision::Allowed {
+            return None;
+        }
+
         Some(match (event.decision, approval) {
-            _ if *decision == Decision::Allowed => return None,
             (Decision::Throttled, _) => self.throttled(),
             (Decision::Denied, Some(ApprovalOutcome::Ended(end))) => repeated(end),
             (Decision::Denied, _) => self.denied(),
@@ -52,10 +55,13 @@ impl Explanation<'_> {
 
     /// Returns the deciding rule's condition, if the audience may see it.
     pub fn condition(&self) -> Option<&str> {
-        self.rule()?.condition.as_deref().filter(|_| self.audience == Audience::Auditor)
+        match self.audience {
+            Audience::Auditor => self.rule()?.condition.as_deref(),
+            Audience::Caller => None,
+        }
     }
 
-    /// Returns that condition in words, or else as it is written.
+    /// Returns the deciding condition in words if possible, and as CEL otherwise.
     fn cause(&self) -> Option<String> {
         let condition = self.condition()?;
         Some(in_words(condition, self.tool).unwrap_or_else(|| condition.to_owned()))
@@ -146,7 +152,7 @@ impl Explanation<'_> {
         }
     }
 
-    /// Formats a budget's limit, in the unit of the argument that is its cost.
+    /// Formats a budget's limit. If its cost is a plain argument, uses that argument's unit.
     fn limit(&self, rule: &RuleText) -> String {
         let limit = rule.limit.unwrap_or(0).to_string();
         let path =
@@ -168,8 +174,10 @@ impl Explanation<'_> {
             Some(cause) => format!("The call needs approval because {cause}."),
             None => "The call needs approval.".to_owned(),
         };
-        let message = self.rule().and_then(|rule| rule.message.as_deref());
-        followed_by(sentence, message.filter(|_| self.audience == Audience::Auditor))
+        if self.audience != Audience::Auditor {
+            return sentence;
+        }
+        followed_by(sentence, self.rule().and_then(|rule| rule.message.as_deref()))
     }
 }
 

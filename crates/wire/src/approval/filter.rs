@@ -1,4 +1,4 @@
-//! The filters of the list of approvals.
+//! Filters for listing approvals.
 
 use authrai_core::{
     Party, SearchTerms, State,
@@ -12,7 +12,7 @@ use authrai_token::target::normalized;
 use utoipa::IntoParams;
 
 use super::Viewer;
-use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, schema, target_of};
+use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, bool_name, schema, target_of};
 
 /// Filters for listing approvals.
 #[derive(Debug, IntoParams)]
@@ -74,16 +74,21 @@ impl ApprovalFilter {
             || self.tool.is_some()
             || terms.is_some()
             || limited_to.is_some();
+        if !is_set {
+            return None;
+        }
 
-        is_set.then_some(move |approval: &Approval| {
+        Some(move |approval: &Approval| {
             let tool = approval.call.as_ref().map(|call| &call.tool);
             limited_to.is_none_or(|person| state.is_named_in(approval, person))
                 && self.agent_id.is_none_or(|id| id == approval.agent)
                 && self.person_id.is_none_or(|id| approval.is_on_behalf_of(Party::Person(id)))
-                && target.iter().all(|target| *target == normalized(&approval.target_service))
-                && self.tool.iter().all(|wanted| tool == Some(wanted))
-                && terms.iter().all(|terms| has_terms(state, approval, terms))
-                && self.decidable.is_none_or(|wanted| viewer.can_approve(approval) == wanted)
+                && target
+                    .as_ref()
+                    .is_none_or(|target| *target == normalized(&approval.target_service))
+                && self.tool.as_ref().is_none_or(|name| tool == Some(name))
+                && terms.as_ref().is_none_or(|terms| has_terms(state, approval, terms))
+                && self.decidable.is_none_or(|decidable| viewer.can_approve(approval) == decidable)
         })
     }
 }
@@ -106,8 +111,7 @@ impl FromQuery for ApprovalFilter {
     fn read(parameters: &mut Parameters) -> Self {
         Self {
             status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
-            decidable: parameters
-                .one_of("decidable", [true, false], |yes| if yes { "true" } else { "false" }),
+            decidable: parameters.one_of("decidable", [true, false], bool_name),
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
             person_id: parameters.parsed("person_id", A_PERSON_ID),
             resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),

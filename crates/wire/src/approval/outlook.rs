@@ -64,7 +64,7 @@ impl ApprovalBudget {
             spent: is_visible.then_some(charge.spent),
             limit: is_visible.then_some(charge.limit),
             unit: unit.map(ToString::to_string),
-            resets_at: charge.resets_at.filter(|_| is_visible || exceeded).map(time),
+            resets_at: if is_visible || exceeded { charge.resets_at.map(time) } else { None },
             exceeded,
             text,
         }
@@ -72,7 +72,10 @@ impl ApprovalBudget {
 }
 
 fn amount(value: u64, unit: Option<&Unit>) -> String {
-    unit.map_or_else(|| units::number(value), |unit| line(&unit.format(&value.to_string())))
+    match unit {
+        Some(unit) => line(&unit.format(&value.to_string())),
+        None => units::number(value),
+    }
 }
 
 /// Lists the budgets that the request would be charged to, the exceeded ones first.
@@ -112,7 +115,8 @@ pub(super) fn obstacle(
 
     let resource = state.resources.at(approval.tenant, &approval.target_service);
     if let Some(call) = &approval.call
-        && let Some(resource) = resource.filter(|resource| resource.tools.is_some())
+        && let Some(resource) = resource
+        && resource.tools.is_some()
         && resource.callable_tool(&call.tool).is_none()
     {
         return Some(
@@ -137,23 +141,30 @@ pub(super) fn obstacle(
 
 /// Names the exceeded budget that blocks the request the longest.
 fn throttling(charges: &[BudgetCharge], expires_at: Millis) -> Option<String> {
-    let exceeded = charges.iter().filter(|charge| charge.is_exceeded());
-    let charge = exceeded.max_by_key(|charge| (charge.cost > charge.limit, charge.resets_at))?;
+    let charge = charges
+        .iter()
+        .filter(|charge| charge.is_exceeded())
+        .max_by_key(|charge| (charge.cost > charge.limit, charge.resets_at))?;
     let budget = match &charge.name {
         Some(name) => format!("the budget {}", line(name)),
         None => "a budget".to_owned(),
     };
 
-    Some(match charge.resets_at.filter(|_| charge.cost <= charge.limit) {
-        Some(at) if at >= expires_at => format!(
+    let fits_after_reset = charge.cost <= charge.limit;
+    Some(match charge.resets_at {
+        Some(at) if fits_after_reset && at >= expires_at => format!(
             "This request exceeds {budget}, so it would be throttled. The approval expires before \
              the budget resets at {}.",
-            units::minute(&time(at).0)
+            minute(at)
         ),
-        Some(at) => format!(
-            "This request exceeds {budget}, so it would be throttled until {}.",
-            units::minute(&time(at).0)
-        ),
-        None => format!("This request costs more than all of {budget}, so it would be throttled."),
+        Some(at) if fits_after_reset => {
+            format!("This request exceeds {budget}, so it would be throttled until {}.", minute(at))
+        }
+        _ => format!("This request costs more than all of {budget}, so it would be throttled."),
     })
+}
+
+fn minute(at: Millis) -> String {
+    let schema::Timestamp(timestamp) = time(at);
+    units::minute(&timestamp)
 }

@@ -62,19 +62,19 @@ pub(super) fn all(
         }
     };
 
-    let mut described = Vec::new();
+    let mut requirements = Vec::new();
     for progress in progress {
         let stored = progress.requirement;
         let current = current.iter().find(|current| current.approvers == stored.approvers);
         let approved_by = progress.approved_by.iter();
-        described.push(ApprovalRequirement {
+        requirements.push(ApprovalRequirement {
             approvers: Approvers::from(&stored.approvers),
             rules: rules(viewer, approval, stored, current),
             approved_by: approved_by.map(|party| schema::PartyId(party.to_string())).collect(),
             missing: progress.missing() as u64,
         });
     }
-    described
+    requirements
 }
 
 fn rules(
@@ -86,17 +86,20 @@ fn rules(
     let policies = &viewer.state.policies;
     let sees_conditions = viewer.sees_conditions(approval, &stored.approvers);
     let resource = viewer.state.resources.at(approval.tenant, &approval.target_service);
-    let call = approval.call.as_ref();
-    let tool = resource.zip(call).and_then(|(resource, call)| resource.tool(&call.tool));
+    let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
 
     let mut rules = Vec::new();
-    for place in &current.unwrap_or(stored).rules {
-        let rule = current.and_then(|_| policies.rule_at(*place));
-        let condition = rule.filter(|_| sees_conditions).and_then(|rule| rule.condition.as_ref());
+    for at in &current.unwrap_or(stored).rules {
+        let rule = if current.is_some() { policies.rule_at(*at) } else { None };
+        let condition = match rule {
+            Some(rule) if sees_conditions => rule.condition.as_ref(),
+            _ => None,
+        };
+
         rules.push(ApprovalRule {
-            policy_id: schema::PolicyId(place.policy.to_string()),
-            rule: place.rule,
-            policy_name: policies.get(&place.policy).map(|policy| policy.name.clone()),
+            policy_id: schema::PolicyId(at.policy.to_string()),
+            rule: at.rule,
+            policy_name: policies.get(&at.policy).map(|policy| policy.name.clone()),
             condition: condition.cloned(),
             condition_words: condition.and_then(|condition| in_words(condition, tool)),
             message: rule.and_then(|rule| rule.message.clone()),

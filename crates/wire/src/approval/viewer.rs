@@ -1,7 +1,7 @@
 //! What a caller can do with an approval, and may learn from it.
 //!
-//! A person without permissions sees the approvals that name them. They learn the conditions of the
-//! rules that ask for their own review, but neither the other conditions nor what others have spent.
+//! A person without permissions sees the approvals that name them, and the conditions of the rules
+//! that require their review. They do not see other conditions, or other people's spending.
 
 use authrai_core::{
     Millis, Permission, Permissions, State,
