@@ -80,9 +80,16 @@ pub struct CallBody {
 impl FromFields for CallBody {
     fn read(fields: &mut Fields) -> Option<Self> {
         let body = DecideCall::read(fields)?;
-        let call = ToolCall::new(body.tool, &body.arguments, body.call_id);
+        let call = match ToolCall::new(body.tool, &body.arguments, body.call_id) {
+            Ok(call) => call,
+            Err(error) => {
+                fields.add_error(&error.field, error.message);
+                return None;
+            }
+        };
+
         Some(Self {
-            call: call.map_err(|error| fields.add_error(&error.field, error.message)).ok()?,
+            call,
             target_service: body.target_service,
             required_scope: body.required_scope,
             attempt: Sha256::digest(body.attempt_id).into(),
@@ -105,29 +112,32 @@ impl CallBody {
     }
 }
 
-/// Adds the tool's own scope, and sorts the scopes so that an approval fits in any order.
+/// Adds the tool's own scope, and sorts the scopes so that their order cannot affect an approval.
 ///
 /// # Errors
 ///
 /// The rule that `required` violates.
 pub fn needed_scope(
     mut required: Vec<String>,
-    of_tool: Option<&String>,
+    tool_scope: Option<&String>,
 ) -> Result<Vec<String>, String> {
-    required.extend(of_tool.cloned());
+    required.extend(tool_scope.cloned());
     required.sort_unstable();
     required.dedup();
-    Err(match required.len() {
-        0 => "must have at least one scope, because the resource lists no scope for this tool"
-            .to_owned(),
-        count if count > SCOPES_MAX => {
-            format!("must have at most {SCOPES_MAX} scopes, including the tool's own")
-        }
-        _ => match required.iter().find(|one| one.contains('*')) {
-            Some(one) => format!("must not contain *; got {}", authrai_token::scope::shown(one)),
-            None => return Ok(required),
-        },
-    })
+
+    if required.is_empty() {
+        let rule =
+            "must have at least one scope, because the resource lists no scope for this tool";
+        return Err(rule.to_owned());
+    }
+    if required.len() > SCOPES_MAX {
+        return Err(format!("must have at most {SCOPES_MAX} scopes, including the tool's own"));
+    }
+    if let Some(wildcard) = required.iter().find(|scope| scope.contains('*')) {
+        return Err(format!("must not contain *; got {}", authrai_token::scope::shown(wildcard)));
+    }
+
+    Ok(required)
 }
 
 /// The decision on a call. Run the tool only if it is `allowed`.
@@ -239,17 +249,21 @@ impl<'a> CallDecision<'a> {
 
     pub fn throttled(
         state: &State,
-        by: &Throttled,
+        throttled: &Throttled,
         error: Option<&policy::EvaluationError>,
     ) -> Self {
+        let message = match error {
+            Some(error) => unevaluated_throttle_message(error),
+            None => throttle_message(state, throttled),
+        };
+
         Self::Throttled(ThrottledCall {
             decision: "throttled",
-            message: error
-                .map_or_else(|| throttle_message(state, by), unevaluated_throttle_message),
+            message,
             evaluation_error: error.map(Into::into),
-            retry_after: by.retry_after_s,
-            remaining: by.remaining,
-            policy_id: schema::PolicyId(by.rule.policy.to_string()),
+            retry_after: throttled.retry_after_s,
+            remaining: throttled.remaining,
+            policy_id: schema::PolicyId(throttled.rule.policy.to_string()),
         })
     }
 
@@ -295,18 +309,18 @@ impl HeldCall {
     /// Describes the approval's call at `at`, if it has one.
     pub fn new(approval: &Arc<Approval>, at: Millis) -> Option<Self> {
         let Call { tool, call_id, arguments, .. } = approval.call.as_deref()?;
+        let arguments = RawValue::from_string(arguments.as_deref()?.to_owned()).ok()?;
         let status = approval.status_at(at);
+
         Some(Self {
             approval_id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(status.as_str()),
             tool: tool.clone(),
-            arguments: schema::Arguments(
-                RawValue::from_string(arguments.as_deref()?.to_owned()).ok()?,
-            ),
+            arguments: schema::Arguments(arguments),
             call_id: call_id.clone(),
             target_service: approval.target_service.clone(),
             required_scope: approval.scope.clone(),
-            reason: approval.reason.clone().filter(|_| status == ApprovalStatus::Denied),
+            reason: if status == ApprovalStatus::Denied { approval.reason.clone() } else { None },
             approval_url: approval.url.clone(),
             expires_at: time(approval.expires_at),
         })

@@ -31,8 +31,9 @@ request_body! {
 impl DecideCallBatch {
     /// Splits a body into its unparsed items. Returns `None` if the envelope is invalid.
     pub fn split(body: &[u8]) -> Option<Vec<&RawValue>> {
-        let envelope: Envelope<'_> = from_object(str::from_utf8(body).ok()?)?;
-        Some(envelope.calls.0)
+        let json = str::from_utf8(body).ok()?;
+        let Envelope { calls: Items(items) } = from_object(json)?;
+        Some(items)
     }
 }
 
@@ -77,7 +78,7 @@ struct Envelope<'a> {
     calls: Items<'a>,
 }
 
-/// Between one and [`CALL_BATCH_MAX`] items. Reading stops at the first item too many.
+/// Between one and [`CALL_BATCH_MAX`] items. Parsing stops as soon as there are too many.
 struct Items<'a>(Vec<&'a RawValue>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Items<'a> {

@@ -49,13 +49,13 @@ fn groups(value: Value) -> Checked<Vec<String>> {
 
 /// Validates approvers.
 pub(super) fn approvers(value: Value) -> Checked<Approvers> {
-    let read: Approvers = fields::object(value)?;
+    let approvers: Approvers = fields::object(value)?;
     let names_reviewers =
-        read.groups.is_some() || read.count.is_some() || read.allow_local.is_some();
-    match read.subject.is_some() && names_reviewers {
-        true => Err("must have either subject, or groups, count and allow_local".into()),
-        false => Ok(read),
+        approvers.groups.is_some() || approvers.count.is_some() || approvers.allow_local.is_some();
+    if approvers.subject.is_some() && names_reviewers {
+        return Err("must have either subject, or groups, count and allow_local".into());
     }
+    Ok(approvers)
 }
 
 impl From<Approvers> for policy::Approvers {
@@ -63,6 +63,7 @@ impl From<Approvers> for policy::Approvers {
         if subject.is_some() {
             return Self::Subject(());
         }
+
         Self::Reviewers(Reviewers {
             groups: groups.map(|names| names.into_iter().collect()),
             count: count.map_or(1, |count| u8::try_from(count).unwrap_or(u8::MAX)),

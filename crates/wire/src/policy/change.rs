@@ -42,22 +42,24 @@ pub enum PolicyChange {
 impl FromFields for PolicyChange {
     fn read(fields: &mut Fields) -> Option<Self> {
         let actions = rules::one_of(["create", "update", "delete"], |word| word);
-        let action = fields.required("action", actions);
-        if action == Some("create") {
-            let policy = fields.required("policy", fields::object::<CreatePolicy>)?;
-            return Some(Self::Create { policy });
-        }
-        let Some(action) = action else {
+        let Some(action) = fields.required("action", actions) else {
             // The other fields depend on the action, so do not report them as missing or unknown.
             fields.optional("id", Ok);
             fields.optional("policy", Ok);
             return None;
         };
+
+        if action == "create" {
+            let policy = fields.required("policy", fields::object::<CreatePolicy>)?;
+            return Some(Self::Create { policy });
+        }
+
         let id =
             fields.required("id", rules::parsed("a policy ID (pol_ followed by 26 characters)"));
         if action == "delete" {
             return Some(Self::Delete { id: id? });
         }
+
         let policy = fields.required("policy", fields::object::<PatchPolicy>)?;
         Some(Self::Update { id: id?, policy })
     }
@@ -73,13 +75,13 @@ impl PolicyChange {
         }
     }
 
-    /// Validates the change at index `place`. Errors have paths like
+    /// Validates the change at `index`. Errors have paths like
     /// `changes[2].policy.rules[0].effect`.
     pub fn check(
         self,
         state: &State,
         tenant: Tenant,
-        place: usize,
+        index: usize,
         new_id: impl FnOnce() -> PolicyId,
     ) -> Result<policy::PolicyChange, Vec<RuleError>> {
         let (command, revision) = match self {
@@ -91,13 +93,16 @@ impl PolicyChange {
             }
             Self::Delete { id } => (Ok(PolicyCommand::Delete(DeletePolicy(id))), None),
         };
-        let with_place = |RuleError { field, message }| RuleError {
-            field: format!("changes[{place}].policy.{field}"),
-            message,
-        };
-        let command =
-            command.map_err(|faults| faults.into_iter().map(with_place).collect::<Vec<_>>())?;
-        Ok(policy::PolicyChange { command, revision })
+
+        match command {
+            Ok(command) => Ok(policy::PolicyChange { command, revision }),
+            Err(mut errors) => {
+                for error in &mut errors {
+                    error.field = format!("changes[{index}].policy.{}", error.field);
+                }
+                Err(errors)
+            }
+        }
     }
 }
 

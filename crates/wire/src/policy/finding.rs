@@ -1,4 +1,4 @@
-//! Words the checker's findings for responses.
+//! Formats the checker's findings for responses.
 
 use authrai_core::{
     Action, State,
@@ -57,9 +57,9 @@ impl Reader<'_> {
     }
 
     fn policy(&self, id: PolicyId) -> String {
-        match self.state.policies.get(&id).filter(|_| self.can_read_policies) {
-            Some(policy) => quoted(&policy.name),
-            None => id.to_string(),
+        match self.state.policies.get(&id) {
+            Some(policy) if self.can_read_policies => quoted(&policy.name),
+            _ => id.to_string(),
         }
     }
 }

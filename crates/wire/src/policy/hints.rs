@@ -1,7 +1,10 @@
-//! Reads rules and policies, and adds the fix to the errors that newcomers often cause.
+//! Parses rules and policies, and adds a suggested fix to common errors.
 
 use authrai_core::policy::Period;
-use authrai_http::extract::{Checked, FromFields, fields};
+use authrai_http::extract::{
+    Checked, FromFields,
+    fields::{self, FieldErrors},
+};
 use serde_json::Value;
 
 /// Reads a rule.
@@ -67,13 +70,13 @@ fn fixes_for(
 }
 
 fn read<T: FromFields>(value: Value, fixes: &[(String, &str)]) -> Checked<T> {
-    fields::object(value).map_err(|mut errors| {
-        for (path, message) in &mut errors.0 {
+    fields::object(value).map_err(|FieldErrors(mut errors)| {
+        for (path, message) in &mut errors {
             if let Some((_, fix)) = fixes.iter().find(|(field, _)| field == path) {
                 let stop = if message.ends_with('?') { "" } else { "." };
                 *message = format!("{message}{stop} {fix}");
             }
         }
-        errors
+        FieldErrors(errors)
     })
 }

@@ -27,7 +27,7 @@ use self::{
     references::{ResourceNames, reference},
     warning::PolicyWarning,
 };
-use super::{description, name, schema, time};
+use super::{bool_name, description, name, schema, time};
 
 request_body! {
     /// A policy rule. With `tools` it applies to calls, and without to token requests. It matches
@@ -148,8 +148,8 @@ fn patterns(value: Value) -> Checked<Vec<String>> {
     rules::array(1..=limits::PATTERNS_MAX, rules::string)(value)
 }
 
-fn seconds(most: u64) -> impl Fn(Value) -> Checked<u64> {
-    rules::integer(1..=most, "seconds")
+fn seconds(max: u64) -> impl Fn(Value) -> Checked<u64> {
+    rules::integer(1..=max, "seconds")
 }
 
 /// Resolves the resources that `rules` name.
@@ -179,11 +179,12 @@ impl Rule {
         let Some(references) = &self.resources else { return Ok(None) };
 
         let mut ids = Vec::with_capacity(references.len());
-        for (place, reference) in references.iter().enumerate() {
-            ids.push(names.resolve(reference).map_err(|message| RuleError {
-                field: format!("rules[{index}].resources[{place}]"),
+        for (position, reference) in references.iter().enumerate() {
+            let id = names.resolve(reference).map_err(|message| RuleError {
+                field: format!("rules[{index}].resources[{position}]"),
                 message,
-            })?);
+            })?;
+            ids.push(id);
         }
         Ok(Some(ids))
     }
@@ -262,8 +263,8 @@ impl Rule {
             approval_ttl: approval.map(|approval| approval.approval_ttl_s),
             single_use: approval.and_then(|approval| approval.single_use.then_some(true)),
             approvers: approval
-                .map(|it| &it.approvers)
-                .filter(|it| **it != policy::Approvers::default())
+                .map(|approval| &approval.approvers)
+                .filter(|approvers| **approvers != policy::Approvers::default())
                 .map(Into::into),
         }
     }
@@ -290,8 +291,8 @@ fn check_rules(
 }
 
 fn priority(value: Value) -> Checked<u16> {
-    let whole = rules::integer(0..=limits::PRIORITY_MAX.into(), "")(value)?;
-    u16::try_from(whole).map_err(|_| "is too large".into())
+    let priority = rules::integer(0..=limits::PRIORITY_MAX.into(), "")(value)?;
+    u16::try_from(priority).map_err(|_| "is too large".into())
 }
 
 request_body! {
@@ -411,10 +412,12 @@ pub struct Policy {
 impl Policy {
     /// Describes a policy with its warnings.
     pub fn linted(policy: &policy::Policy, state: &State, checker: &mut Checker<'_>) -> Self {
-        let warnings = checker.policy(policy).into_iter();
-        let warnings =
-            warnings.filter_map(|finding| PolicyWarning::new(finding, Some(&policy.name)));
-        Self { warnings: Some(warnings.collect()), ..Self::new(policy, state) }
+        let warnings = checker
+            .policy(policy)
+            .into_iter()
+            .filter_map(|finding| PolicyWarning::new(finding, Some(&policy.name)))
+            .collect();
+        Self { warnings: Some(warnings), ..Self::new(policy, state) }
     }
 
     /// Describes a policy without warnings, with the names that its resources have in `state`.
@@ -446,8 +449,7 @@ pub struct PolicyFilter {
 
 impl FromQuery for PolicyFilter {
     fn read(parameters: &mut Parameters) -> Self {
-        let word = |is_active| if is_active { "true" } else { "false" };
-        Self { is_active: parameters.one_of("is_active", [true, false], word) }
+        Self { is_active: parameters.one_of("is_active", [true, false], bool_name) }
     }
 }
 

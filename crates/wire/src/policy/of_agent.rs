@@ -40,17 +40,22 @@ impl AgentRules {
     pub fn new(state: &State, reader: &Reader, agent: &Agent) -> Self {
         let policies = state.policies.list(&agent.tenant).map(AsRef::as_ref);
         let rules = authrai_policy::rules_for(agent, policies);
-        let shown = rules.iter().map(|(at, rule)| AgentRule {
-            policy_id: schema::PolicyId(at.policy.to_string()),
-            rule_index: at.rule,
-            rule: Rule::new(rule, state, agent.tenant),
-        });
+
+        let mut data = Vec::new();
         let mut bytes = 0;
-        let fits = |rule: &AgentRule| {
-            bytes += written_bytes(rule);
-            bytes <= PAGE_MAX_BYTES
-        };
-        let data: Vec<_> = shown.take_while(fits).collect();
+        for (at, rule) in &rules {
+            let entry = AgentRule {
+                policy_id: schema::PolicyId(at.policy.to_string()),
+                rule_index: at.rule,
+                rule: Rule::new(rule, state, agent.tenant),
+            };
+            bytes += written_bytes(&entry);
+            if bytes > PAGE_MAX_BYTES {
+                break;
+            }
+            data.push(entry);
+        }
+
         Self { names: Names::of(state, reader, &data), data, total: rules.len() as u64 }
     }
 }

@@ -80,8 +80,9 @@ impl ResourceNames {
 
         if reference.contains("://") {
             let url = normalized(reference);
-            let mut all = self.resources.values();
-            if let Some(resource) = all.find(|known| normalized(&known.identifier) == url) {
+            let at_url =
+                self.resources.values().find(|resource| normalized(&resource.identifier) == url);
+            if let Some(resource) = at_url {
                 return format!("use its name, {}, instead of its URL", quoted(&resource.name));
             }
         }

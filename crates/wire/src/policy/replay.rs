@@ -53,19 +53,20 @@ request_body! {
 }
 
 impl ReplayPolicies {
-    /// Returns the bounds of a replay that started at `begun`. No event is later than `now`.
+    /// Returns the bounds of a replay that began at `start`. No event is later than `now`.
     ///
     /// # Errors
     ///
     /// If the period is empty.
-    pub fn extent(&self, now: Millis, begun: Instant) -> Result<ReplayBounds, Problem> {
+    pub fn extent(&self, now: Millis, start: Instant) -> Result<ReplayBounds, Problem> {
         let to = self.to.unwrap_or(now + 1);
         let from = self.from.unwrap_or(to.saturating_sub(REPLAY_PERIOD_DEFAULT_S * 1000));
         if from >= to {
             let message = format!("must be before the end of the period, {}", rfc3339::millis(to));
             return Err(Problem::invalid_field("from", message));
         }
-        let deadline = begun + Duration::from_millis(REPLAY_MAX_MS);
+
+        let deadline = start + Duration::from_millis(REPLAY_MAX_MS);
         Ok(ReplayBounds {
             from,
             to,
@@ -274,7 +275,7 @@ fn policy_name(state: &State, rule: RuleRef) -> String {
 
 impl Replay {
     /// Converts a replay's result.
-    pub fn new(replayed: &Replayed, extent: ReplayBounds) -> Self {
+    pub fn new(replayed: &Replayed, bounds: ReplayBounds) -> Self {
         let Replayed { tally, views, stopped, pruned, .. } = replayed;
         let states = views.each_ref().map(|view| &view.state);
         let mut groups: Vec<_> =
@@ -291,9 +292,9 @@ impl Replay {
 
         Self {
             verdict,
-            from: precise(extent.from),
-            to: precise(extent.to),
-            limit: schema::ReplayLimit(extent.requests_max),
+            from: precise(bounds.from),
+            to: precise(bounds.to),
+            limit: schema::ReplayLimit(bounds.requests_max),
             stopped: stopped.map(|(bound, at)| {
                 let reason = match bound {
                     StopReason::Requests => "limit",
@@ -329,27 +330,29 @@ impl Replay {
 
 impl ReplayGroup {
     fn new(change: &Change, group: &Group, states: [&State; 2]) -> Self {
-        let [current, proposed] =
-            [0, 1].map(|side| ReplayOutcome::new(&change.outcomes[side], states[side]));
-        let example = |Example { seq, at, request, .. }: &Example| ReplayExample {
-            seq: *seq,
-            at: precise(*at),
-            tool: change.tool.clone(),
-            ttl: request.to_ref().ttl_s(),
-            target_service: request.to_ref().target_service().to_owned(),
-            intent: request.to_ref().intent().map(str::to_owned),
-        };
-        let agent = states[0].agents.get(&change.agent);
+        let [current_state, proposed_state] = states;
+        let [current, proposed] = &change.outcomes;
+        let agent = current_state.agents.get(&change.agent);
+        let examples =
+            group.examples.iter().map(|Example { seq, at, request, .. }| ReplayExample {
+                seq: *seq,
+                at: precise(*at),
+                tool: change.tool.clone(),
+                ttl: request.to_ref().ttl_s(),
+                target_service: request.to_ref().target_service().to_owned(),
+                intent: request.to_ref().intent().map(str::to_owned),
+            });
+
         Self {
             agent_id: schema::AgentId(change.agent.to_string()),
             agent_name: agent.map(|agent| agent.name.clone()).unwrap_or_default(),
             scope: change.scope.clone(),
             tool: change.tool.clone(),
-            current,
-            proposed,
+            current: ReplayOutcome::new(current, current_state),
+            proposed: ReplayOutcome::new(proposed, proposed_state),
             requests: group.requests,
             uncertain: group.uncertain,
-            examples: group.examples.iter().map(example).collect(),
+            examples: examples.collect(),
         }
     }
 }
@@ -372,28 +375,30 @@ impl ReplayOutcome {
 }
 
 impl SkippedRule {
-    /// Returns as many of the skipped rules as a response lists, proposed ones first.
+    /// Returns up to [`REPLAY_SKIPPED_MAX_RULES`] skipped rules, proposed ones first.
     fn first(replayed: &Replayed) -> Vec<Self> {
         let mut rules: Vec<_> = replayed.skipped.iter().collect();
         rules.sort_by_key(|(_, skipped)| !skipped.is_proposed);
         rules.truncate(REPLAY_SKIPPED_MAX_RULES);
 
-        let listed = rules.into_iter().map(|(rule, skipped)| Self {
-            policy_id: schema::PolicyId(rule.policy.to_string()),
-            policy_name: policy_name(
-                &replayed.views[usize::from(skipped.is_proposed)].state,
-                *rule,
-            ),
-            rule: rule.rule,
-            reason: schema::SkipReason(match skipped.reason {
-                SkipReason::Throttle => "throttle",
-                SkipReason::UnrecordedArgument => "unrecorded_argument",
-                SkipReason::ShortenedTarget => "shortened_target",
-                SkipReason::Resource => "resource",
-                SkipReason::Approvers => "approvers",
-            }),
-            is_proposed: skipped.is_proposed,
-        });
-        listed.collect()
+        rules
+            .into_iter()
+            .map(|(rule, skipped)| Self {
+                policy_id: schema::PolicyId(rule.policy.to_string()),
+                policy_name: policy_name(
+                    &replayed.views[usize::from(skipped.is_proposed)].state,
+                    *rule,
+                ),
+                rule: rule.rule,
+                reason: schema::SkipReason(match skipped.reason {
+                    SkipReason::Throttle => "throttle",
+                    SkipReason::UnrecordedArgument => "unrecorded_argument",
+                    SkipReason::ShortenedTarget => "shortened_target",
+                    SkipReason::Resource => "resource",
+                    SkipReason::Approvers => "approvers",
+                }),
+                is_proposed: skipped.is_proposed,
+            })
+            .collect()
     }
 }

@@ -119,21 +119,21 @@ request_body! {
 impl SimulatedPerson {
     fn into_facts(self, state: &State, agent: &Agent) -> PersonFacts {
         let id = self.id.unwrap_or(PersonId::from_ulid(0));
-        let invented =
-            || PersonFacts { id, roles: [Role::Member].into(), groups: Ok(BTreeSet::new()) };
-        let real =
-            state.people.of(agent.tenant.org, id).map_or_else(invented, |it| state.facts_of(it));
-        let groups = match self.groups_unknown {
-            Some(true) => Err(UnknownGroups::NeverSignedIn),
-            Some(false) | None => {
-                self.groups.map_or(real.groups, |it| Ok(it.into_iter().collect()))
-            }
+        let mut facts = match state.people.of(agent.tenant.org, id) {
+            Some(person) => state.facts_of(person),
+            None => PersonFacts { id, roles: [Role::Member].into(), groups: Ok(BTreeSet::new()) },
         };
-        PersonFacts {
-            id,
-            roles: self.roles.map_or(real.roles, |it| it.into_iter().collect()),
-            groups,
+
+        if let Some(roles) = self.roles {
+            facts.roles = roles.into_iter().collect();
         }
+        if self.groups_unknown == Some(true) {
+            facts.groups = Err(UnknownGroups::NeverSignedIn);
+        } else if let Some(groups) = self.groups {
+            facts.groups = Ok(groups.into_iter().collect());
+        }
+
+        facts
     }
 }
 
@@ -150,12 +150,14 @@ fn set_source(source: RequestSource, request: &mut TokenRequest, parties: &mut P
             GrantType::TokenExchange
         }
     };
+
     let is_public = parties.agent.is_host || parties.agent.client.public_client;
     request.source.client_auth = match request.signed {
         Some(_) => ClientAuth::Key,
         None if is_public && source == RequestSource::Consent => ClientAuth::None,
         None => ClientAuth::Secret,
     };
+
     request.source.has_asserted_scope = source == RequestSource::Assertion;
     parties.changes_target = source == RequestSource::ExchangeToNewTarget;
     match_resource(request, parties);
@@ -196,14 +198,16 @@ fn as_call(
 
 /// The token endpoint matches a person's resource by any equivalent form of its URL.
 fn match_resource(request: &mut TokenRequest, parties: &Parties) {
-    if let Some(key) = parties.person.as_ref().and_then(|_| resource_key(&request.target_service)) {
+    if parties.person.is_some()
+        && let Some(key) = resource_key(&request.target_service)
+    {
         request.target_service = key;
     }
 }
 
 impl Simulate {
-    /// Returns the request of `agent` for `issuer`, its parties, and the proposed changes. The
-    /// agents in `delegated_by` must be known to be in `agent`'s environment.
+    /// Returns the simulated request, its parties, and the proposed changes. The caller must have
+    /// checked that the agents in `delegated_by` are in `agent`'s environment.
     ///
     /// # Errors
     ///
@@ -215,6 +219,7 @@ impl Simulate {
         issuer: String,
     ) -> ApiResult<(Request, Parties, Vec<PolicyChange>)> {
         self.check_entry_point()?;
+
         let has_token = self.call.is_some();
         let body = IssueToken {
             agent_id: self.agent_id,
@@ -228,6 +233,7 @@ impl Simulate {
             approval_id: None,
         };
         let signed = (self.signed == Some(true)).then_some(SignedRequest::ANY);
+
         // A simulated request is never stored, so its call needs no secret salt.
         let mut request = body.into_request(issuer, signed, || [0; 16]);
         RequestRef::Token(&request).check_call_is_specific()?;
@@ -235,26 +241,38 @@ impl Simulate {
             unknown_resource::check(state, agent.tenant, &request.target_service)?;
         }
 
-        let (usual, mut parties) = match self.person.map(|it| it.into_facts(state, &agent)) {
+        let person = self.person.map(|person| person.into_facts(state, &agent));
+        let (default_source, mut parties) = match person {
             Some(person) => (RequestSource::Consent, Parties::of_consent(agent, person)),
             None => (RequestSource::ApiKey, Parties::of_agent(agent)),
         };
-        let request = match request.call.clone().filter(|_| has_token) {
-            Some(call) => {
+        let request = match request.call.clone() {
+            Some(call) if has_token => {
                 let delegated_by = self.delegated_by.unwrap_or_default();
                 as_call(state, &delegated_by, request, call, &mut parties)?.into()
             }
-            None => {
-                set_source(self.source.unwrap_or(usual), &mut request, &mut parties);
+            _ => {
+                set_source(self.source.unwrap_or(default_source), &mut request, &mut parties);
                 request.check_size(state)?;
                 request.into()
             }
         };
+
         Ok((request, parties, self.changes.unwrap_or_default()))
     }
 
     /// Rejects fields that the simulated entry point would ignore.
     fn check_entry_point(&self) -> ApiResult<()> {
+        if self.call.is_none() {
+            if self.delegated_by.is_some() {
+                return Err(Problem::invalid_field("delegated_by", "requires call"));
+            }
+            if self.scope.is_empty() {
+                return Err(Problem::invalid_field("scope", "must have at least one scope"));
+            }
+            return Ok(());
+        }
+
         let for_tokens = [
             ("ttl", self.ttl.is_some()),
             ("intent", self.intent.is_some()),
@@ -263,15 +281,13 @@ impl Simulate {
             ("single_use", self.single_use.is_some()),
             ("source", self.source.is_some()),
         ];
-        let (field, rule) = match (&self.call, for_tokens.iter().find(|(_, given)| *given)) {
-            (Some(_), Some((field, _))) => {
-                (*field, "only applies to a token request; omit it, or omit call")
+        for (field, is_given) in for_tokens {
+            if is_given {
+                let rule = "only applies to a token request; omit it, or omit call";
+                return Err(Problem::invalid_field(field, rule));
             }
-            (None, _) if self.delegated_by.is_some() => ("delegated_by", "requires call"),
-            (None, _) if self.scope.is_empty() => ("scope", "must have at least one scope"),
-            (Some(_), None) | (None, _) => return Ok(()),
-        };
-        Err(Problem::invalid_field(field, rule))
+        }
+        Ok(())
     }
 }
 
@@ -340,14 +356,19 @@ impl Simulation {
     ) -> Self {
         let (decision, rule, message) = outcome(explained, at, request, parties);
         let all = &explained.explanation.matched;
+
+        let mut matched = Vec::new();
         let mut bytes = 0;
-        let fits = |one: &MatchedRule| {
-            bytes += written_bytes(one);
-            bytes <= limits::PAGE_MAX_BYTES
-        };
-        let matched: Vec<_> =
-            all.iter().map(|one| MatchedRule::new(one, explained)).take_while(fits).collect();
+        for rule in all {
+            let rule = MatchedRule::new(rule, explained);
+            bytes += written_bytes(&rule);
+            if bytes > limits::PAGE_MAX_BYTES {
+                break;
+            }
+            matched.push(rule);
+        }
         let more = explained.explanation.more + (all.len() - matched.len()) as u64;
+
         Self {
             decision: schema::Effect(decision),
             policy_id: rule.map(|rule| schema::PolicyId(rule.policy.to_string())),
@@ -367,9 +388,11 @@ fn outcome(
     parties: &Parties,
 ) -> (&'static str, Option<RuleRef>, Option<String>) {
     let [allow, deny, throttle, require_approval] = Effect::NAMES;
-    let (state, result) = (&explained.view.state, &explained.explanation.result);
+    let state = &explained.view.state;
+    let result = &explained.explanation.result;
     let person = parties.person.as_ref().map(|person| person.id);
     let has_token = request.bearer().is_some();
+
     if let Some(message) = rejection(state, &explained.agent, request) {
         return (deny, None, Some(message));
     }
@@ -379,14 +402,14 @@ fn outcome(
 
     let mut dated = result.clone();
     authrai_policy::calendar::add_periods(state, &mut dated, at);
-    if let Some(by) = state.throttled(at, &explained.agent, person, &dated) {
-        let error = result.denial_error(DenialReason::Throttled(by)).map(AsRef::as_ref);
+    if let Some(throttled) = state.throttled(at, &explained.agent, person, &dated) {
+        let error = result.denial_error(DenialReason::Throttled(throttled)).map(AsRef::as_ref);
         let message = match error {
-            _ if !has_token => denial::by_throttle(state, &by, error).detail.into(),
+            _ if !has_token => denial::by_throttle(state, &throttled, error).detail.into(),
             Some(error) => denial::unevaluated_throttle_message(error),
-            None => denial::throttle_message(state, &by),
+            None => denial::throttle_message(state, &throttled),
         };
-        return (throttle, Some(by.rule), Some(message));
+        return (throttle, Some(throttled.rule), Some(message));
     }
 
     let reason = match result.decision {
@@ -421,21 +444,29 @@ fn outcome(
 fn rejection(state: &State, agent: &Agent, request: RequestRef<'_>) -> Option<String> {
     let excess = excess_scope(agent, request);
     if let RequestRef::Token(request) = request {
-        return details::check(state, request).err().map(|it| it.detail.into()).or(excess);
+        return match details::check(state, request) {
+            Ok(()) => excess,
+            Err(problem) => Some(problem.detail.into()),
+        };
     }
     if let Some(message) = denial::hidden_tool(state, agent.tenant, request) {
         return Some(message);
     }
 
-    let part = request.rejected_by_resource(state, agent.tenant);
-    part.or(excess.map(|_| Rejected::Scope)).map(denial::not_allowed)
+    if let Some(part) = request.rejected_by_resource(state, agent.tenant) {
+        return Some(denial::not_allowed(part));
+    }
+    excess.is_some().then(|| denial::not_allowed(Rejected::Scope))
 }
 
 /// Explains why no policy can grant the request, if it exceeds the agent's `allowed_scope`.
 fn excess_scope(agent: &Agent, request: RequestRef<'_>) -> Option<String> {
     let allowed = agent.client.allowed_scope.as_ref()?;
-    let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-    let excess = request.scope().iter().find(|one| !is_allowed(one))?;
+    let excess = request
+        .scope()
+        .iter()
+        .find(|requested| !allowed.iter().any(|pattern| scope::covers(pattern, requested)))?;
+
     Some(format!(
         "The scope {excess} is beyond the agent's allowed_scope, so no token can have it. The API \
          rejects such a request, and the token endpoint drops the scope."
@@ -444,8 +475,9 @@ fn excess_scope(agent: &Agent, request: RequestRef<'_>) -> Option<String> {
 
 impl MatchedRule {
     fn new(matched: &Matched, explained: &Explained) -> Self {
-        let delegator = Some(matched.agent).filter(|id| *id != explained.agent.id);
+        let delegator = (matched.agent != explained.agent.id).then_some(matched.agent);
         let policy = explained.view.state.policies.get(&matched.at.policy);
+
         Self {
             policy_id: schema::PolicyId(matched.at.policy.to_string()),
             policy_name: policy.map(|policy| policy.name.clone()).unwrap_or_default(),

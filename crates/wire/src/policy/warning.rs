@@ -31,6 +31,7 @@ impl PolicyWarning {
             Subject::Policy(_) => finding.field,
             Subject::Resource(_) | Subject::Agent(_) => format!("rules[{}]", at.rule),
         };
+
         Some(Self {
             policy_id: schema::PolicyId(at.policy.to_string()),
             policy_name: policy_name.map(str::to_owned),

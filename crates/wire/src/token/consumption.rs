@@ -59,17 +59,18 @@ impl ConsumeToken {
             organization_id,
             max_staleness: _,
         } = self;
+
         // Neither string contains a NUL byte.
         let attempt = Sha256::digest([&normalized(&target_service), "\0", &attempt_id].concat());
-        let (target_service, max_staleness) = (Some(target_service), None);
+
         let conditions = VerifyToken {
             token,
             required_scope,
-            target_service,
+            target_service: Some(target_service),
             environment: Some(environment),
             organization_id: Some(organization_id),
             authorization_details,
-            max_staleness,
+            max_staleness: None,
         };
         (conditions, attempt.into())
     }

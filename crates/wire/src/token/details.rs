@@ -40,8 +40,8 @@ pub fn read(value: Value, text: &str) -> Checked<ToolCall> {
 ///
 /// Describes the first error.
 pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
-    json::parse(text.as_bytes(), DETAILS_JSON).map_err(|why| {
-        Problem::invalid_field(FIELD, format!("is not acceptable as JSON: {why}"))
+    json::parse(text.as_bytes(), DETAILS_JSON).map_err(|error| {
+        Problem::invalid_field(FIELD, format!("is not acceptable as JSON: {error}"))
     })?;
     ToolCall::from_details(text).map_err(|CallError { field, message }| {
         Problem::invalid_field(format!("{FIELD}{field}"), message)
@@ -50,11 +50,13 @@ pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
 
 /// Converts a call for a response. Returns `None` if its arguments were not kept.
 pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
-    let (tool, arguments) = (json!(call.tool), call.arguments.as_deref()?);
+    let arguments = call.arguments.as_deref()?;
+    let tool = json!(call.tool);
     let rest = match &call.call_id {
         None => format!(r#","arguments":{arguments}}}"#),
         Some(id) => format!(r#","call_id":{},"arguments":{arguments}}}"#, json!(id)),
     };
+
     RawValue::from_string(format!(r#"[{{"type":{tool}{rest}]"#))
         .ok()
         .map(schema::AuthorizationDetails)
@@ -68,9 +70,9 @@ pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
 /// [`Code::INVALID_AUTHORIZATION_DETAILS`] if the resource's list of tools rules the call out.
 pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
     RequestRef::Token(request).check_call_is_specific()?;
-    let tenant =
-        request.call.as_ref().and_then(|_| state.agents.get(&request.agent)).map(|it| it.tenant);
-    let (Some(call), Some(tenant)) = (&request.call, tenant) else { return Ok(()) };
+    let Some(call) = &request.call else { return Ok(()) };
+    let Some(agent) = state.agents.get(&request.agent) else { return Ok(()) };
+    let tenant = agent.tenant;
     unknown_resource::check(state, tenant, &request.target_service)?;
 
     let Some(part) = RequestRef::Token(request).rejected_by_resource(state, tenant) else {
@@ -80,14 +82,16 @@ pub fn check(state: &State, request: &TokenRequest) -> ApiResult<()> {
         return Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(message));
     }
 
-    let (name, target) = (&call.tool, &request.target_service);
+    let name = &call.tool;
+    let target = &request.target_service;
     let tool = state.resources.at(tenant, target).and_then(|resource| resource.tool(name));
-    Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(
-        match tool.filter(|_| part == Rejected::Scope) {
-            Some(tool) => format!("The tool {name} needs the scope {}. Request it.", tool.scope),
-            None => format!("{name} is not one of the tools that the resource {target} lists."),
-        },
-    ))
+    let message = match tool {
+        Some(tool) if part == Rejected::Scope => {
+            format!("The tool {name} needs the scope {}. Request it.", tool.scope)
+        }
+        _ => format!("{name} is not one of the tools that the resource {target} lists."),
+    };
+    Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(message))
 }
 
 #[cfg(test)]

@@ -11,8 +11,7 @@ use std::{borrow::Cow, sync::Arc};
 use authrai_core::{
     State,
     call::Call,
-    id::Tenant,
-    id::{AgentId, ApprovalId, GrantId, TokenId},
+    id::{AgentId, ApprovalId, GrantId, Tenant, TokenId},
     limits,
     token::{
         ANY_TARGET, ClientAuth, DelegationChain, GrantType, SignedRequest, TokenDetails,
@@ -87,9 +86,9 @@ impl IssueToken {
     }
 }
 
-/// Accepts at least `least` distinct scopes.
-pub(super) fn scopes(least: usize) -> impl Fn(Value) -> Checked<Vec<String>> {
-    rules::set(least..=limits::SCOPES_MAX, |value| {
+/// Accepts at least `min` distinct scopes.
+pub(super) fn scopes(min: usize) -> impl Fn(Value) -> Checked<Vec<String>> {
+    rules::set(min..=limits::SCOPES_MAX, |value| {
         let text = rules::string(value)?;
         check_scope(&text)?;
         Ok(text)
@@ -103,17 +102,18 @@ pub(super) fn scopes(least: usize) -> impl Fn(Value) -> Checked<Vec<String>> {
 /// The rule that the scope violates.
 pub fn check_scope(text: &str) -> Result<(), String> {
     if text.len() > limits::SCOPE_MAX_BYTES {
-        let (most, got) = (limits::SCOPE_MAX_BYTES, text.len());
-        return Err(format!("must be at most {most} bytes; got {got}"));
+        let max = limits::SCOPE_MAX_BYTES;
+        return Err(format!("must be at most {max} bytes; got {}", text.len()));
     }
-    match scope::is_valid(text) {
-        true => Ok(()),
-        false => Err(format!(
+    if !scope::is_valid(text) {
+        return Err(format!(
             "must be names separated by dots, using visible ASCII characters other than \
              quotation marks, backslashes, commas and *; the last name can be *; got {}",
             scope::shown(text)
-        )),
+        ));
     }
+
+    Ok(())
 }
 
 /// Validates a token lifetime.
@@ -184,7 +184,7 @@ impl Token {
         let token = state.tokens.get(&details.id);
         let delegation_chain = token.map(TokenRecord::delegation_chain).unwrap_or_default();
         Self {
-            tool: token.and_then(|it| it.bound_call()).map(|call| call.tool.clone()),
+            tool: token.and_then(|token| token.bound_call()).map(|call| call.tool.clone()),
             single_use: token.is_some_and(TokenRecord::is_single_use),
             ..Self::new(details, &delegation_chain, issuer)
         }
@@ -192,15 +192,15 @@ impl Token {
 
     /// Describes a token with this delegation chain and no call.
     pub fn new(details: &TokenDetails, delegation_chain: &DelegationChain, issuer: &str) -> Self {
-        let id = |id: &TokenId| schema::TokenId(id.to_string());
+        let ancestors = &delegation_chain.ancestors;
         Self {
             issuer: issuer.to_owned(),
             subject: delegation_chain.subject(),
             act: Actor::chain(delegation_chain.actors()),
             grant_id: delegation_chain.grant().map(|id| schema::GrantId(id.to_string())),
-            parent_token_id: delegation_chain.ancestors.last().map(id),
-            root_token_id: delegation_chain.ancestors.first().map(id),
-            depth: delegation_chain.ancestors.len(),
+            parent_token_id: ancestors.last().map(|id| schema::TokenId(id.to_string())),
+            root_token_id: ancestors.first().map(|id| schema::TokenId(id.to_string())),
+            depth: ancestors.len(),
             token_id: schema::TokenId(details.id.to_string()),
             agent_id: schema::AgentId(details.agent.to_string()),
             scope: details.scope.to_vec(),
@@ -236,9 +236,13 @@ impl IssuedToken {
     pub fn new(issued: &SignedToken, issuer: &str, is_repeated: bool) -> Self {
         let delegation_chain = DelegationChain::of_agent(issued.details.agent);
         let mut payload = Vec::new();
-        let claim = is_repeated
-            .then(|| authrai_token::read_claims::<IssuerClaim<'_>>(&issued.token, &mut payload));
-        let issuer = claim.and_then(Result::ok).map_or(issuer.into(), |claim| claim.iss);
+        let mut issuer = Cow::Borrowed(issuer);
+        if is_repeated
+            && let Ok(IssuerClaim { iss }) = authrai_token::read_claims(&issued.token, &mut payload)
+        {
+            issuer = iss;
+        }
+
         let details = Token {
             tool: issued.call.as_ref().map(|call| call.tool.clone()),
             single_use: issued.single_use,
@@ -288,7 +292,8 @@ impl TokenFilter {
     /// Resolves the filter in `tenant`.
     pub fn into_search(self, state: &State, tenant: Tenant) -> TokenSearch {
         let Self { agent_id, parent_id, root_id, subject, grant_id, resource, scope } = self;
-        let target = resource.map(|it| super::target_of(state, tenant, &it));
+        let target = resource.map(|resource| super::target_of(state, tenant, &resource));
+
         TokenSearch {
             agent: agent_id,
             parent: parent_id,

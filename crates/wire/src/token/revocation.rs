@@ -77,10 +77,14 @@ impl TokenName {
         if let Ok(id) = text.parse() {
             return TokenRef::Id(id);
         }
-        let with = |prefix: Prefix| TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
-        let mut prefixed = [Prefix::Live, Prefix::Test].into_iter().map(with);
-        let issued = prefixed.find(|it| state.revocation_target(it).is_some());
-        TokenRef::Text(issued.unwrap_or_else(|| TokenFingerprint::of(text)))
+
+        for prefix in [Prefix::Live, Prefix::Test] {
+            let fingerprint = TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
+            if state.revocation_target(&fingerprint).is_some() {
+                return TokenRef::Text(fingerprint);
+            }
+        }
+        TokenRef::Text(TokenFingerprint::of(text))
     }
 }
 
@@ -88,6 +92,7 @@ impl FromFields for TokenName {
     fn read(fields: &mut Fields) -> Option<Self> {
         let token = fields.optional("token", rules::string);
         let token_id = fields.optional("token_id", rules::parsed(A_TOKEN_ID));
+
         match (token, token_id) {
             (Some(token), None) => return Some(Self::Text(token)),
             (None, Some(id)) => return Some(Self::Id(id)),

@@ -139,6 +139,7 @@ impl<'a> From<VerifyOutcome<'a>> for VerdictBody<'a> {
             Verdict::Invalid(reason) => reason,
             Verdict::Unseen => Reason::NotIssued,
         };
+
         Self::Invalid(InvalidToken {
             valid: false,
             reason: reason.as_str(),
@@ -150,8 +151,12 @@ impl<'a> From<VerifyOutcome<'a>> for VerdictBody<'a> {
 impl<'a> ValidToken<'a> {
     /// Describes a token that is valid in `state`.
     pub fn new(valid: &Valid<'a>, state: &'a State, stale_seconds: Option<u64>) -> Self {
-        let (agent, chain) = (valid.agent, valid.delegation_chain.as_ref());
+        let agent = valid.agent;
+        let chain = valid.delegation_chain.as_ref();
         let act = chain.and_then(|chain| Actor::chain(chain.actors()));
+        let subject =
+            if act.is_some() { chain.and_then(DelegationChain::subject_text) } else { None };
+
         Self {
             valid: true,
             token_id: valid.token_id.text(),
@@ -165,7 +170,7 @@ impl<'a> ValidToken<'a> {
             issued_at: short_seconds(valid.issued_at),
             expires_at: short_seconds(valid.expires_at),
             verified_domains: state.shown_domains(agent.tenant.org).collect(),
-            subject: chain.filter(|_| act.is_some()).and_then(DelegationChain::subject_text),
+            subject,
             act,
             grant_id: chain.and_then(DelegationChain::grant).map(GrantId::text),
             on_approval: valid.on_approval,

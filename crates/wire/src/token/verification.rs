@@ -106,10 +106,13 @@ impl VerifyBatch {
     pub fn into_requests(self) -> Vec<VerifyToken> {
         let common = self.required_scope.unwrap_or_default();
         let mut requests = self.tokens;
+
         for request in &mut requests {
             request.required_scope.get_or_insert_default().extend_from_slice(&common);
-            request.max_staleness =
-                request.max_staleness.into_iter().chain(self.max_staleness).min();
+            if let Some(batch_max) = self.max_staleness {
+                let item_max = request.max_staleness.unwrap_or(batch_max);
+                request.max_staleness = Some(item_max.min(batch_max));
+            }
         }
         requests
     }
