@@ -11,77 +11,104 @@ use crate::schema::HISTORY_PREFIXES;
 
 /// Expands a list such as `token.denied,policy.*` to distinct event names.
 pub(super) fn event_names(list: &str) -> Result<Vec<&'static str>, String> {
+    let patterns: BTreeSet<_> = list.split(',').map(str::trim).collect();
+
     let mut names = BTreeSet::new();
-    for pattern in BTreeSet::from_iter(list.split(',').map(str::trim)) {
-        let mut found = matching(pattern).peekable();
-        found.peek().ok_or_else(|| unknown(pattern))?;
-        names.extend(found);
+    for pattern in patterns {
+        let mut matches = matching(pattern).peekable();
+        if matches.peek().is_none() {
+            return Err(unknown(pattern));
+        }
+        names.extend(matches);
     }
     Ok(names.into_iter().collect())
 }
 
 fn matching(pattern: &str) -> impl Iterator<Item = &'static str> {
     authrai_core::event_names().iter().copied().filter(move |name| {
-        pattern.strip_suffix('*').map_or(*name == pattern, |start| name.starts_with(start))
+        match pattern.strip_suffix('*') {
+            Some(prefix) => name.starts_with(prefix),
+            None => *name == pattern,
+        }
     })
 }
 
+/// Returns the error for a pattern that matches no event.
 fn unknown(pattern: &str) -> String {
-    let names = authrai_core::event_names().iter().copied();
-    let nouns = names.clone().filter_map(|name| name.split('.').next());
-    let nouns = BTreeSet::from_iter(nouns.map(|noun| format!("{noun}.*")));
-    let word = pattern.trim_end_matches(['.', '*']).to_lowercase();
-    let with_verb = names.clone().filter(|name| name.split('.').nth(1) == Some(word.as_str()));
-    let mut meant: Vec<&str> = with_verb.collect();
-    if meant.is_empty() {
-        let noun = || nearest(&format!("{word}.*"), nouns.iter().map(String::as_str));
-        let is_close = |noun: &str| noun.len() + 2 >= word.len() && noun.len() <= word.len() + 3;
-        let is_noun = !word.contains('.') && noun().is_some_and(is_close);
-        meant = match is_noun {
-            true => Vec::from_iter(noun()),
-            false => nearest_in_parts(&word, authrai_core::event_names()),
-        };
-    }
+    let wildcards: BTreeSet<_> = authrai_core::event_names()
+        .iter()
+        .filter_map(|name| name.split('.').next())
+        .map(|noun| format!("{noun}.*"))
+        .collect();
     let shown =
         authrai_sys::untrusted::shortened(pattern, authrai_core::limits::EVENT_NAME_MAX_BYTES);
-    match meant.is_empty() {
-        true => {
-            format!(
-                "has the unknown name {shown:?}; valid names are {}",
-                Vec::from_iter(nouns).join(", ")
-            )
-        }
-        false => format!("has the unknown name {shown:?}; did you mean {}?", meant.join(" or ")),
+
+    let suggestions = suggest(pattern, &wildcards);
+    if suggestions.is_empty() {
+        let valid: Vec<_> = wildcards.into_iter().collect();
+        return format!("has the unknown name {shown:?}; valid names are {}", valid.join(", "));
     }
+    format!("has the unknown name {shown:?}; did you mean {}?", suggestions.join(" or "))
+}
+
+/// Suggests events for an unknown pattern, by reading it as a verb, a noun, and then a full name.
+fn suggest<'a>(pattern: &str, wildcards: &'a BTreeSet<String>) -> Vec<&'a str> {
+    let names = authrai_core::event_names();
+    let word = pattern.trim_end_matches(['.', '*']).to_lowercase();
+
+    let with_verb: Vec<_> = names
+        .iter()
+        .copied()
+        .filter(|name| name.split('.').nth(1) == Some(word.as_str()))
+        .collect();
+    if !with_verb.is_empty() {
+        return with_verb;
+    }
+
+    let similar_lengths = word.len().saturating_sub(2)..=word.len() + 3;
+    if !word.contains('.')
+        && let Some(wildcard) = nearest(&format!("{word}.*"), wildcards.iter().map(String::as_str))
+        && similar_lengths.contains(&wildcard.len())
+    {
+        return vec![wildcard];
+    }
+
+    nearest_in_parts(&word, names)
 }
 
 /// Validates the ID of an object that has a history.
 pub(super) fn history_id(text: &str) -> Result<String, String> {
-    match is_id(text) && !text.starts_with("evt_") {
-        true => Ok(text.to_owned()),
-        false => Err(format!(
+    if !is_id(text) || text.starts_with("evt_") {
+        return Err(format!(
             "must be an ID that starts with one of {}_; use GET /v1/search to look up an ID by \
              name",
             HISTORY_PREFIXES.join("_, ")
-        )),
+        ));
     }
+    Ok(text.to_owned())
 }
 
 pub fn one_scope(text: &str) -> Result<String, String> {
-    let scope = scope::is_valid(text).then(|| text.to_owned());
-    scope.ok_or_else(|| "must be one scope, such as db.read or db.*".to_owned())
+    if !scope::is_valid(text) {
+        return Err("must be one scope, such as db.read or db.*".to_owned());
+    }
+    Ok(text.to_owned())
 }
 
 pub fn one_tool(text: &str) -> Result<String, String> {
-    check_tool_name(text).map(|()| text.to_owned())
+    check_tool_name(text)?;
+    Ok(text.to_owned())
 }
 
 pub fn request_id(text: &str) -> Result<String, String> {
     let is_valid = (1..=REQUEST_ID_MAX_BYTES).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_graphic());
-    is_valid.then(|| text.to_owned()).ok_or_else(|| {
-        format!("must be an X-Request-Id: 1 to {REQUEST_ID_MAX_BYTES} visible ASCII characters")
-    })
+    if !is_valid {
+        return Err(format!(
+            "must be an X-Request-Id: 1 to {REQUEST_ID_MAX_BYTES} visible ASCII characters"
+        ));
+    }
+    Ok(text.to_owned())
 }
 
 #[cfg(test)]

@@ -144,22 +144,27 @@ impl AuditPage {
         reader: &Reader,
         order: Order,
         span: Span<u64>,
-        found: &audit::Page,
+        page: &audit::Page,
     ) -> serde_json::Result<Self> {
-        let bytes: usize = found.events.iter().map(|event| event.text.len()).sum();
+        let bytes: usize = page.events.iter().map(|event| event.text.len()).sum();
         let is_full = bytes >= authrai_node::limits::PAGE_MAX_BYTES;
-        let events = found.events.iter().map(|event| RawValue::from_string(event.json()));
-        let data: Vec<_> = events.collect::<Result<_, _>>()?;
+        let limit = if is_full { page.events.len() } else { span.limit };
+        let data = page
+            .events
+            .iter()
+            .map(|event| RawValue::from_string(event.json()))
+            .collect::<Result<Vec<_>, _>>()?;
+
         Ok(Self {
             names: Names::of(state, reader, &data),
             data,
-            total: found.total,
-            limit: if is_full { found.events.len() } else { span.limit } as u64,
+            total: page.total,
+            limit: limit as u64,
             offset: span.offset as u64,
-            has_more: found.next_seq.is_some(),
-            next_starting_after: found.next_seq,
-            next_after_seq: found.next_seq.filter(|_| order == Order::Ascending),
-            first_seq: found.first_seq,
+            has_more: page.next_seq.is_some(),
+            next_starting_after: page.next_seq,
+            next_after_seq: if order == Order::Ascending { page.next_seq } else { None },
+            first_seq: page.first_seq,
             retention: schema::Retention(state.retention(org).to_string()),
         })
     }
@@ -258,14 +263,16 @@ impl FromQuery for FilterQuery {
         let mut token = parameters.parsed("token_id", A_TOKEN_ID);
         let mut about = parameters.read_with("about", history_id);
         if let Some(id) = about.as_ref().and_then(|id| id.parse().ok()) {
-            about = None;
-            if token.replace(id).is_some_and(|other| other != id) {
+            if token.is_some_and(|other| other != id) {
                 parameters.add_error(
                     "about",
                     "refers to a different token than token_id; send only one of them",
                 );
             }
+            token = Some(id);
+            about = None;
         }
+
         Self(Filter {
             events: parameters.read_with("event", event_names).unwrap_or_default(),
             about,
@@ -311,18 +318,20 @@ impl FromQuery for OrderQuery {
 }
 
 fn actor_id(text: &str) -> Result<String, String> {
-    let known = text.parse::<ApiKeyId>().is_ok()
+    let is_valid = text.parse::<ApiKeyId>().is_ok()
         || text.parse::<OperatorKeyId>().is_ok()
         || text.parse::<AgentId>().is_ok()
         || text.parse::<PersonId>().is_ok()
         || text.parse::<ProviderId>().is_ok()
         || text.parse::<u64>().is_ok_and(|node| node.to_string() == text)
         || text == "setup";
-    known.then(|| text.to_owned()).ok_or_else(|| {
-        "must be the ID of an API key (key_…), an operator key (op_…), an agent (agent_…), a \
+    if is_valid {
+        return Ok(text.to_owned());
+    }
+
+    Err("must be the ID of an API key (key_…), an operator key (op_…), an agent (agent_…), a \
          person (usr_…), an identity provider (idp_…) or a node, or the word setup"
-            .into()
-    })
+        .into())
 }
 
 /// Selects the organization whose events an operator reads.
@@ -344,6 +353,7 @@ impl FromQuery for ChainQuery {
             organization_id: parameters.parsed("organization_id", AN_ORGANIZATION_ID),
             environment: parameters.one_of("environment", Environment::ALL, Environment::as_str),
         };
+
         if chain.environment.is_some() && chain.organization_id.is_none() {
             parameters.add_error("environment", "requires an organization_id");
         }

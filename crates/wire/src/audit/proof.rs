@@ -11,10 +11,10 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-/// Reads a required integer of at least `least`.
-fn required(parameters: &mut Parameters, name: &str, least: u64) -> u64 {
+/// Reads a required integer of at least `min`.
+fn required(parameters: &mut Parameters, name: &str, min: u64) -> u64 {
     parameters.require(name);
-    parameters.integer(name, least..=SEQ_MAX).unwrap_or(least)
+    parameters.integer(name, min..=SEQ_MAX).unwrap_or(min)
 }
 
 /// The event to get a receipt for.
@@ -91,11 +91,10 @@ pub struct LogKey {
 
 impl From<&audit::LogKeys> for LogKeys {
     fn from(audit::LogKeys { name, keys }: &audit::LogKeys) -> Self {
-        let time = |at| rfc3339::seconds(at / 1_000);
         let keys = keys.iter().map(|key| LogKey {
             verifier_key: VerifierKey::new(name, key.public_key).to_string(),
-            created_at: time(key.created_at),
-            signs_until: key.signs_until().map(time),
+            created_at: rfc3339::seconds(key.created_at / 1_000),
+            signs_until: key.signs_until().map(|at| rfc3339::seconds(at / 1_000)),
         });
         Self { keys: keys.collect() }
     }

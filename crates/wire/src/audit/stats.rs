@@ -94,19 +94,21 @@ impl StatsParameters {
         let to = self.to.unwrap_or((now_s + 1) * 1_000).min(rfc3339::LAST_MS);
         let from = self.from.unwrap_or(to.saturating_sub(STATS_PERIOD_DEFAULT_S * 1_000));
         if from >= to {
-            let to = exact_time(to).0;
+            let schema::Timestamp(to) = exact_time(to);
             return Err(Problem::invalid_field("from", format!("must be before `to`, {to}")));
         }
+
         let period_s = (to - from).div_ceil(1_000);
         let interval = self.interval.unwrap_or_else(|| round_interval(period_s));
-        let least = period_s.div_ceil(STATS_MAX_BUCKETS);
-        if interval < least {
+        let min = period_s.div_ceil(STATS_MAX_BUCKETS);
+        if interval < min {
             let message = format!(
-                "gives more than {STATS_MAX_BUCKETS} buckets; choose at least {least} seconds, or a \
+                "gives more than {STATS_MAX_BUCKETS} buckets; choose at least {min} seconds, or a \
                  shorter period"
             );
             return Err(Problem::invalid_field("interval", message));
         }
+
         Ok(StatsQuery {
             from,
             to,
@@ -124,9 +126,11 @@ impl StatsParameters {
 
 /// Returns the default interval for a period.
 fn round_interval(period_s: Seconds) -> Seconds {
-    let least = period_s.div_ceil(STATS_DEFAULT_MAX_BUCKETS);
-    let round = ROUND_INTERVALS_S.into_iter().find(|interval| *interval >= least);
-    round.unwrap_or_else(|| least.next_multiple_of(DAY_S))
+    let min = period_s.div_ceil(STATS_DEFAULT_MAX_BUCKETS);
+    ROUND_INTERVALS_S
+        .into_iter()
+        .find(|interval| *interval >= min)
+        .unwrap_or_else(|| min.next_multiple_of(DAY_S))
 }
 
 /// Counts of tokens and calls. A token request with `authorization_details` is counted as both.
@@ -234,19 +238,23 @@ pub struct Stats {
 
 impl Stats {
     /// Builds the response to `query`, without names.
-    pub fn new(query: &StatsQuery, found: Statistics, live_tokens: u64) -> Self {
+    pub fn new(query: &StatsQuery, statistics: Statistics, live_tokens: u64) -> Self {
         let mut totals = stats::Counts::default();
-        found.series.iter().for_each(|counts| totals += *counts);
-        let series = found.series.into_iter().zip(0..).map(|(counts, n)| StatsBucket {
-            at: exact_time(query.from + n * query.interval_ms),
+        for counts in &statistics.series {
+            totals += *counts;
+        }
+
+        let series = statistics.series.into_iter().zip(0..).map(|(counts, index)| StatsBucket {
+            at: exact_time(query.from + index * query.interval_ms),
             counts: counts.into(),
         });
-        let groups = found.groups.into_iter().map(|(key, tally)| StatsGroup {
+        let groups = statistics.groups.into_iter().map(|(key, tally)| StatsGroup {
             key,
             counts: tally.counts.into(),
             first_at: time(tally.first_at),
             last_at: time(tally.last_at),
         });
+
         Self {
             from: exact_time(query.from),
             to: exact_time(query.to),
@@ -254,10 +262,10 @@ impl Stats {
             totals: totals.into(),
             series: series.collect(),
             groups: groups.collect(),
-            groups_total: found.groups_total,
-            active_agents: found.active_agents,
+            groups_total: statistics.groups_total,
+            active_agents: statistics.active_agents,
             live_tokens,
-            complete_from: found.complete_from.map(exact_time),
+            complete_from: statistics.complete_from.map(exact_time),
             names: Names::default(),
         }
     }

@@ -42,22 +42,27 @@ pub struct RetentionHold {
     pub oldest_event_at: schema::Timestamp,
 }
 
-impl ClusterAudit {
-    /// Combines the settings and positions in `state` with the leader's report.
-    pub fn new(state: &State, report: ArchiveReport) -> Self {
-        let hold = |PruningHold { oldest_at, tenant, webhook }| RetentionHold {
+impl RetentionHold {
+    fn new(PruningHold { oldest_at, tenant, webhook }: PruningHold) -> Self {
+        Self {
             organization_id: schema::OrganizationId(tenant.org.to_string()),
             environment: schema::Environment(tenant.environment.as_str()),
             webhook_id: schema::WebhookId(webhook.to_string()),
             oldest_event_at: time(oldest_at),
-        };
+        }
+    }
+}
+
+impl ClusterAudit {
+    /// Combines the settings and positions in `state` with the leader's report.
+    pub fn new(state: &State, report: ArchiveReport) -> Self {
         Self {
             archive_url: state.audit.archive_url.clone(),
             retention: schema::Retention(state.audit.retention.to_string()),
             backlog_events: state.archive_backlog(),
             backlog_since: report.backlog_since.map(time),
             failure: report.failure,
-            held_by: report.holds.into_iter().map(hold).collect(),
+            held_by: report.holds.into_iter().map(RetentionHold::new).collect(),
         }
     }
 }

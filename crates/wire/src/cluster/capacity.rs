@@ -53,6 +53,7 @@ impl From<&State> for ClusterCapacity {
             disk_bytes: hardware.disk_bytes,
             disk_low: hardware.is_disk_low,
         });
+
         Self {
             memory_bytes: state.capacity.memory_bytes(),
             memory_used_bytes: state.memory_used(),
@@ -71,14 +72,17 @@ pub(super) fn parse_setting(value: Value) -> Checked<Option<u64>> {
         return Ok(None);
     }
 
-    let bytes = [("MiB", MIB), ("GiB", GIB)].into_iter().find_map(|(suffix, unit)| {
-        let digits = text.strip_suffix(suffix).filter(|digits| !digits.starts_with(['0', '+']))?;
-        let number: u64 = digits.parse().ok()?;
-        (number < 1_000_000).then(|| number * unit)
-    });
-    bytes
-        .map(Some)
-        .ok_or_else(|| "must be auto, or a size such as 512MiB or 2GiB".to_owned().into())
+    for (suffix, unit) in [("MiB", MIB), ("GiB", GIB)] {
+        if let Some(digits) = text.strip_suffix(suffix)
+            && !digits.starts_with(['0', '+'])
+            && let Ok(number) = digits.parse::<u64>()
+            && number < 1_000_000
+        {
+            return Ok(Some(number * unit));
+        }
+    }
+
+    Err("must be auto, or a size such as 512MiB or 2GiB".into())
 }
 
 pub(super) fn format_setting(bytes: Option<u64>) -> schema::CapacitySetting {

@@ -22,8 +22,11 @@ pub struct KeyFileRotation {
 
 impl From<Rotation> for KeyFileRotation {
     fn from(Rotation { version, at, voters }: Rotation) -> Self {
-        let [updated_nodes, absent_nodes] = [voters.updated, voters.absent]
-            .map(|nodes| nodes.into_iter().map(schema::NodeId).collect());
-        Self { key_version: version, rotated_at: time(at), updated_nodes, absent_nodes }
+        Self {
+            key_version: version,
+            rotated_at: time(at),
+            updated_nodes: voters.updated.into_iter().map(schema::NodeId).collect(),
+            absent_nodes: voters.absent.into_iter().map(schema::NodeId).collect(),
+        }
     }
 }

@@ -132,6 +132,7 @@ impl ClusterMember {
         let status = member.status.as_ref();
         let round_trips = status.into_iter().flat_map(|status| &status.round_trips_us);
         let lease_refused = status.and_then(|status| status.lease_refused);
+
         Self {
             not_ready: member.not_ready().map(schema::NotReady),
             id: member.id,
@@ -224,8 +225,8 @@ request_body! {
 fn hex_digits<const BYTES: usize>(value: serde_json::Value) -> Checked<[u8; BYTES]> {
     let text = rules::string(value)?;
     let mut bytes = [0; BYTES];
-    let wrong = || format!("must be {} hex digits, as printed by the node", 2 * BYTES);
-    hex::decode_to_slice(text, &mut bytes).map_err(|_| wrong())?;
+    hex::decode_to_slice(text, &mut bytes)
+        .map_err(|_| format!("must be {} hex digits, as printed by the node", 2 * BYTES))?;
     Ok(bytes)
 }
 
@@ -340,10 +341,13 @@ impl Cluster {
         state: &authrai_core::State,
         audit: ClusterAudit,
     ) -> Self {
-        let (status, unready) = (handle.status(), handle.not_ready());
-        let reported = || members.iter().map(|member| member.status.as_ref());
-        let supported = reported().map(|member| Some(member?.newest_version));
-        let longest = reported().flatten().map(|member| member.last_log_index).max().unwrap_or(0);
+        let status = handle.status();
+        let not_ready = handle.not_ready();
+
+        let reports = members.iter().map(|member| member.status.as_ref());
+        let supported = reports.clone().map(|report| Some(report?.newest_version));
+        let longest = reports.flatten().map(|report| report.last_log_index).max().unwrap_or(0);
+
         Self {
             version_available: version_available(status.version, supported),
             cluster_id: status.cluster_id_hex(),
@@ -369,12 +373,15 @@ impl Cluster {
                 }),
                 open_files_max: host.open_files_max,
                 certificates: host.certificates.iter().map(NodeCertificate::new).collect(),
-                not_ready: unready.as_ref().map(|reason| schema::NotReady(reason.name())),
-                not_ready_detail: unready.as_ref().map(ToString::to_string),
+                not_ready: not_ready.as_ref().map(|reason| schema::NotReady(reason.name())),
+                not_ready_detail: not_ready.as_ref().map(ToString::to_string),
                 renewing: status.rebuilding,
                 set_back: status.rolled_back.into_iter().collect(),
             },
-            members: members.into_iter().map(|one| ClusterMember::new(one, longest)).collect(),
+            members: members
+                .into_iter()
+                .map(|member| ClusterMember::new(member, longest))
+                .collect(),
             removed: status.removed,
             waiting: waiting.into_iter().map(|node| ClusterWaiting::new(handle, node)).collect(),
             admitted: handle.admitted().into_iter().map(Into::into).collect(),
@@ -431,6 +438,7 @@ impl From<&authrai_core::signing_key::SigningKey> for SigningKey {
             (None, Some(_)) => retired,
             (None, None) => active,
         };
+
         Self {
             kid: schema::SigningKeyId(key.id.to_string()),
             node_id: key.node,

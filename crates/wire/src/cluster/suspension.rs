@@ -78,12 +78,33 @@ pub enum SuspendedId {
     Anchor(TrustAnchor),
 }
 
+impl SuspendedId {
+    fn kind(self) -> &'static str {
+        let [api_key, agent, issuer, identity, resource, domain, webhook, provider, person] =
+            schema::SUSPENDED_KINDS;
+
+        match self {
+            Self::ApiKey(_) => api_key,
+            Self::Agent(_) => agent,
+            Self::Anchor(TrustAnchor::Issuer(_)) => issuer,
+            Self::Anchor(TrustAnchor::Identity(_)) => identity,
+            Self::Anchor(TrustAnchor::Resource(_)) => resource,
+            Self::Anchor(TrustAnchor::Domain(_)) => domain,
+            Self::Anchor(TrustAnchor::Webhook(_)) => webhook,
+            Self::Anchor(TrustAnchor::Provider(_)) => provider,
+            Self::Anchor(TrustAnchor::Person(_)) => person,
+        }
+    }
+}
+
 impl std::str::FromStr for SuspendedId {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let caller = text.parse().map(Self::ApiKey).or_else(|_| text.parse().map(Self::Agent));
-        caller.or_else(|_| text.parse().map(Self::Anchor))
+        text.parse()
+            .map(Self::ApiKey)
+            .or_else(|_| text.parse().map(Self::Agent))
+            .or_else(|_| text.parse().map(Self::Anchor))
     }
 }
 
@@ -104,49 +125,46 @@ impl Suspended {
         state: &State,
         after: Option<SuspendedId>,
     ) -> impl Iterator<Item = (SuspendedId, Self)> {
-        let [api_key, agent, issuer, identity, resource, domain, webhook, provider, person] =
-            schema::SUSPENDED_KINDS;
-        let (all, none) = ([u8::MAX; 16], [0; 16]);
+        const MIN_ID: [u8; 16] = [0; 16];
+        const MAX_ID: [u8; 16] = [u8::MAX; 16];
+
         let (below_key, below_agent, from_anchor) = match after {
-            None => (ApiKeyId(all), AgentId(all), Bound::Unbounded),
-            Some(SuspendedId::ApiKey(id)) => (id, AgentId(all), Bound::Unbounded),
-            Some(SuspendedId::Agent(id)) => (ApiKeyId(none), id, Bound::Unbounded),
-            Some(SuspendedId::Anchor(id)) => (ApiKeyId(none), AgentId(none), Bound::Excluded(id)),
+            None => (ApiKeyId(MAX_ID), AgentId(MAX_ID), Bound::Unbounded),
+            Some(SuspendedId::ApiKey(id)) => (id, AgentId(MAX_ID), Bound::Unbounded),
+            Some(SuspendedId::Agent(id)) => (ApiKeyId(MIN_ID), id, Bound::Unbounded),
+            Some(SuspendedId::Anchor(id)) => {
+                (ApiKeyId(MIN_ID), AgentId(MIN_ID), Bound::Excluded(id))
+            }
         };
+
         let keys = state.api_keys.suspended.range(..below_key).rev().filter_map(move |id| {
             let key = state.api_keys.get(id)?;
-            Some((SuspendedId::ApiKey(*id), Self::new(api_key, id, &key.name, key.tenant)))
+            Some(Self::entry(SuspendedId::ApiKey(*id), &key.name, key.tenant))
         });
         let agents = state.agents.suspended.range(..below_agent).rev().filter_map(move |id| {
-            let one = state.agents.get(id)?;
-            Some((SuspendedId::Agent(*id), Self::new(agent, id, &one.name, one.tenant)))
+            let agent = state.agents.get(id)?;
+            Some(Self::entry(SuspendedId::Agent(*id), &agent.name, agent.tenant))
         });
-        let anchors =
-            state.suspended_anchors.range::<_, TrustAnchor>((from_anchor, Bound::Unbounded));
-        let anchors = anchors.filter_map(move |anchor| {
-            let kind = match anchor {
-                TrustAnchor::Issuer(_) => issuer,
-                TrustAnchor::Identity(_) => identity,
-                TrustAnchor::Resource(_) => resource,
-                TrustAnchor::Domain(_) => domain,
-                TrustAnchor::Webhook(_) => webhook,
-                TrustAnchor::Provider(_) => provider,
-                TrustAnchor::Person(_) => person,
-            };
-            let (tenant, name) = state.find_anchor(*anchor).ok()?;
-            Some((SuspendedId::Anchor(*anchor), Self::new(kind, anchor, &name, tenant)))
-        });
+        let anchors = state
+            .suspended_anchors
+            .range::<_, TrustAnchor>((from_anchor, Bound::Unbounded))
+            .filter_map(move |anchor| {
+                let (tenant, name) = state.find_anchor(*anchor).ok()?;
+                Some(Self::entry(SuspendedId::Anchor(*anchor), &name, tenant))
+            });
+
         keys.chain(agents).chain(anchors)
     }
 
-    fn new(kind: &'static str, id: &impl ToString, name: &str, tenant: Tenant) -> Self {
-        Self {
-            kind: schema::SuspendedKind(kind),
+    fn entry(id: SuspendedId, name: &str, tenant: Tenant) -> (SuspendedId, Self) {
+        let suspended = Self {
+            kind: schema::SuspendedKind(id.kind()),
             id: id.to_string(),
             name: name.to_owned(),
             organization_id: schema::OrganizationId(tenant.org.to_string()),
             environment: schema::Environment(tenant.environment.as_str()),
-        }
+        };
+        (id, suspended)
     }
 }
 
@@ -182,6 +200,7 @@ impl FromFields for Lift {
         let an_anchor = "the ID of a trusted issuer, identity, resource, domain, webhook, \
                          identity provider or local person";
         let anchor = fields.optional("trust_anchor_id", rules::parsed(an_anchor));
+
         match (all, api_key, agent, anchor) {
             (Some(true), None, None, None) => return Some(Self(Suspension::All(()))),
             (None, Some(id), None, None) => return Some(Self(Suspension::ApiKey(id))),
