@@ -61,6 +61,7 @@ impl Grant {
     /// Describes a grant, with names from `state`.
     pub fn new(state: &State, grant: &grant::Grant) -> Self {
         let upstream = state.resource_of(grant).and_then(|resource| resource.upstream.as_ref());
+        let resource = state.resources.get(&grant.resource);
 
         Self {
             id: schema::GrantId(grant.id.to_string()),
@@ -71,7 +72,7 @@ impl Grant {
             client_id: grant.client.id.clone(),
             client_name: grant.client.name.clone(),
             resource_id: schema::ResourceId(grant.resource.to_string()),
-            resource_name: state.resources.get(&grant.resource).map(|it| it.name.clone()),
+            resource_name: resource.map(|resource| resource.name.clone()),
             scope: grant.scope.clone(),
             on_approval: grant.on_approval.clone(),
             upstream_account: upstream.map(|upstream| UpstreamAccount::from(&upstream.settings)),
@@ -87,13 +88,13 @@ impl Grant {
 pub fn page<G: Deref<Target = grant::Grant>>(
     state: &State,
     span: &Span<GrantId>,
-    found: Found<GrantId, G>,
+    grants: Found<GrantId, G>,
 ) -> List<Grant> {
-    let names = found.page.iter().map(|(_, it)| {
-        let ids = [it.person.to_string(), it.agent.to_string(), it.resource.to_string()];
-        Names::revealed(state, it.tenant, ids)
+    let names = grants.page.iter().map(|(_, grant)| {
+        let ids = [grant.person.to_string(), grant.agent.to_string(), grant.resource.to_string()];
+        Names::revealed(state, grant.tenant, ids)
     });
-    List { names: names.collect(), ..List::of(span, found, |grant| Grant::new(state, &grant)) }
+    List { names: names.collect(), ..List::of(span, grants, |grant| Grant::new(state, &grant)) }
 }
 
 /// Filters for listing grants.

@@ -4,7 +4,7 @@
 
 /// Maximum objects of each kind listed when a person leaves or a key leaks.
 pub const SEEN_SECRETS_MAX: usize = 100;
-/// Maximum tokens that containment revokes one by one. Beyond that, it revokes all of their agents'.
+/// Maximum tokens that containment revokes individually. Beyond that, it revokes tokens by agent.
 pub const CONTAINED_TOKENS_MAX: usize = 10_000;
 /// Maximum agents in a configuration.
 pub const CONFIGURED_AGENTS_MAX: usize = 20_000;

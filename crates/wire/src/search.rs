@@ -95,10 +95,11 @@ request_body! {
 
 fn pasted(value: Value) -> Checked<String> {
     let text = rules::string(value)?;
-    match text.chars().count() {
-        ..=SEARCH_MAX_CHARS => Ok(text),
-        more => Err(format!("must be at most {SEARCH_MAX_CHARS} characters; got {more}").into()),
+    let count = text.chars().count();
+    if count > SEARCH_MAX_CHARS {
+        return Err(format!("must be at most {SEARCH_MAX_CHARS} characters; got {count}").into());
     }
+    Ok(text)
 }
 
 /// An object found by a search.
@@ -136,8 +137,15 @@ pub struct SearchResult {
 impl SearchResult {
     /// Creates a result with no optional fields.
     pub fn new(kind: SearchKind, id: impl Display, name: impl Into<String>) -> Self {
-        let (id, name) = (id.to_string(), name.into());
-        Self { kind, id, name, detail: None, status: None, agent_id: None, seq: None }
+        Self {
+            kind,
+            id: id.to_string(),
+            name: name.into(),
+            detail: None,
+            status: None,
+            agent_id: None,
+            seq: None,
+        }
     }
 
     /// Sets the result's agent.

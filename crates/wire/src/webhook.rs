@@ -93,8 +93,11 @@ pub fn events_or_default(
     events: Option<BTreeSet<String>>,
     format: WebhookFormat,
 ) -> ApiResult<BTreeSet<String>> {
-    let default = || format.is_chat().then(|| [webhook::APPROVAL_REQUESTED.to_owned()].into());
-    events.or_else(default).ok_or_else(|| Problem::invalid_field("events", "is required"))
+    match events {
+        Some(events) => Ok(events),
+        None if format.is_chat() => Ok([webhook::APPROVAL_REQUESTED.to_owned()].into()),
+        None => Err(Problem::invalid_field("events", "is required")),
+    }
 }
 
 /// Resolves the resources of a filter, if there is one.
@@ -110,8 +113,10 @@ pub fn resolve_resources(
 
     let mut ids = BTreeSet::new();
     for (index, reference) in references.iter().enumerate() {
-        let field = format!("resources[{index}]");
-        ids.insert(names.resolve(reference).map_err(|why| Problem::invalid_field(&field, why))?);
+        let id = names
+            .resolve(reference)
+            .map_err(|message| Problem::invalid_field(format!("resources[{index}]"), message))?;
+        ids.insert(id);
     }
     Ok(Some(ids))
 }
@@ -154,7 +159,9 @@ fn event_name(value: Value) -> Checked<String> {
     if webhook::choices().any(|choice| choice == name) {
         return Ok(name);
     }
-    let (checkpoint, events) = (webhook::CHECKPOINT_NAME, event_names().join(", "));
+
+    let checkpoint = webhook::CHECKPOINT_NAME;
+    let events = event_names().join(", ");
     Err(format!("must be \"*\", {checkpoint} or the name of an event: {events}").into())
 }
 
@@ -295,7 +302,9 @@ impl Webhook {
             description: webhook.description.clone(),
             enabled,
             status: schema::WebhookStatus(schema::webhook_status(enabled)),
-            disabled_reason: webhook.disabled.map(|(why, _)| schema::DisabledReason(why.as_str())),
+            disabled_reason: webhook
+                .disabled
+                .map(|(reason, _)| schema::DisabledReason(reason.as_str())),
             disabled_at: webhook.disabled.map(|(_, at)| time(at)),
             failing_since: failing_since.map(time),
             last_error: failing_since.and(outbox).map(|outbox| last_error(outbox)),
@@ -310,33 +319,38 @@ impl Webhook {
     }
 
     /// Describes a webhook for a caller who may lack `webhooks:write`.
-    pub fn seen_with(state: &State, webhook: &webhook::Webhook, held: Permissions) -> Self {
-        let whole = Self::new(state, webhook);
-        match held.contains(Permission::WebhooksWrite) {
-            true => whole,
-            false => Self { url: schema::WebhookUrl(origin_only(&webhook.url)), ..whole },
+    pub fn seen_with(state: &State, webhook: &webhook::Webhook, permissions: Permissions) -> Self {
+        let mut response = Self::new(state, webhook);
+        if !permissions.contains(Permission::WebhooksWrite) {
+            response.url = schema::WebhookUrl(origin_only(&webhook.url));
         }
+        response
     }
 
     /// Describes a webhook with its new secret.
-    pub fn with_secret(state: &State, made: &WebhookWithSecret) -> Self {
+    pub fn with_secret(state: &State, created: &WebhookWithSecret) -> Self {
         Self {
-            secret: made.secret.as_ref().map(|it| it.text().to_string()),
-            ..Self::new(state, &made.value)
+            secret: created.secret.as_ref().map(|secret| secret.text().to_string()),
+            ..Self::new(state, &created.value)
         }
     }
 }
 
 /// Returns the cause of a failing outbox's latest failure.
 fn last_error(outbox: &webhook::Outbox) -> String {
-    let failures = outbox.log.iter().filter_map(|it| Some((it, it.fault?)));
-    match failures.max_by_key(|(it, _)| it.last_attempt_at) {
-        Some((delivery, cause)) => match delivery.response_status {
-            Some(status) => format!("the server responded with status {status}"),
-            None => fault::cause(cause).to_owned(),
-        },
+    let latest = outbox
+        .log
+        .iter()
+        .filter_map(|delivery| Some((delivery, delivery.fault?)))
+        .max_by_key(|(delivery, _)| delivery.last_attempt_at);
+    let Some((delivery, cause)) = latest else {
         // A newer checkpoint replaced the delivery.
-        None => "the last checkpoint was not delivered".to_owned(),
+        return "the last checkpoint was not delivered".to_owned();
+    };
+
+    match delivery.response_status {
+        Some(status) => format!("the server responded with status {status}"),
+        None => fault::cause(cause).to_owned(),
     }
 }
 

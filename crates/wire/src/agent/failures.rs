@@ -36,13 +36,17 @@ pub struct AgentAuthFailures {
 
 impl AgentAuthFailures {
     pub fn new(state: &State, reader: &Reader, report: &Report) -> Self {
-        let rows = report.agents.iter().map(|(id, failures)| AgentAuthFailure {
-            agent_id: schema::AgentId(id.to_string()),
-            count: failures.count,
-            last_failed_at: time(failures.last_at),
-        });
-        let mut data: Vec<_> = rows.collect();
+        let mut data: Vec<_> = report
+            .agents
+            .iter()
+            .map(|(id, failures)| AgentAuthFailure {
+                agent_id: schema::AgentId(id.to_string()),
+                count: failures.count,
+                last_failed_at: time(failures.last_at),
+            })
+            .collect();
         data.sort_by_key(|row| Reverse(row.count));
+
         Self { names: Names::of(state, reader, &data), data, complete: report.is_complete }
     }
 }

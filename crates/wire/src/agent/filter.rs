@@ -53,20 +53,23 @@ pub struct AgentQuery {
 
 impl FromQuery for AgentQuery {
     fn read(parameters: &mut Parameters) -> Self {
-        let name_chars = || 1..=limits::NAME_MAX_CHARS;
         let conditions = AgentConditions {
             status: parameters.one_of("status", AgentStatus::ALL, AgentStatus::as_str),
-            owner: parameters.text("owner", name_chars()),
-            name: parameters.text("name", name_chars()),
-            text: parameters.text("q", name_chars()),
+            owner: parameters.text("owner", 1..=limits::NAME_MAX_CHARS),
+            name: parameters.text("name", 1..=limits::NAME_MAX_CHARS),
+            text: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
             metadata: read_metadata(parameters),
         };
+
         let sort = parameters
             .one_of("sort", AgentSort::ALL, AgentSort::as_str)
             .unwrap_or(AgentSort::CreatedAt);
-        let is_time = matches!(sort, AgentSort::CreatedAt | AgentSort::LastTokenAt);
-        let order = parameters.one_of("order", Order::ALL, Order::as_str);
-        Self { conditions, sort: (sort, order.map_or(is_time, |it| it == Order::Descending)) }
+        let is_descending = match parameters.one_of("order", Order::ALL, Order::as_str) {
+            Some(order) => order == Order::Descending,
+            None => matches!(sort, AgentSort::CreatedAt | AgentSort::LastTokenAt),
+        };
+
+        Self { conditions, sort: (sort, is_descending) }
     }
 }
 
@@ -78,7 +81,10 @@ fn read_metadata(parameters: &mut Parameters) -> BTreeMap<String, String> {
         if let Err(message) = rules::check_line(&key, &(1..=limits::METADATA_KEY_MAX_CHARS)) {
             parameters.add_error(&name, format!("after the dot {message}"));
         }
-        metadata.extend(value.map(|value| (key, value)));
+        if let Some(value) = value {
+            metadata.insert(key, value);
+        }
     }
+
     metadata
 }

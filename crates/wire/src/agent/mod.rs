@@ -107,12 +107,13 @@ impl CreateAgent {
 }
 
 fn redirect_uris(value: Value) -> Checked<Vec<String>> {
-    let uri = |value| {
-        let uri = rules::string(value)?;
-        redirect_url(&uri)?;
-        Ok(uri)
-    };
-    rules::set(0..=limits::REDIRECT_URIS_MAX, uri)(value)
+    rules::set(0..=limits::REDIRECT_URIS_MAX, redirect_uri)(value)
+}
+
+fn redirect_uri(value: Value) -> Checked<String> {
+    let uri = rules::string(value)?;
+    redirect_url(&uri)?;
+    Ok(uri)
 }
 
 /// Validates a metadata document URL. At consent time, loopback URLs are rejected unless the node
@@ -123,8 +124,8 @@ fn client_metadata_url(value: Value) -> Checked<String> {
 
 /// Validates a delegation depth.
 fn delegation_depth(value: Value) -> Checked<u8> {
-    let whole = rules::integer(0..=limits::DELEGATION_DEPTH_MAX.into(), "")(value)?;
-    u8::try_from(whole).map_err(|_| "is too large".into())
+    let depth = rules::integer(0..=limits::DELEGATION_DEPTH_MAX.into(), "")(value)?;
+    u8::try_from(depth).map_err(|_| "is too large".into())
 }
 
 request_body! {
@@ -180,6 +181,7 @@ impl PatchAgent {
             redirect_uris: self.redirect_uris.map(Option::unwrap_or_default),
             public_client: self.public_client,
         };
+
         UpdateAgent {
             id,
             name: self.name,
@@ -341,7 +343,7 @@ impl AgentWithSecret {
     pub fn of((agent, secret): (Arc<authrai_core::agent::Agent>, Option<Secret>)) -> Self {
         Self {
             agent: Agent::of_record(&agent),
-            secret_key: secret.map(|it| it.expose().to_owned()),
+            secret_key: secret.map(|secret| secret.expose().to_owned()),
         }
     }
 }

@@ -67,8 +67,8 @@ fn overwrite(value: Value) -> Checked<BTreeSet<String>> {
     Ok(rules::array(0..=limits::CHANGES_MAX, name)(value)?.into_iter().collect())
 }
 
-fn entries<T: FromFields>(most: usize) -> impl Fn(Value) -> Checked<Vec<T>> {
-    rules::array(0..=most, fields::object)
+fn entries<T: FromFields>(max: usize) -> impl Fn(Value) -> Checked<Vec<T>> {
+    rules::array(0..=max, fields::object)
 }
 
 request_body! {
@@ -176,6 +176,13 @@ impl Section {
         Self::TrustedIssuers,
     ];
 
+    fn parse(name: &str) -> Result<Self, String> {
+        Self::ALL
+            .into_iter()
+            .find(|section| section.as_str() == name.trim())
+            .ok_or_else(|| format!("must list only {}", Self::ALL.map(Self::as_str).join(", ")))
+    }
+
     /// Returns the section's field in a [`Configuration`].
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -226,15 +233,15 @@ pub struct ExportFilter {
 
 impl FromQuery for ExportFilter {
     fn read(parameters: &mut Parameters) -> Self {
-        let one = |name: &str| {
-            let known =
-                || format!("must list only {}", Section::ALL.map(Section::as_str).join(", "));
-            Section::ALL.into_iter().find(|it| it.as_str() == name.trim()).ok_or_else(known)
-        };
-        let only = parameters
-            .read_with("only", |list| list.split(',').map(one).collect::<Result<Vec<_>, _>>());
-        let is_wanted = |section: &Section| only.as_ref().is_none_or(|only| only.contains(section));
-        Self { only: Section::ALL.into_iter().filter(is_wanted).collect() }
+        let requested = parameters.read_with("only", |list| {
+            list.split(',').map(Section::parse).collect::<Result<Vec<_>, _>>()
+        });
+
+        let mut only = Section::ALL.to_vec();
+        if let Some(requested) = requested {
+            only.retain(|section| requested.contains(section));
+        }
+        Self { only }
     }
 }
 

@@ -33,21 +33,27 @@ fn short_text(value: Value) -> Checked<String> {
 }
 
 pub(crate) fn secret(value: Value) -> Checked<SecretString> {
-    match rules::text(1..=CLIENT_SECRET_MAX_BYTES)(value)? {
-        text if text.is_ascii() => Ok(text.into()),
-        _ => Err("must be ASCII".into()),
+    let text = rules::text(1..=CLIENT_SECRET_MAX_BYTES)(value)?;
+    if !text.is_ascii() {
+        return Err("must be ASCII".into());
     }
+    Ok(text.into())
 }
 
 fn scopes(value: Value) -> Checked<Vec<String>> {
-    let scope = |value| match rules::text(1..=limits::SCOPE_MAX_BYTES)(value)? {
-        text if text.chars().all(|c| c.is_ascii_graphic() && !"\"\\".contains(c)) => Ok(text),
-        _ => Err("must be one scope: visible ASCII without spaces, quotes or backslashes".into()),
-    };
-    match rules::set(1..=limits::SCOPES_MAX, scope)(value)? {
-        scopes if scopes.iter().any(|scope| scope == "openid") => Ok(scopes),
-        _ => Err("must contain openid, or the provider will not issue an ID token".into()),
+    let scopes = rules::set(1..=limits::SCOPES_MAX, scope)(value)?;
+    if !scopes.iter().any(|scope| scope == "openid") {
+        return Err("must contain openid, or the provider will not issue an ID token".into());
     }
+    Ok(scopes)
+}
+
+fn scope(value: Value) -> Checked<String> {
+    let text = rules::text(1..=limits::SCOPE_MAX_BYTES)(value)?;
+    if !text.chars().all(|c| c.is_ascii_graphic() && !"\"\\".contains(c)) {
+        return Err("must be one scope: visible ASCII without spaces, quotes or backslashes".into());
+    }
+    Ok(text)
 }
 
 fn group(value: Value) -> Checked<String> {
@@ -170,7 +176,7 @@ impl CreateIdentityProvider {
         core::ProviderSettings {
             name: self.name,
             client_id: self.client_id,
-            sealed_client_secret: self.client_secret.map(|it| seal(it.expose_secret())),
+            sealed_client_secret: self.client_secret.map(|secret| seal(secret.expose_secret())),
             scopes: self.scopes.unwrap_or(default.scopes),
             groups_claim: self.groups_claim.unwrap_or(default.groups_claim),
             groups: self.groups.unwrap_or_default(),
@@ -231,12 +237,16 @@ impl PatchIdentityProvider {
         self,
         seal: impl Fn(&str) -> ApiResult<Vec<u8>>,
     ) -> ApiResult<ProviderChanges> {
-        let sealed =
-            self.client_secret.map(|new| new.map(|it| seal(it.expose_secret())).transpose());
+        let sealed_client_secret = match self.client_secret {
+            Some(Some(secret)) => Some(Some(seal(secret.expose_secret())?)),
+            Some(None) => Some(None),
+            None => None,
+        };
+
         Ok(ProviderChanges {
             name: self.name,
             client_id: self.client_id,
-            sealed_client_secret: sealed.transpose()?,
+            sealed_client_secret,
             scopes: self.scopes,
             groups_claim: self.groups_claim,
             groups: self.groups.map(Option::unwrap_or_default),
@@ -316,7 +326,9 @@ impl IdentityProvider {
     /// Describes a provider for the cluster at `public_url`.
     pub fn new(provider: &core::IdentityProvider, public_url: &str) -> Self {
         let settings = &provider.settings;
-        let claims = settings.required_claims.iter().map(|(name, it)| (name.clone(), it.to_json()));
+        let claims =
+            settings.required_claims.iter().map(|(name, claim)| (name.clone(), claim.to_json()));
+
         Self {
             id: schema::ProviderId(provider.id.to_string()),
             name: settings.name.clone(),

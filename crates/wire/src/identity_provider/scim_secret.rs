@@ -23,9 +23,11 @@ pub struct ScimSecret {
 
 impl ScimSecret {
     /// Builds the response for a provider's new secret.
-    pub fn new(made: &WithSecret<IdentityProvider>, public_url: &str) -> Self {
-        let scim_url = scim::url_of(public_url, made.value.id);
-        let identity_provider_id = schema::ProviderId(made.value.id.to_string());
-        Self { identity_provider_id, scim_url, secret: made.secret.expose().to_owned() }
+    pub fn new(created: &WithSecret<IdentityProvider>, public_url: &str) -> Self {
+        Self {
+            identity_provider_id: schema::ProviderId(created.value.id.to_string()),
+            scim_url: scim::url_of(public_url, created.value.id),
+            secret: created.secret.expose().to_owned(),
+        }
     }
 }

@@ -30,21 +30,21 @@ request_body! {
 }
 
 fn permissions(value: Value) -> Checked<Permissions> {
-    let known = rules::parsed::<Permission>(
+    let permission = rules::parsed::<Permission>(
         "a permission such as agents:read; see /docs for the full list",
     );
-    let members = rules::set(1..=Permission::ALL.len(), known)(value)?;
-    Ok(members.into_iter().collect())
+    let permissions = rules::set(1..=Permission::ALL.len(), permission)(value)?;
+    Ok(permissions.into_iter().collect())
 }
 
 impl CreateApiKey {
-    /// Returns the key to create for `org`. `all_of` is the creator's permissions.
-    pub fn into_new(self, org: OrgId, all_of: Permissions) -> NewApiKey {
+    /// Returns the key to create for `org`.
+    pub fn into_new(self, org: OrgId, creator_permissions: Permissions) -> NewApiKey {
         NewApiKey {
             org,
             environment: self.environment,
             name: self.name,
-            permissions: self.permissions.unwrap_or(all_of),
+            permissions: self.permissions.unwrap_or(creator_permissions),
             expires_at: self.expires_at,
         }
     }

@@ -151,7 +151,9 @@ const NO_LIMITS: authrai_core::billing::PlanLimits = authrai_core::billing::Plan
 impl Billing {
     /// Returns an organization's billing data as of `at`, if it exists.
     pub fn of(state: &State, org: OrgId, at: Millis) -> Option<Self> {
-        let (plan, period) = (state.plan_of(org)?, Period::of(at));
+        let plan = state.plan_of(org)?;
+        let period = Period::of(at);
+
         Some(Self {
             organization_id: schema::OrganizationId(org.to_string()),
             has_plans: state.plans.all_offered() != [plan] || plan.limits != NO_LIMITS,

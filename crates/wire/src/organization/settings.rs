@@ -72,6 +72,7 @@ impl From<PatchSettings> for UpdateSettings {
         } = body;
         let PatchClients { documents, dynamic_registration, redirects } =
             clients.unwrap_or_default();
+
         Self {
             default_effect,
             verify_requires_target,
@@ -132,6 +133,7 @@ impl Settings {
     ) -> Self {
         let AllowedClients { documents, dynamic_registration, redirects } =
             AllowedClients::of(&settings.clients, any_document);
+
         Self {
             environment: schema::Environment(environment.as_str()),
             issuer,

@@ -28,19 +28,25 @@ request_body! {
     }
 }
 
-/// Validates only addresses that someone types. Those from an identity provider can have any form.
+/// Validates a manually entered address. Those from an identity provider can have any form.
 fn email(value: Value) -> Checked<String> {
     let text = rules::text(1..=limits::EMAIL_MAX_CHARS)(value)?;
-    let is_part = |part: &&str| !part.is_empty() && !part.contains(' ');
-    match text.split('@').collect::<Vec<_>>()[..] {
-        [name, host] if [name, host].iter().all(is_part) => Ok(text),
-        _ => Err("must be an email address, such as ada@example.com".to_owned().into()),
+    let is_valid = text
+        .split_once('@')
+        .is_some_and(|(name, host)| !name.is_empty() && !host.is_empty() && !host.contains('@'));
+    if !is_valid || text.contains(' ') {
+        return Err("must be an email address, such as ada@example.com".into());
     }
+    Ok(text)
 }
 
-fn roles(least: usize, value: Value) -> Checked<Roles> {
-    let known = rules::one_of(Role::ALL, Role::as_str);
-    Ok(rules::set(least..=Role::ALL.len(), known)(value)?.into_iter().collect())
+fn roles(min: usize, value: Value) -> Checked<Roles> {
+    let role = rules::one_of(Role::ALL, Role::as_str);
+    Ok(rules::set(min..=Role::ALL.len(), role)(value)?.into_iter().collect())
+}
+
+fn role_names(roles: &Roles) -> Vec<schema::Role> {
+    roles.iter().map(|role| schema::Role(role.as_str())).collect()
 }
 
 impl CreatePerson {
@@ -100,12 +106,11 @@ impl PersonFilter {
     pub fn matcher(&self, state: &State) -> impl Fn(&person::Person) -> bool {
         let terms = SearchTerms::new(self.q.as_deref().unwrap_or_default());
         move |person| {
-            let has_text = |q: &String| {
+            let matches_query = self.q.as_ref().is_none_or(|query| {
                 terms.are_in(person.name.iter().chain(&person.email))
-                    || person.link.as_ref().is_some_and(|link| link.subject == *q)
-            };
-            self.q.as_ref().is_none_or(has_text)
-                && self.role.is_none_or(|role| state.roles_of(person).contains(&role))
+                    || person.link.as_ref().is_some_and(|link| link.subject == *query)
+            });
+            matches_query && self.role.is_none_or(|role| state.roles_of(person).contains(&role))
         }
     }
 }
@@ -155,20 +160,21 @@ pub struct Person {
 impl Person {
     /// Describes a person with the roles and groups that they have in `state`.
     pub fn new(state: &State, person: &person::Person) -> Self {
-        let words = |roles: &Roles| roles.iter().map(|role| schema::Role(role.as_str())).collect();
-        let (facts, link) = (state.facts_of(person), person.link.as_ref());
+        let facts = state.facts_of(person);
+        let link = person.link.as_ref();
         let is_erased = person.status == PersonStatus::Erased;
+
         Self {
             id: schema::PersonId(person.id.to_string()),
             organization_id: schema::OrganizationId(person.org.to_string()),
             name: person.name.clone(),
             email: person.email.clone(),
             identity_provider_id: link.map(|link| schema::ProviderId(link.provider.to_string())),
-            subject: link.filter(|_| !is_erased).map(|link| link.subject.clone()),
+            subject: if is_erased { None } else { link.map(|link| link.subject.clone()) },
             groups: person.groups.iter().cloned().collect(),
-            groups_unknown_reason: facts.groups.err().map(|why| why.as_str().to_owned()),
-            roles: if is_erased { Vec::new() } else { words(&facts.roles) },
-            assigned_roles: words(&person.roles),
+            groups_unknown_reason: facts.groups.err().map(|reason| reason.as_str().to_owned()),
+            roles: if is_erased { Vec::new() } else { role_names(&facts.roles) },
+            assigned_roles: role_names(&person.roles),
             status: schema::PersonStatus(person.status.as_str()),
             suspended_by_scim: person.is_suspended_by_scim,
             last_sign_in_at: person.last_sign_in_at.map(time),

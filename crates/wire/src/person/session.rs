@@ -70,9 +70,12 @@ impl Identity {
         environment: Environment,
         issuer: String,
     ) -> Self {
-        let name = person.name.as_ref().or(person.email.as_ref());
-        let name = name.map_or_else(|| person.id.to_string(), String::clone);
+        let name = match person.name.as_ref().or(person.email.as_ref()) {
+            Some(name) => name.clone(),
+            None => person.id.to_string(),
+        };
         let tenant = Tenant { org: person.org, environment };
+
         Self {
             person: Some(Person::new(state, person)),
             expires_at: Some(time(session.expires_at)),
@@ -96,13 +99,23 @@ impl Identity {
         }
     }
 
-    fn acting_in(self, state: &State, tenant: Tenant, held: Permissions, issuer: String) -> Self {
+    fn acting_in(
+        self,
+        state: &State,
+        tenant: Tenant,
+        permissions: Permissions,
+        issuer: String,
+    ) -> Self {
         Self {
             organization_id: Some(schema::OrganizationId(tenant.org.to_string())),
-            organization_name: state.organizations.get(&tenant.org).map(|it| it.name.clone()),
+            organization_name: state.organizations.get(&tenant.org).map(|org| org.name.clone()),
             environment: Some(schema::Environment(tenant.environment.as_str())),
             issuer: Some(schema::IssuerUrl(issuer)),
-            permissions: held.iter().map(Permission::as_str).map(schema::Permission).collect(),
+            permissions: permissions
+                .iter()
+                .map(Permission::as_str)
+                .map(schema::Permission)
+                .collect(),
             ..self
         }
     }

@@ -43,19 +43,17 @@ request_body! {
 
 fn scope_name(value: Value) -> Checked<String> {
     let text = rules::string(value)?;
-    match scope::is_valid(&text) && !text.ends_with('*') {
-        true => Ok(text),
-        false => {
-            let got = scope::shown(&text);
-            Err(format!("must be a scope without *, such as files.read; got {got}").into())
-        }
+    if !scope::is_valid(&text) || text.ends_with('*') {
+        let got = scope::shown(&text);
+        return Err(format!("must be a scope without *, such as files.read; got {got}").into());
     }
+    Ok(text)
 }
 
 fn resource_scopes(value: Value) -> Checked<Vec<authrai_core::protected_resource::ResourceScope>> {
     let scopes = rules::array(1..=limits::RESOURCE_SCOPES_MAX, object::<ResourceScope>)(value)?;
-    let scopes = scopes.into_iter();
     Ok(scopes
+        .into_iter()
         .map(|ResourceScope { name, description }| {
             authrai_core::protected_resource::ResourceScope { name, description }
         })
@@ -64,14 +62,13 @@ fn resource_scopes(value: Value) -> Checked<Vec<authrai_core::protected_resource
 
 fn identifier(value: Value) -> Checked<String> {
     let text = rules::string(value)?;
-    match resource_key(&text) {
-        Some(_) => crate::without_userinfo(text),
-        None => {
-            let most = limits::TARGET_SERVICE_MAX_CHARS;
-            Err(format!("must be an absolute URL without a fragment, of at most {most} characters")
-                .into())
-        }
+    if resource_key(&text).is_none() {
+        let max = limits::TARGET_SERVICE_MAX_CHARS;
+        let rule =
+            format!("must be an absolute URL without a fragment, of at most {max} characters");
+        return Err(rule.into());
     }
+    crate::without_userinfo(text)
 }
 
 fn token_format(value: Value) -> Checked<TokenFormat> {
@@ -85,10 +82,10 @@ fn person_claims(value: Value) -> Checked<BTreeSet<PersonClaim>> {
 
 fn page_url(value: Value) -> Checked<String> {
     let text = rules::text(1..=limits::DOCUMENTATION_URL_MAX_CHARS)(value)?;
-    match url::Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
-        true => crate::without_userinfo(text),
-        false => Err("must be an http or https URL".into()),
+    if !url::Url::parse(&text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
+        return Err("must be an http or https URL".into());
     }
+    crate::without_userinfo(text)
 }
 
 request_body! {
@@ -129,7 +126,7 @@ request_body! {
 }
 
 impl CreateResource {
-    /// Builds the command, with the defaults filled in. `upstream` is the body's, checked and sealed.
+    /// Builds the command, with defaults. `upstream` is `self.upstream`, validated and encrypted.
     pub fn into_command(
         self,
         id: authrai_core::id::ResourceId,
@@ -192,7 +189,8 @@ request_body! {
 }
 
 impl PatchResource {
-    /// Converts the patch to an update command for `id`. `upstream` is the body's, checked and sealed.
+    /// Converts the patch to an update command for `id`. `upstream` is `self.upstream`, validated
+    /// and encrypted.
     pub fn into_update(
         self,
         id: authrai_core::id::ResourceId,
@@ -271,24 +269,25 @@ pub struct Resource {
 impl Resource {
     /// Describes a resource of the cluster at `public_url`.
     pub fn new(resource: &ProtectedResource, public_url: &str) -> Self {
-        let scope = |scope: &authrai_core::protected_resource::ResourceScope| ResourceScope {
+        let scopes = resource.scopes.iter().map(|scope| ResourceScope {
             name: scope.name.clone(),
             description: scope.description.clone(),
-        };
+        });
+
         Self {
             id: schema::ResourceId(resource.id.to_string()),
             identifier: schema::ResourceUrl(resource.identifier.as_ref().to_owned()),
             name: resource.name.clone(),
-            scopes: resource.scopes.iter().map(scope).collect(),
+            scopes: scopes.collect(),
             default_scope: resource.default_scope.clone(),
             token_format: schema::TokenFormat(resource.token_format.as_str()),
             agent_id: resource.agent.map(|agent| schema::AgentId(agent.to_string())),
             documentation: resource.documentation.clone(),
             token_ttl: schema::TtlSeconds(resource.token_ttl_s),
             person_claims: schema::PersonClaims(
-                resource.person_claims.iter().map(|it| it.as_str()).collect(),
+                resource.person_claims.iter().map(|claim| claim.as_str()).collect(),
             ),
-            tools: resource.tools.as_ref().map(|all| all.iter().map(Tool::from).collect()),
+            tools: resource.tools.as_ref().map(|tools| tools.iter().map(Tool::from).collect()),
             allowed_people: AllowedPeople::of(&resource.allowed_people),
             upstream: resource.upstream.as_ref().map(|stored| Upstream::from(&stored.settings)),
             upstream_redirect_uri: redirect_uri(public_url, resource.id),

@@ -1,4 +1,4 @@
-//! The DTO for a resource, as the people who can use it see it.
+//! The DTO for a resource, as shown to the people who can use it.
 
 use authrai_core::protected_resource::ProtectedResource;
 use serde::Serialize;

@@ -24,10 +24,12 @@ request_body! {
 }
 
 pub fn claims(value: Value) -> Checked<BTreeMap<String, ClaimValue>> {
-    match rules::map(limits::IDENTITY_CLAIMS_MAX, 1..=limits::CLAIM_MAX_CHARS, claim)(value)? {
-        claims if claims.is_empty() => Err("must have at least one claim".into()),
-        claims => Ok(claims),
+    let claims =
+        rules::map(limits::IDENTITY_CLAIMS_MAX, 1..=limits::CLAIM_MAX_CHARS, claim)(value)?;
+    if claims.is_empty() {
+        return Err("must have at least one claim".into());
     }
+    Ok(claims)
 }
 
 pub fn claim(value: Value) -> Checked<ClaimValue> {

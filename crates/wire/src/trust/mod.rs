@@ -30,8 +30,8 @@ fn audiences(value: Value) -> Checked<Vec<String>> {
 }
 
 fn algorithms(value: Value) -> Checked<Vec<Algorithm>> {
-    let known = rules::one_of(Algorithm::ALL, Algorithm::as_str);
-    rules::set(1..=Algorithm::ALL.len(), known)(value)
+    let algorithm = rules::one_of(Algorithm::ALL, Algorithm::as_str);
+    rules::set(1..=Algorithm::ALL.len(), algorithm)(value)
 }
 
 fn age(value: Value) -> Checked<u64> {
@@ -134,6 +134,7 @@ impl PatchTrustedIssuer {
             (keys, url) => (keys.map(Option::unwrap_or_default), url),
         };
         let (keys, skipped_keys) = keys.map(|set| (set.keys, set.skipped)).unzip();
+
         UpdateTrustedIssuer {
             id,
             name: self.name,
