@@ -22,7 +22,7 @@ pub(crate) use cancellation::{cancel, canceled_by};
 pub use commands::{Approve, DenyApproval};
 pub use events::ApprovalEvent;
 pub use records::{Approval, ApprovalSource, Approvals, Requirement, Review};
-pub(crate) use requests::{Collected, answered, collect, request};
+pub(crate) use requests::{Collected, collect, find_settled, request};
 pub(crate) use requirements::Terms;
 pub use requirements::{Progress, waiting_for};
 pub use reviewer::Reviewer;

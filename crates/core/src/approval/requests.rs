@@ -38,7 +38,7 @@ pub(crate) fn request(
     }
     // The node had not seen this decision when it proposed the request. Its next request will
     // collect the token.
-    if let Some(known) = answered(state, at, &new).and_then(|id| state.approvals.get(&id)) {
+    if let Some(known) = find_settled(state, at, &new).and_then(|id| state.approvals.get(&id)) {
         return match known.status_at(at) {
             ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Canceled => {
                 Err(known.rejection(at))
@@ -80,7 +80,7 @@ fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFi
 /// Finds an earlier, identical request that settles `new`: one that is approved but uncollected, or
 /// was recently denied or expired. This way a retrying client learns of the denial, and reviewers
 /// are not immediately asked again.
-pub(crate) fn answered(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
+pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
     let open = || state.approvals.open_like(new);
     let with = |status| open().find(|known| known.status_at(at) == status);
     let mut approved = open().filter(|known| known.status_at(at) == ApprovalStatus::Approved);

@@ -65,7 +65,7 @@ impl Decide for DecideCall {
             }
             PolicyDecision::RequireApproval(rules) => {
                 let new = granting.approval(state, at, *id, rules, &checked)?;
-                match request.approval.or_else(|| approval::answered(state, at, &new)) {
+                match request.approval.or_else(|| approval::find_settled(state, at, &new)) {
                     None => return granting.decline(state, at, &checked, &self.public_url),
                     known => known,
                 }

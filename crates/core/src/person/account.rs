@@ -26,7 +26,7 @@ pub struct Account {
     pub email: Option<String>,
 }
 
-pub(crate) const fn refused(why: PersonRejection) -> Rejection {
+pub(crate) const fn rejected(why: PersonRejection) -> Rejection {
     Rejection::PersonRejected(why)
 }
 
@@ -63,13 +63,13 @@ pub(crate) fn admit<'a>(
 ) -> Result<(Option<&'a Arc<Person>>, Person), Rejection> {
     let Account { provider, revision, subject, mac, name, email } = account;
     let provider = state.working_provider(*provider).filter(|it| it.revision == *revision);
-    let provider = provider.ok_or(refused(PersonRejection::ProviderChanged))?;
+    let provider = provider.ok_or(rejected(PersonRejection::ProviderChanged))?;
     text::filled("subject", subject, limits::SUBJECT_MAX_BYTES)?;
     text::person(name.as_deref(), email.as_deref())?;
     let (known, former) = (state.people.linked(provider.id, mac), former(state, mac));
     match known.or(former).map(|person| person.status) {
-        Some(PersonStatus::Suspended) => return Err(refused(PersonRejection::Suspended)),
-        Some(PersonStatus::Erased) => return Err(refused(PersonRejection::Erased)),
+        Some(PersonStatus::Suspended) => return Err(rejected(PersonRejection::Suspended)),
+        Some(PersonStatus::Erased) => return Err(rejected(PersonRejection::Erased)),
         Some(PersonStatus::Active) | None => {}
     }
     match known {
@@ -81,7 +81,7 @@ pub(crate) fn admit<'a>(
         return Err(Rejection::IdTaken(ResourceKind::Person(())));
     }
     if state.scim_users.blocks(provider.id, mac) {
-        return Err(refused(PersonRejection::Deprovisioned));
+        return Err(rejected(PersonRejection::Deprovisioned));
     }
     check_room(state, provider.org)?;
     let link = ProviderLink {
@@ -127,12 +127,12 @@ impl Decide for AdmitPerson {
         let org = caller.tenant()?.org;
         let provider = state.identity_providers.find(org, self.account.provider);
         if !provider.is_some_and(|provider| provider.settings.accept_id_jag) {
-            return Err(refused(PersonRejection::ProviderChanged));
+            return Err(rejected(PersonRejection::ProviderChanged));
         }
         let (old, new) = admit(state, at, self.id, &self.account)?;
         let roles = state.roles_of(&new);
         if roles.is_empty() {
-            return Err(refused(PersonRejection::NoRole));
+            return Err(rejected(PersonRejection::NoRole));
         }
         Ok(match old {
             Some(old) if old.epoch == new.epoch => Decision::unchanged(Arc::clone(old)),

@@ -15,7 +15,7 @@ mod records;
 mod tests;
 
 pub use account::{Account, AdmitPerson};
-pub(crate) use account::{admit, refused, release};
+pub(crate) use account::{admit, rejected, release};
 pub(crate) use commands::set_suspended;
 pub use commands::{
     CreatePerson, CreateSignInLink, ErasePerson, OffboardPerson, RevokePersonTokens, UnblockPerson,

@@ -65,7 +65,7 @@ fn suspension_blocks_access_and_reactivation_restores_no_old_access() {
     world.events(ALICE, suspend_person(1, true));
     assert_eq!(world.events(ALICE, suspend_person(1, true)), [""; 0]);
     for command in [world.sign_in(1, 2, &["admin"]), world.admit(1)] {
-        assert_eq!(world.rejection(&command), Some(refused(PersonRejection::Suspended)));
+        assert_eq!(world.rejection(&command), Some(rejected(PersonRejection::Suspended)));
     }
     assert!(world.rejection(&by_holder(world.asserted_token(9, 1))).is_some());
     assert_eq!(world.events(ALICE, suspend_person(1, false)), ["person.reactivated"]);
@@ -88,7 +88,7 @@ fn an_erased_person_cannot_sign_in_until_the_block_is_removed() {
         Rejection::NotFound(KIND),
     );
     let again = Command { actor: Actor::Person(usr(2)), ..world.sign_in(1, 2, &["member"]) };
-    assert_eq!(world.rejection(&again), Some(refused(PersonRejection::Erased)));
+    assert_eq!(world.rejection(&again), Some(rejected(PersonRejection::Erased)));
     assert_eq!(world.events(ALICE, UnblockPerson(usr(1)).into()), ["person.unblocked", "-"]);
     assert_eq!(world.accepts(&again), ["person.created", "person.signed_in"]);
     assert_eq!(rights(&world), [false; 5]);
@@ -108,12 +108,12 @@ fn people_of_a_deleted_organization_are_removed() {
 #[test]
 fn an_id_jag_creates_a_person_only_with_a_role_and_never_changes_groups() {
     let mut world = World::with_people();
-    assert_eq!(world.rejection(&world.admit(2)), Some(refused(PersonRejection::NoRole)));
+    assert_eq!(world.rejection(&world.admit(2)), Some(rejected(PersonRejection::NoRole)));
     world.events(ALICE, update_provider(1, |it| it.default_role = Some(Some(Role::Member))));
     assert_eq!(world.accepts(&world.admit(2)), ["person.created"]);
     assert_eq!(world.accepts(&world.admit(1)), [""; 0]);
     assert_eq!(world.state.people[&usr(1)].groups, texts(&["member"]));
-    let changed = Some(refused(PersonRejection::ProviderChanged));
+    let changed = Some(rejected(PersonRejection::ProviderChanged));
     assert_eq!(
         world.rejection(&Command { actor: Actor::Agent(agent(3)), ..world.admit(1) }),
         changed

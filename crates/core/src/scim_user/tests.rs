@@ -44,7 +44,7 @@ fn an_inactive_or_deleted_user_suspends_its_person_or_prevents_the_first_sign_in
         assert!(!world.has_session(1));
         world.accepts(&stranger);
         let sign_in = world.sign_in(2, 2, &["admin"]);
-        assert_eq!(world.rejection(&sign_in), Some(refused(PersonRejection::Deprovisioned)));
+        assert_eq!(world.rejection(&sign_in), Some(rejected(PersonRejection::Deprovisioned)));
     }
 }
 

@@ -11,7 +11,7 @@ use crate::{
     authority::caller::{Caller, check_organization},
     id::{SessionId, Tenant},
     limits,
-    person::{self, Account, Person, PersonEvent, SignInLink, UnknownGroups, refused},
+    person::{self, Account, Person, PersonEvent, SignInLink, UnknownGroups, rejected},
     reply::{Deleted, SignedIn},
     text,
 };
@@ -97,7 +97,7 @@ impl Decide for SignIn {
         let roles = state.roles_of(&new);
         if roles.is_empty() {
             if !has_other_groups {
-                return Err(refused(PersonRejection::NoRole));
+                return Err(rejected(PersonRejection::NoRole));
             }
             let person = Arc::new(Person { updated_at: at, ..new });
             let event = PersonEvent::updated(state, &person);
@@ -129,7 +129,7 @@ impl Decide for SignInWithLink {
     type Reply = SignedIn;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<SignedIn> {
-        let not_valid = || refused(PersonRejection::LinkNotValid);
+        let not_valid = || rejected(PersonRejection::LinkNotValid);
         let old = state.people.get(&caller.signing_in()?).ok_or_else(not_valid)?;
         let mut new = state.renewed(old);
         let link = new.sign_in_link.take();

@@ -11,7 +11,7 @@ use crate::{
 fn the_first_sign_in_creates_a_person_only_with_a_role_and_keeps_all_groups() {
     let mut world = World::with_people();
     let stranger = world.sign_in(2, 2, &["finance", "other"]);
-    assert_eq!(world.rejection(&stranger), Some(refused(PersonRejection::NoRole)));
+    assert_eq!(world.rejection(&stranger), Some(rejected(PersonRejection::NoRole)));
     assert_eq!(
         world.join(2, &["auditor", "finance", "other"]),
         ["person.created", "person.signed_in"]
@@ -100,7 +100,7 @@ fn link_works_once_for_an_hour_and_is_revoked_with_other_access() {
     let mut world = World::with_people();
     world.events(ALICE, new_person(2, &[Role::Admin]).into());
     let (sign_in, not_valid) =
-        (sign_in_with_link(2, 2, 2), Some(refused(PersonRejection::LinkNotValid)));
+        (sign_in_with_link(2, 2, 2), Some(rejected(PersonRejection::LinkNotValid)));
     assert_eq!(world.clone().at(T0 + 3_599_999).rejection(&sign_in), None);
     assert_eq!(world.clone().at(T0 + 3_600_000).rejection(&sign_in), not_valid);
     assert_eq!(world.rejection(&sign_in_with_link(1, 2, 2)), not_valid, "another person");
@@ -129,7 +129,7 @@ fn only_an_active_local_person_of_the_organization_gets_a_link() {
     world.events(ALICE, suspend_person(2, true));
     let unknown_org = Rejection::NotFound(ResourceKind::Organization(()));
     world.assert_rejected(vec![
-        ("suspended", ALICE, new_link(2, 9).into(), refused(PersonRejection::Suspended)),
+        ("suspended", ALICE, new_link(2, 9).into(), rejected(PersonRejection::Suspended)),
         ("link", BOB, new_link(2, 9).into(), Rejection::NotFound(ResourceKind::Person(()))),
         ("person", BOB, new_person(3, &[Role::Admin]).into(), unknown_org),
     ]);
@@ -154,6 +154,6 @@ fn link_is_revoked_when_its_creator_is_no_longer_an_administrator() {
     world.events(ALICE, suspend_person(2, true));
     assert_eq!(
         world.rejection(&sign_in_with_link(9, 9, 9)),
-        Some(refused(PersonRejection::LinkNotValid))
+        Some(rejected(PersonRejection::LinkNotValid))
     );
 }

@@ -260,7 +260,7 @@ contents! { state, no_other;
         state.usage.tokens.iter().map(|(org, count)| (*org, *count)),
         org.0, state.usage.tokens.insert(org, count),
         needs state.organizations.contains(org), "the token count of an unknown organization";
-    47 Answer((id, record) => (Hash, Arc<IdempotencyRecord>)):
+    47 StoredReply((id, record) => (Hash, Arc<IdempotencyRecord>)):
         state.replies.records.iter().map(|(id, record)| (*id, Arc::clone(record))),
         id, state.replies.insert(id, record);
     60 Restoration(restoration => Arc<Restoration>): state.restored.iter().cloned(),

@@ -69,7 +69,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("DenialSeries", AnHour, AnHour),
     ("Budget", AnHour, AnHour),
     ("ThrottleWindow", AnHour, NoTime),
-    ("Answer", ADay, ADay),
+    ("StoredReply", ADay, ADay),
     ("ClusterEventDay", ADay, ADay),
     ("WriterEventDay", ADay, ADay),
     ("RevokedTarget", FortyDays, FortyDays),

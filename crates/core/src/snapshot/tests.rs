@@ -182,7 +182,7 @@ fn snapshot_record_encodings_are_stable() {
             "012e00000000000000000000000000000001fbfe5e02",
         ),
         (
-            Record::Answer((hash(1), Arc::new(an_idempotency_record()))),
+            Record::StoredReply((hash(1), Arc::new(an_idempotency_record()))),
             "012f010101010101010101010101010101010101010101010101010101010101010100000000000000000000000000000001020202020202020202020202020202020202020202020202020202020202020202010201030300",
         ),
         (

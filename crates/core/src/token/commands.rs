@@ -252,7 +252,7 @@ impl RequestRef<'_> {
         let caller = Caller::Agent(agent);
         let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
         let new = granting.approval(state, at, id, rules, &granting.check_source(state, at).ok()?);
-        approval::answered(state, at, &new.ok()?)
+        approval::find_settled(state, at, &new.ok()?)
     }
 }
 
