@@ -120,7 +120,7 @@ fn check_quotas(
     let Some(plan) = state.plan_of(org).filter(|_| is_audited) else { return Ok(()) };
     let of_plan = plan.limits.event_bytes_per_day();
     let usage = state.usage.events_of_org(org, at).bytes;
-    if usage < allowance.most(of_plan) {
+    if usage < allowance.max(of_plan) {
         return Ok(());
     }
     Err(Rejection::EventsSpent(EventsSpent {

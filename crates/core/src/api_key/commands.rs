@@ -413,12 +413,12 @@ pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rej
     let retired = &state.retired_secrets;
     let own = Bound {
         used: retired.of_org.get(&org),
-        most: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
+        max: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
         what: "secrets in this organization that were replaced or deleted in the last minute",
     };
     let all = Bound {
         used: retired.secrets.len() as u64,
-        most: limits::RETIRED_SECRETS_MAX,
+        max: limits::RETIRED_SECRETS_MAX,
         what: "secrets in the cluster that were replaced or deleted in the last minute",
     };
     shares::check(1, &own, &all)

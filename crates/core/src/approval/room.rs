@@ -90,17 +90,17 @@ fn evict_for_count(
 ) -> Result<Option<&Arc<Approval>>, Rejection> {
     let own = Bound {
         used: state.approvals.count_of(tenant) as u64,
-        most: limits::APPROVALS_PER_TENANT_MAX as u64,
+        max: limits::APPROVALS_PER_TENANT_MAX as u64,
         what: "approvals in this environment, including decided ones",
     };
     let all = Bound {
         used: state.approvals.len() as u64,
-        most: limits::APPROVALS_MAX as u64,
+        max: limits::APPROVALS_MAX as u64,
         what: "approvals in the cluster, including decided ones",
     };
     let Err(full) = shares::check(1, &own, &all) else { return Ok(None) };
     // Evict from another tenant only if the cluster is completely full.
-    let is_cluster_full = all.used >= all.most && own.used < own.most;
+    let is_cluster_full = all.used >= all.max && own.used < own.max;
     let any = || evictable(state, at, None).next().filter(|_| is_cluster_full);
     evictable(state, at, Some(Requester::Tenant(tenant))).next().or_else(any).map(Some).ok_or(full)
 }

@@ -114,7 +114,7 @@ impl Allowance {
     }
 
     /// Returns the usage at which the caller is rejected.
-    pub(crate) fn most(self, of_plan: u64) -> u64 {
+    pub(crate) fn max(self, of_plan: u64) -> u64 {
         self.limit(of_plan).saturating_mul(self.factor)
     }
 }
@@ -134,11 +134,11 @@ pub(crate) fn check(
     let Some(plan) = state.plan_of(org) else { return Ok(()) };
     let Some(of_plan) = plan.limits.of(quota) else { return Ok(()) };
     let usage = state.usage_of(org, at).of(quota);
-    if usage < allowance.most(of_plan) {
+    if usage < allowance.max(of_plan) {
         return Ok(());
     }
     let is_enough = |other: &&&Arc<Plan>| {
-        let most = other.limits.of(quota).map(|of_plan| allowance.most(of_plan));
+        let most = other.limits.of(quota).map(|of_plan| allowance.max(of_plan));
         other.rank > plan.rank && most.is_none_or(|most| usage < most)
     };
     let offered = state.plans.all_offered();

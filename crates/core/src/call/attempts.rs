@@ -62,12 +62,12 @@ impl Attempts {
     pub(super) fn check_room(&self, tenant: Tenant) -> Result<(), Rejection> {
         let own = Bound {
             used: self.of_tenant.get(&tenant),
-            most: limits::CALL_ATTEMPTS_PER_TENANT_MAX,
+            max: limits::CALL_ATTEMPTS_PER_TENANT_MAX,
             what: "calls in this environment in the last minute",
         };
         let all = Bound {
             used: self.admitted.len() as u64,
-            most: limits::CALL_ATTEMPTS_MAX,
+            max: limits::CALL_ATTEMPTS_MAX,
             what: "calls in the cluster in the last minute",
         };
         shares::check(1, &own, &all)

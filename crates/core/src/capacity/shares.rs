@@ -10,18 +10,18 @@ use crate::{Rejection, SecretHolders, limits};
 /// A limit and its current usage.
 pub(crate) struct Bound<'a> {
     pub(crate) used: u64,
-    pub(crate) most: u64,
+    pub(crate) max: u64,
     /// What is being counted, for the error message.
     pub(crate) what: &'a str,
 }
 
 impl Bound<'_> {
     const fn free(&self) -> u64 {
-        self.most.saturating_sub(self.used)
+        self.max.saturating_sub(self.used)
     }
 
     fn reached(&self) -> Rejection {
-        Rejection::too_many(self.what, self.most)
+        Rejection::too_many(self.what, self.max)
     }
 }
 
@@ -132,8 +132,8 @@ mod tests {
 
     /// Adds one record for a tenant if the limits allow it.
     fn take(held: &mut [u64], tenant: usize, most: u64) -> bool {
-        let own = Bound { used: held[tenant], most, what: "own" };
-        let all = Bound { used: held.iter().sum(), most: 1_000, what: "all" };
+        let own = Bound { used: held[tenant], max: most, what: "own" };
+        let all = Bound { used: held.iter().sum(), max: 1_000, what: "all" };
         let is_taken = check(1, &own, &all).is_ok();
         held[tenant] += u64::from(is_taken);
         is_taken
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn error_names_the_limit_or_the_share() {
-        let bound = |used, most, what| Bound { used, most, what };
+        let bound = |used, most, what| Bound { used, max: most, what };
         let check_usage =
             |more, own, all| check(more, &bound(own, 10, "own"), &bound(all, 100, "all"));
         assert_eq!(check_usage(1, 9, 9), Ok(()));

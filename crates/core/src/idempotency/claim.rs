@@ -73,22 +73,22 @@ fn check_room(
     let replies = &state.replies;
     let own_records = Bound {
         used: replies.counts.get(&org),
-        most: limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
+        max: limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
         what: "idempotency keys in this organization in 24 hours",
     };
     let own_bytes = Bound {
         used: replies.bytes.get(&org),
-        most: limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
+        max: limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
         what: "bytes of responses stored for idempotency keys in this organization",
     };
     let all_records = Bound {
         used: replies.records.len() as u64,
-        most: limits::IDEMPOTENCY_KEYS_MAX,
+        max: limits::IDEMPOTENCY_KEYS_MAX,
         what: "idempotency keys in the cluster in 24 hours",
     };
     let all_bytes = Bound {
         used: replies.bytes.total(),
-        most: limits::IDEMPOTENCY_BYTES_MAX,
+        max: limits::IDEMPOTENCY_BYTES_MAX,
         what: "bytes of responses stored for idempotency keys in the cluster",
     };
     shares::check(1, &own_records, &all_records)?;
@@ -96,7 +96,7 @@ fn check_room(
 
     // A record's memory is about twice its size.
     let Some(writer) = writer else { return Ok(()) };
-    shares::check_writer(writer, own_bytes.used, own_bytes.most, u64::MAX, |writer| {
+    shares::check_writer(writer, own_bytes.used, own_bytes.max, u64::MAX, |writer| {
         replies.writer_memory.get(writer) / 2
     })
     .map_err(|excess| excess.too_many("bytes of responses stored under idempotency keys"))

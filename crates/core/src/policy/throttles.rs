@@ -84,12 +84,12 @@ pub(crate) fn check(
 fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Rejection> {
     let own = Bound {
         used: state.policies.windows.of_tenant.get(&tenant),
-        most: limits::THROTTLE_WINDOWS_PER_TENANT_MAX,
+        max: limits::THROTTLE_WINDOWS_PER_TENANT_MAX,
         what: "budget windows in this environment",
     };
     let all = Bound {
         used: state.policies.windows.open.len() as u64,
-        most: limits::THROTTLE_WINDOWS_MAX as u64,
+        max: limits::THROTTLE_WINDOWS_MAX as u64,
         what: "budget windows in the cluster",
     };
     shares::check(opened, &own, &all)

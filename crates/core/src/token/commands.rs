@@ -195,23 +195,23 @@ impl IssueToken {
 fn check_room(state: &State, tenant: Tenant) -> Result<(), Rejection> {
     let own = Bound {
         used: state.tokens.lists.live_of_tenant(tenant),
-        most: limits::LIVE_TOKENS_PER_TENANT_MAX,
+        max: limits::LIVE_TOKENS_PER_TENANT_MAX,
         what: "live tokens in this environment",
     };
     let all = Bound {
         used: state.tokens.lists.total(),
-        most: limits::LIVE_TOKENS_MAX,
+        max: limits::LIVE_TOKENS_MAX,
         what: "live tokens in the cluster",
     };
     shares::check(1, &own, &all)?;
     let own = Bound {
         used: state.tokens.counts.get(&tenant),
-        most: limits::TOKEN_RECORDS_PER_TENANT_MAX,
+        max: limits::TOKEN_RECORDS_PER_TENANT_MAX,
         what: "unexpired tokens in this environment, including revoked ones",
     };
     let all = Bound {
         used: state.tokens.len() as u64,
-        most: limits::TOKEN_RECORDS_MAX,
+        max: limits::TOKEN_RECORDS_MAX,
         what: "unexpired tokens in the cluster, including revoked ones",
     };
     shares::check(1, &own, &all)

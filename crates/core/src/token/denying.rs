@@ -82,17 +82,17 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
 fn check_room_for_denial(state: &State, tenant: Tenant, writer: Writer) -> Result<(), Rejection> {
     let own = Bound {
         used: state.denials.of_tenant.get(&tenant),
-        most: limits::DENIALS_PER_TENANT_MAX,
+        max: limits::DENIALS_PER_TENANT_MAX,
         what: "token requests and calls in this environment denied by policies in the last 30 seconds",
     };
     let all = Bound {
         used: state.denials.reasons.len() as u64,
-        most: limits::DENIALS_MAX,
+        max: limits::DENIALS_MAX,
         what: "token requests and calls in the cluster denied by policies in the last 30 seconds",
     };
     shares::check(1, &own, &all)?;
 
-    shares::check_writer(writer, own.used, own.most, u64::MAX, |writer| {
+    shares::check_writer(writer, own.used, own.max, u64::MAX, |writer| {
         state.denials.of_writer.get(writer)
     })
     .map_err(|excess| excess.too_many("denials in 30 seconds"))

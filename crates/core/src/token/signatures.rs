@@ -74,12 +74,12 @@ pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> 
     }
     let own = Bound {
         used: state.nonces.of_tenant.get(&agent.tenant),
-        most: limits::NONCES_PER_TENANT_MAX,
+        max: limits::NONCES_PER_TENANT_MAX,
         what: "signed requests in this environment in the last few minutes",
     };
     let all = Bound {
         used: state.nonces.used.len() as u64,
-        most: cluster_max,
+        max: cluster_max,
         what: "signed requests in the cluster in the last few minutes",
     };
     shares::check(1, &own, &all)

@@ -97,12 +97,12 @@ impl Decide for CreateWebhook {
 fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
     let own = Bound {
         used: state.webhooks.count_of(org) as u64,
-        most: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
+        max: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
         what: "webhooks in this organization",
     };
     let all = Bound {
         used: state.webhooks.len() as u64,
-        most: limits::WEBHOOKS_MAX as u64,
+        max: limits::WEBHOOKS_MAX as u64,
         what: "webhooks in the cluster",
     };
     shares::check(1, &own, &all)
