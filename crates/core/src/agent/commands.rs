@@ -53,9 +53,10 @@ impl Decide for CreateAgent {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
-        let known = state.agents.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
-        let set_by = caller.holders_of_new_secret(state, created_at).bounded()?;
+        let existing = state.agents.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
+        let secret_set_by = caller.holders_of_new_secret(state, created_at).bounded()?;
+
         let agent = Agent {
             name: self.name.clone(),
             owner: self.owner.clone(),
@@ -77,14 +78,16 @@ impl Decide for CreateAgent {
             } else {
                 caller.holders_of_change(state, created_at).bounded_for_sharing()?
             },
-            secret_set_by: set_by,
+            secret_set_by,
             ..Agent::new(self.id, tenant, self.public_key, created_at)
         };
-        if let Some(known) = known {
-            let changed_since = known.updated_at != created_at;
-            let is_same = known.tenant == tenant && (changed_since || **known == agent);
-            return Decision::repeated(known, is_same, KIND);
+
+        if let Some(existing) = existing {
+            let changed_since = existing.updated_at != created_at;
+            let is_same = existing.tenant == tenant && (changed_since || **existing == agent);
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         check_new(state, at, &agent)?;
         Ok(Decision::storing(tenant, agent, AgentEvent::Created))
     }
@@ -92,23 +95,27 @@ impl Decide for CreateAgent {
 
 /// Validates a new agent's fields and checks capacity limits.
 pub(crate) fn check_new(state: &State, at: Millis, agent: &Agent) -> Result<(), Rejection> {
-    let (agents, tenant) = (&state.agents, agent.tenant);
+    let agents = &state.agents;
+    let tenant = agent.tenant;
     if agents.contains(&agent.id) {
         return Err(Rejection::IdTaken(KIND));
     }
+
     check_texts(agent)?;
     check_metadata(&agent.metadata)?;
     check_client(&agent.client)?;
+
     if agent.host_key().is_some() {
         let other = agents.of_host(tenant, agent.client.metadata_url.as_deref());
         if other.is_some_and(|other| other.status != AgentStatus::Revoked) {
             return Err(Rejection::Exists(KIND));
         }
-        let most = limits::HOSTS_PER_TENANT_MAX;
-        Rejection::check_room(agents.count_hosts(tenant), most, "host agents in this environment")?;
+        let max = limits::HOSTS_PER_TENANT_MAX;
+        Rejection::check_room(agents.count_hosts(tenant), max, "host agents in this environment")?;
     }
-    let most = limits::AGENTS_PER_TENANT_MAX;
-    Rejection::check_room(agents.count_of(tenant), most, "agents in this environment")?;
+
+    let max = limits::AGENTS_PER_TENANT_MAX;
+    Rejection::check_room(agents.count_of(tenant), max, "agents in this environment")?;
     billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)
 }
 
@@ -137,9 +144,10 @@ fn check_texts(agent: &Agent) -> Result<(), Rejection> {
 }
 
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Rejection> {
-    let (number, most) = (metadata.len(), limits::METADATA_ENTRIES_MAX);
-    if number > most {
-        let message = format!("has {number} entries, but the limit is {most}");
+    let count = metadata.len();
+    let max = limits::METADATA_ENTRIES_MAX;
+    if count > max {
+        let message = format!("has {count} entries, but the limit is {max}");
         return Err(text::invalid("metadata", message));
     }
     metadata.iter().try_for_each(|(key, value)| text::metadata_entry(key, value))
@@ -147,21 +155,24 @@ fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Rejection> 
 
 fn check_client(settings: &ClientSettings) -> Result<(), Rejection> {
     jwk::check(&settings.keys, limits::AGENT_KEYS_MAX)?;
-    let most_chars = limits::CLIENT_URL_MAX_CHARS;
-    text::list("redirect_uris", &settings.redirect_uris, limits::REDIRECT_URIS_MAX, most_chars)?;
-    text::list("client_metadata_url", &settings.metadata_url, 1, most_chars)?;
+    let max_chars = limits::CLIENT_URL_MAX_CHARS;
+    text::list("redirect_uris", &settings.redirect_uris, limits::REDIRECT_URIS_MAX, max_chars)?;
+    text::list("client_metadata_url", &settings.metadata_url, 1, max_chars)?;
+
     for (field, scopes) in
         [("allowed_scope", &settings.allowed_scope), ("default_scope", &settings.default_scope)]
     {
         let Some(scopes) = scopes else { continue };
-        let most = limits::SCOPES_MAX;
-        if !(1..=most).contains(&scopes.len()) || !scopes.iter().all(|one| scope::is_valid(one)) {
-            return Err(text::invalid(field, format!("must have 1 to {most} scopes")));
+        let max = limits::SCOPES_MAX;
+        if !(1..=max).contains(&scopes.len()) || !scopes.iter().all(|scope| scope::is_valid(scope))
+        {
+            return Err(text::invalid(field, format!("must have 1 to {max} scopes")));
         }
     }
-    let most = limits::DELEGATION_DEPTH_MAX;
-    if settings.max_delegation_depth > most {
-        return Err(text::invalid("max_delegation_depth", format!("must be at most {most}")));
+
+    let max = limits::DELEGATION_DEPTH_MAX;
+    if settings.max_delegation_depth > max {
+        return Err(text::invalid("max_delegation_depth", format!("must be at most {max}")));
     }
     Ok(())
 }
@@ -244,6 +255,7 @@ impl UpdateAgent {
         set(&mut agent.model_provider, &self.model_provider, "model_provider", &mut names);
         set(&mut agent.model_name, &self.model_name, "model_name", &mut names);
         set(&mut agent.framework, &self.framework, "framework", &mut names);
+
         let merged = self.metadata.as_ref().map(|patch| merge_metadata(&agent.metadata, patch));
         set(&mut agent.metadata, &merged, "metadata", &mut names);
         set(&mut agent.require_signature, &self.require_signature, "require_signature", &mut names);
@@ -260,6 +272,7 @@ impl Decide for UpdateAgent {
         if self.require_signature == Some(false) {
             check_credentials(caller, old)?;
         }
+
         let mut agent = Agent::clone(old);
         let mut facts: Vec<Fact> = Vec::new();
         let changed = self.change_fields(&mut agent);
@@ -272,26 +285,25 @@ impl Decide for UpdateAgent {
         if !self.client.is_empty() {
             check_client(&agent.client)?;
         }
+
         if changed.contains(&"jwks") {
             check_credentials(caller, &agent)?;
             agent.key_epoch = next_epoch(agent.key_epoch)?;
-            let is_kept = |new: &&NamedKey| old.client.keys.iter().any(|it| it.key == new.key);
-            let kept = agent.client.keys.iter().find(is_kept).map(|_| &old.keys_set_by);
-            agent.keys_set_by = kept
-                .into_iter()
-                .fold(caller.holders_of_change(state, at), SecretHolders::and)
-                .bounded()?;
+            let author = caller.holders_of_change(state, at);
+            agent.keys_set_by = keys_set_by(old, &agent.client, author)?;
         }
         if changed.contains(&"redirect_uris") || changed.contains(&"public_client") {
             let author = caller.holders_of_change(state, at);
             agent.redirects_set_by = redirects_set_by(old, &agent.client, &author)?;
         }
+
         if !changed.is_empty() {
             agent.updated_at = at;
             facts.push(
                 AgentEvent::Updated(Arc::new(agent.clone()), Arc::clone(old), changed).into(),
             );
         }
+
         let is_paused = agent.status == AgentStatus::Paused;
         if let Some(paused) = self.paused.filter(|paused| *paused != is_paused) {
             if !paused {
@@ -302,8 +314,21 @@ impl Decide for UpdateAgent {
             let event = if paused { AgentEvent::Paused } else { AgentEvent::Activated };
             facts.push(event(Arc::new(agent.clone())).into());
         }
+
         Ok(Decision::all(agent.tenant, facts, Arc::new(agent)))
     }
+}
+
+/// Returns [`Agent::keys_set_by`] after `author` replaces the keys of `old`.
+fn keys_set_by(
+    old: &Agent,
+    new: &ClientSettings,
+    author: SecretHolders,
+) -> Result<SecretHolders, Rejection> {
+    let old_keys = &old.client.keys;
+    let keeps_a_key = new.keys.iter().any(|new| old_keys.iter().any(|old| old.key == new.key));
+    let holders = if keeps_a_key { author.and(&old.keys_set_by) } else { author };
+    holders.bounded()
 }
 
 /// Returns [`Agent::redirects_set_by`] after `author` replaces the settings of `old`.
@@ -365,6 +390,7 @@ fn merge_metadata(
     patch: &Option<BTreeMap<String, Option<String>>>,
 ) -> BTreeMap<String, String> {
     let Some(patch) = patch else { return BTreeMap::new() };
+
     let mut merged = old.clone();
     for (key, value) in patch {
         match value {
@@ -379,8 +405,7 @@ fn merge_metadata(
 /// The requirement exists to protect the agent from API keys that can only update agents and issue
 /// tokens.
 fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Rejection> {
-    let has_right = caller.has(Permission::ApiKeysWrite);
-    if has_right || !agent.require_signature {
+    if caller.has(Permission::ApiKeysWrite) || !agent.require_signature {
         return Ok(());
     }
     Err(Rejection::forbidden(
@@ -407,6 +432,7 @@ impl Decide for RotateAgentKey {
         if old.public_key == self.public_key {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         if old.is_host {
             return Err(Rejection::forbidden("a host agent has no secret"));
         }
@@ -415,6 +441,7 @@ impl Decide for RotateAgentKey {
             return Err(text::invalid("public_key", "was recently replaced"));
         }
         check_retired_secrets(state, old.tenant.org)?;
+
         let agent = Agent {
             public_key: self.public_key,
             secret_hash: Some(self.secret_hash),
@@ -423,7 +450,9 @@ impl Decide for RotateAgentKey {
             updated_at: at,
             ..Agent::clone(old)
         };
-        Ok(Decision::storing(agent.tenant, agent, |it| AgentEvent::KeyRotated(it, old.public_key)))
+        Ok(Decision::storing(agent.tenant, agent, |agent| {
+            AgentEvent::KeyRotated(agent, old.public_key)
+        }))
     }
 }
 
@@ -442,13 +471,16 @@ impl Decide for RevokeAgentTokens {
     type Reply = AgentTokensRevoked;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.0)?;
+        let Self(id) = *self;
+        let old = find(state, caller, id)?;
         let tokens_invalidated = state.count_revocable(old, at / 1000);
-        let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
-        let has_grants = state.grants.any_of_agent(self.0, old.token_epoch);
-        if state.tokens.lists.live_of_agent(self.0) == 0 && !has_grants {
+        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated };
+
+        let has_grants = state.grants.any_of_agent(id, old.token_epoch);
+        if state.tokens.lists.live_of_agent(id) == 0 && !has_grants {
             return Ok(Decision::unchanged(reply));
         }
+
         let agent = Arc::new(Agent {
             token_epoch: next_epoch(old.token_epoch)?,
             updated_at: at,
@@ -467,12 +499,14 @@ impl Decide for RevokeAgent {
     type Reply = AgentTokensRevoked;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let old = find(state, caller, self.0)?;
+        let Self(id) = *self;
+        let old = find(state, caller, id)?;
         if old.status == AgentStatus::Revoked {
             let at = old.revoked_at.unwrap_or(old.updated_at);
-            let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated: 0 };
+            let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated: 0 };
             return Ok(Decision::unchanged(reply));
         }
+
         let tokens_invalidated = state.count_revocable(old, at / 1000);
         let agent = Arc::new(Agent {
             status: AgentStatus::Revoked,
@@ -482,8 +516,9 @@ impl Decide for RevokeAgent {
             revoked_at: Some(at),
             ..Agent::clone(old)
         });
+
         let event = AgentEvent::Revoked(agent, tokens_invalidated);
-        let reply = AgentTokensRevoked { agent: self.0, at, tokens_invalidated };
+        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated };
         Ok(Decision::one(old.tenant, event, reply))
     }
 }

@@ -49,6 +49,9 @@ events! {
 }
 
 fn data(agent: &Agent) -> Data {
+    let redirect_uris: Vec<_> =
+        agent.client.redirect_uris.iter().map(|uri| without_secrets(uri)).collect();
+
     object(json!({
         "name": agent.name,
         "owner": agent.owner,
@@ -64,7 +67,7 @@ fn data(agent: &Agent) -> Data {
         "allowed_scope": agent.client.allowed_scope,
         "default_scope": agent.client.default_scope,
         "max_delegation_depth": agent.client.max_delegation_depth,
-        "redirect_uris": agent.client.redirect_uris.iter().map(|it| without_secrets(it)).collect::<Vec<_>>(),
+        "redirect_uris": redirect_uris,
         "public_client": agent.client.public_client,
         "client_metadata_url": agent.client.metadata_url.as_deref().map(without_secrets),
     }))

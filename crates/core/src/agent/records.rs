@@ -76,7 +76,8 @@ pub struct Agent {
     pub secret_set_by: SecretHolders,
     /// The parties who set [`ClientSettings::keys`].
     pub keys_set_by: SecretHolders,
-    /// The parties who added a redirect URI or made the client public, and so chose who gets people's codes.
+    /// The parties who added a redirect URI or made the client public. They control where
+    /// authorization codes are sent.
     pub redirects_set_by: SecretHolders,
 }
 
@@ -138,12 +139,12 @@ impl Agent {
     }
 
     fn host_entry(&self) -> Option<HostEntry> {
-        Some((
-            self.tenant,
-            self.status == AgentStatus::Revoked,
-            self.host_key()?.to_owned(),
-            self.id,
-        ))
+        Some(HostEntry {
+            tenant: self.tenant,
+            is_revoked: self.status == AgentStatus::Revoked,
+            key: self.host_key()?.to_owned(),
+            id: self.id,
+        })
     }
 
     /// Hashes all fields visible to policies. A policy evaluation remains valid as long as this
@@ -170,8 +171,10 @@ impl Record for Agent {
 
     /// A revoked host agent is kept because it blocks that host.
     fn due_at(&self) -> Option<Millis> {
-        let revoked_at = self.revoked_at.filter(|_| self.host_key().is_none())?;
-        Some(revoked_at.saturating_add(limits::REVOKED_AGENT_RETENTION_S * 1000))
+        if self.host_key().is_some() {
+            return None;
+        }
+        Some(self.revoked_at?.saturating_add(limits::REVOKED_AGENT_RETENTION_S * 1000))
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -236,8 +239,22 @@ pub struct Agents {
     hosts: OrdSet<HostEntry>,
 }
 
-/// Host agent index entry: (tenant, is revoked, [`Agent::host_key`], id).
-type HostEntry = (Tenant, bool, String, AgentId);
+/// An entry in the index of host agents. Range queries depend on the field order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct HostEntry {
+    tenant: Tenant,
+    is_revoked: bool,
+    /// See [`Agent::host_key`].
+    key: String,
+    id: AgentId,
+}
+
+impl HostEntry {
+    /// Returns the lower bound of the entries with this prefix.
+    fn first(tenant: Tenant, is_revoked: bool, key: &str) -> Self {
+        Self { tenant, is_revoked, key: key.to_owned(), id: AgentId([0; 16]) }
+    }
+}
 
 deref_to_table!(Agents, Agent);
 
@@ -277,29 +294,33 @@ impl Agents {
     /// Returns the host agent for this metadata URL, or the one shared by all registered clients. A
     /// revoked agent is returned until another replaces it.
     pub fn of_host(&self, tenant: Tenant, metadata_url: Option<&str>) -> Option<&Arc<Agent>> {
+        let key = metadata_url.unwrap_or_default();
         [false, true].into_iter().find_map(|is_revoked| {
-            let key = metadata_url.unwrap_or_default();
-            let [first, last] =
-                [0, u8::MAX].map(|byte| (tenant, is_revoked, key.to_owned(), AgentId([byte; 16])));
-            self.get(&self.hosts.range(first..=last).next_back()?.3)
+            let first = HostEntry::first(tenant, is_revoked, key);
+            let last = HostEntry { id: AgentId([u8::MAX; 16]), ..first.clone() };
+            let newest = self.hosts.range(first..=last).next_back()?;
+            self.get(&newest.id)
         })
     }
 
     /// Returns a tenant's host agents that are paused, or revoked and not replaced.
     pub fn blocked_hosts(&self, tenant: Tenant) -> impl Iterator<Item = &Arc<Agent>> {
-        let entries = self.hosts.range((tenant, false, String::new(), AgentId::default())..);
-        let hosts = entries.take_while(move |it| it.0 == tenant).filter_map(|it| self.get(&it.3));
-        let is_blocked = |agent: &Arc<Agent>| agent.status != AgentStatus::Active;
-        hosts.filter(move |it| {
-            is_blocked(it) && self.of_host(tenant, it.host_key()).is_some_and(is_blocked)
-        })
+        self.hosts
+            .range(HostEntry::first(tenant, false, "")..)
+            .take_while(move |entry| entry.tenant == tenant)
+            .filter_map(|entry| self.get(&entry.id))
+            .filter(|agent| agent.status != AgentStatus::Active)
+            .filter(move |agent| {
+                self.of_host(tenant, agent.host_key())
+                    .is_some_and(|current| current.status != AgentStatus::Active)
+            })
     }
 
     /// Counts the tenant's host agents, excluding revoked ones.
     pub(super) fn count_hosts(&self, tenant: Tenant) -> usize {
-        let [first, end] =
-            [false, true].map(|is_revoked| (tenant, is_revoked, String::new(), AgentId::default()));
-        self.hosts.range(first..end).count()
+        let first = HostEntry::first(tenant, false, "");
+        let first_revoked = HostEntry::first(tenant, true, "");
+        self.hosts.range(first..first_revoked).count()
     }
 
     fn unindex(&mut self, id: AgentId) {
@@ -322,6 +343,7 @@ impl Agents {
         {
             self.digests.insert(agent.id, agent.policy_digest());
         }
+
         self.unindex(agent.id);
         self.hosts.extend(agent.host_entry());
         self.table.insert(agent);

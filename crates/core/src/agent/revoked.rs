@@ -26,17 +26,21 @@ impl State {
 
     /// Updates an agent's byte count after its records change, if it is or was revoked.
     pub(crate) fn recount_revoked(&mut self, id: AgentId) {
-        let agent = self.agents.get(&id).filter(|agent| agent.status == AgentStatus::Revoked);
-        let counted = agent.map(|agent| {
-            let (org, own) = agent.quota();
-            let identities = self.identities.list(&id).map(|identity| identity.quota().1);
-            (org, own + identities.sum::<u64>())
-        });
         let revoked = &mut self.agents.revoked;
         if let Some((org, bytes)) = revoked.of_agent.remove(&id) {
             revoked.of_org.subtract(org, bytes);
         }
-        if let Some((org, bytes)) = counted {
+
+        if let Some(agent) = self.agents.get(&id)
+            && agent.status == AgentStatus::Revoked
+        {
+            let (org, mut bytes) = agent.quota();
+            for identity in self.identities.list(&id) {
+                let (_, identity_bytes) = identity.quota();
+                bytes += identity_bytes;
+            }
+
+            let revoked = &mut self.agents.revoked;
             revoked.of_agent.insert(id, (org, bytes));
             revoked.of_org.add(org, bytes);
         }
@@ -46,13 +50,18 @@ impl State {
     /// first. An agent is kept while an approval or the nonce of a rejected request still refers to
     /// it.
     pub(crate) fn removable_agents(&self, at: Millis) -> impl Iterator<Item = AgentId> {
-        let has_no_nonce = |id: &AgentId| {
-            self.nonces.used.range((*id, [0; 32]), (*id, [u8::MAX; 32])).next().is_none()
-        };
-        let due = self.agents.due.iter().take_while(move |(due_at, _)| {
-            *due_at <= at && self.approvals.due(*due_at).next().is_none()
-        });
-        due.map(|(_, id)| *id).filter(has_no_nonce)
+        self.agents
+            .due
+            .iter()
+            .take_while(move |(due_at, _)| {
+                *due_at <= at && self.approvals.due(*due_at).next().is_none()
+            })
+            .map(|(_, id)| *id)
+            .filter(|id| !self.has_used_nonces(*id))
+    }
+
+    fn has_used_nonces(&self, agent: AgentId) -> bool {
+        self.nonces.used.range((agent, [0; 32]), (agent, [u8::MAX; 32])).next().is_some()
     }
 
     /// Removes an agent and its identities.
@@ -62,6 +71,7 @@ impl State {
             self.identities.remove(identity);
             self.suspended_anchors.remove(&TrustAnchor::Identity(identity));
         }
+
         self.agents.remove(id);
         self.recount_revoked(id);
     }

@@ -31,16 +31,19 @@ impl AgentConditions {
     }
 
     fn matcher(&self) -> impl Fn(&Agent) -> bool {
-        let [owner, start] =
-            [&self.owner, &self.name].map(|it| it.as_deref().map(str::to_lowercase));
-        let text = self.text.as_deref().map(|it| (SearchTerms::new(it), it.trim().parse().ok()));
+        let owner = self.owner.as_deref().map(str::to_lowercase);
+        let prefix = self.name.as_deref().map(str::to_lowercase);
+        let terms = self.text.as_deref().map(SearchTerms::new);
+        let id: Option<AgentId> = self.text.as_deref().and_then(|text| text.trim().parse().ok());
+
         move |agent| {
-            let has_text = |(terms, id): &(SearchTerms, Option<AgentId>)| {
-                terms.are_in([&agent.name, &agent.owner]) || *id == Some(agent.id)
-            };
-            text.as_ref().is_none_or(has_text)
+            let has_terms =
+                terms.as_ref().is_none_or(|terms| terms.are_in([&agent.name, &agent.owner]));
+            (has_terms || id == Some(agent.id))
                 && owner.as_ref().is_none_or(|owner| agent.owner.to_lowercase() == *owner)
-                && start.as_ref().is_none_or(|start| agent.name.to_lowercase().starts_with(start))
+                && prefix
+                    .as_ref()
+                    .is_none_or(|prefix| agent.name.to_lowercase().starts_with(prefix))
                 && self.metadata.iter().all(|(key, value)| agent.metadata.get(key) == Some(value))
         }
     }
@@ -60,7 +63,8 @@ stored_tags! {
 /// A position in a sorted list of agents, written as `ID` or `ID.RANK`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AgentCursor {
-    /// The agent's status or last token time when it was listed. Both often change between two pages.
+    /// The agent's status or last token time when it was listed. Both often change between two
+    /// pages.
     rank: Option<u64>,
     id: AgentId,
 }
@@ -76,7 +80,10 @@ impl From<AgentId> for AgentCursor {
 impl fmt::Display for AgentCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.id.fmt(f)?;
-        self.rank.map_or(Ok(()), |rank| write!(f, ".{rank}"))
+        if let Some(rank) = self.rank {
+            write!(f, ".{rank}")?;
+        }
+        Ok(())
     }
 }
 
@@ -84,11 +91,11 @@ impl FromStr for AgentCursor {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let (id, rank) = text.split_once('.').map_or((text, None), |(id, rank)| (id, Some(rank)));
-        Ok(Self {
-            id: id.parse().map_err(drop)?,
-            rank: rank.map(str::parse).transpose().map_err(drop)?,
-        })
+        let (id, rank) = match text.split_once('.') {
+            Some((id, rank)) => (id, Some(rank.parse().map_err(drop)?)),
+            None => (text, None),
+        };
+        Ok(Self { id: id.parse().map_err(drop)?, rank })
     }
 }
 
@@ -100,9 +107,12 @@ impl Agents {
         conditions: &AgentConditions,
         span: Span<AgentId>,
     ) -> Found<AgentId, Arc<Agent>> {
-        let statuses = AgentStatus::ALL.into_iter();
-        let statuses = statuses.filter(|one| conditions.status.is_none_or(|status| status == *one));
-        let lists: Vec<_> = statuses.map(|status| (tenant, status)).collect();
+        let lists: Vec<_> = AgentStatus::ALL
+            .into_iter()
+            .filter(|status| conditions.status.is_none_or(|required| required == *status))
+            .map(|status| (tenant, status))
+            .collect();
+
         if conditions.only_status() {
             return self.page(&lists, span);
         }
@@ -118,30 +128,36 @@ impl Agents {
         (sort, is_descending): (AgentSort, bool),
         span: Span<AgentCursor>,
     ) -> Found<AgentCursor, Arc<Agent>> {
-        if (sort, is_descending) == (AgentSort::CreatedAt, true) {
-            let span =
-                Span { after: span.after.map(|it| it.id), offset: span.offset, limit: span.limit };
+        if sort == AgentSort::CreatedAt && is_descending {
+            let span = Span {
+                after: span.after.map(|cursor| cursor.id),
+                offset: span.offset,
+                limit: span.limit,
+            };
             let Found { page, next, total, searched } = self.newest(tenant, conditions, span);
             let page = page.into_iter().map(|(id, agent)| (id.into(), agent)).collect();
             return Found { page, next: next.map(Into::into), total, searched };
         }
-        let most = limits::SEARCHED_MAX_ITEMS;
-        let all = self.newest(tenant, conditions, Span::new(0, most));
+
+        let max = limits::SEARCHED_MAX_ITEMS;
+        let all = self.newest(tenant, conditions, Span::new(0, max));
         let mut agents: Vec<_> =
-            all.page.into_iter().map(|(_, it)| (self.key(sort, &it), it)).collect();
+            all.page.into_iter().map(|(_, agent)| (self.key(sort, &agent), agent)).collect();
         let order = |a: &SortKey, b: &SortKey| if is_descending { b.cmp(a) } else { a.cmp(b) };
         agents.sort_unstable_by(|(a, _), (b, _)| order(a, b));
+
         let start = span.after.map_or(0, |after| {
-            let Some(agent) = self.get(&after.id).filter(|it| it.tenant == tenant) else {
+            let Some(agent) = self.get(&after.id).filter(|agent| agent.tenant == tenant) else {
                 return agents.len();
             };
-            let (text, now) = self.key(sort, agent);
-            let cursor = (text, AgentCursor { rank: after.rank.or(now.rank), ..now });
+            let (text, current) = self.key(sort, agent);
+            let cursor = (text, AgentCursor { rank: after.rank.or(current.rank), ..current });
             agents.partition_point(|(key, _)| order(key, &cursor).is_le())
         });
+
         let total = agents.len() as u64;
         let rest = agents.into_iter().skip(start).map(|((_, cursor), agent)| (cursor, agent));
-        Found { searched: all.next.map(|_| most as u64), ..span.cut(rest, total) }
+        Found { searched: all.next.map(|_| max as u64), ..span.cut(rest, total) }
     }
 
     fn key(&self, sort: AgentSort, agent: &Agent) -> SortKey {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind,
-    SecretHolders, State,
+    Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind, State,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
@@ -50,23 +49,15 @@ impl Decide for CreateApiKey {
         state.organizations.open(self.org)?;
         text::name("name", &self.name)?;
         text::last_four(&self.last_four)?;
-        let creator = caller.api_key();
+
         let holders = caller.holders_of_new_secret(state, at).bounded()?;
         let inherited = holders.expires_at;
         let expires_at = self.expires_at.or(inherited);
         if let Some(key) = state.api_keys.get(&self.id) {
             return Decision::repeated(key, self.created(key, expires_at), KIND);
         }
-        check_grant(caller, self.permissions)?;
-        let is_of_test = caller.tenant().is_ok_and(|own| own.environment == Environment::Test);
-        if is_of_test && self.environment != Environment::Test {
-            return Err(Rejection::forbidden(
-                "a test key can only create test keys; use a live key to create this one",
-            ));
-        }
-        if let Some(creator) = creator {
-            check_depth(state, creator)?;
-        }
+
+        self.check_creator(state, caller)?;
         if let Some(limit) = inherited {
             self.check_expiry(at, limit)?;
         }
@@ -77,12 +68,14 @@ impl Decide for CreateApiKey {
             let message = "must be in the future and before the year 10000";
             return Err(text::invalid("expires_at", message));
         }
-        let mut most = limits::API_KEYS_PER_ORGANIZATION_MAX;
+
+        let mut max = limits::API_KEYS_PER_ORGANIZATION_MAX;
         if matches!(caller, Caller::Operator) {
-            most += limits::API_KEYS_OPERATOR_RESERVE;
+            max += limits::API_KEYS_OPERATOR_RESERVE;
         }
         let used = state.api_keys.count_of(self.org);
-        Rejection::check_room(used, most, "API keys in this organization")?;
+        Rejection::check_room(used, max, "API keys in this organization")?;
+
         let key = ApiKey {
             id: self.id,
             tenant: Tenant { org: self.org, environment: self.environment },
@@ -114,6 +107,24 @@ impl CreateApiKey {
             && key.secret_hash == self.secret_hash
     }
 
+    /// Checks that the caller may create a key with these permissions in this environment.
+    fn check_creator(&self, state: &State, caller: Caller<'_>) -> Result<(), Rejection> {
+        check_grant(caller, self.permissions)?;
+
+        let is_test_caller =
+            caller.tenant().is_ok_and(|tenant| tenant.environment == Environment::Test);
+        if is_test_caller && self.environment != Environment::Test {
+            return Err(Rejection::forbidden(
+                "a test key can only create test keys; use a live key to create this one",
+            ));
+        }
+
+        if let Some(creator) = caller.api_key() {
+            check_depth(state, creator)?;
+        }
+        Ok(())
+    }
+
     /// Ensures that the new key does not outlive the key that its creator's access came from.
     fn check_expiry(&self, at: Millis, limit: Millis) -> Result<(), Rejection> {
         let time = rfc3339::seconds(limit / 1000);
@@ -124,6 +135,7 @@ impl CreateApiKey {
                  that key did: assign your role, reactivate you, or enable your identity provider"
             )));
         }
+
         if self.expires_at.is_some_and(|requested| requested > limit) {
             let reason = format!(
                 "must be no later than the expiry of the key that your access comes from, {time}"
@@ -139,9 +151,9 @@ fn check_depth(state: &State, creator: &ApiKey) -> Result<(), Rejection> {
         return Ok(());
     }
 
-    let most = limits::API_KEY_GENERATIONS_MAX;
+    let max = limits::API_KEY_GENERATIONS_MAX;
     Err(Rejection::forbidden(format!(
-        "this key is at the end of a chain of {most} keys, each created by the previous one, which \
+        "this key is at the end of a chain of {max} keys, each created by the previous one, which \
          is the limit; use a key higher up the chain"
     )))
 }
@@ -175,8 +187,11 @@ fn find<'a>(
     caller: Caller<'_>,
     id: ApiKeyId,
 ) -> Result<&'a Arc<ApiKey>, Rejection> {
-    let is_seen = |key: &ApiKey| caller.tenant().map_or(true, |own| key.is_seen_from(own));
-    state.api_keys.get(&id).filter(|key| is_seen(key)).ok_or(Rejection::NotFound(KIND))
+    let key = state.api_keys.get(&id).ok_or(Rejection::NotFound(KIND))?;
+    if caller.tenant().is_ok_and(|tenant| !key.is_seen_from(tenant)) {
+        return Err(Rejection::NotFound(KIND));
+    }
+    Ok(key)
 }
 
 /// Renames, enables or disables an API key. `None` leaves a field unchanged.
@@ -201,16 +216,18 @@ impl Decide for UpdateApiKey {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.id)?;
         check_control(caller, old)?;
-        let mut new = ApiKey::clone(old);
-        let mut changed = Vec::new();
         if let Some(name) = &self.name {
             text::name("name", name)?;
         }
+
+        let mut new = ApiKey::clone(old);
+        let mut changed = Vec::new();
         set(&mut new.name, &self.name, "name", &mut changed);
         set(&mut new.enabled, &self.enabled, "enabled", &mut changed);
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         if new.enabled && !old.enabled {
             check_grant(caller, new.permissions)?;
             if outlives(state.api_keys.expiry(old), caller.secret_holders(state).expires_at) {
@@ -221,8 +238,10 @@ impl Decide for UpdateApiKey {
             }
             new.secret_set_by = caller.holders_of_revived(state, at, new.secret_set_by)?;
         }
-        let event = |it| ApiKeyEvent::Updated(it, Arc::clone(old), changed);
-        Ok(Decision::storing(Tenant::live(new.tenant.org), new, event))
+
+        Ok(Decision::storing(Tenant::live(new.tenant.org), new, |key| {
+            ApiKeyEvent::Updated(key, Arc::clone(old), changed)
+        }))
     }
 }
 
@@ -246,6 +265,7 @@ impl Decide for RotateApiKey {
         if old.secret_hash == self.secret_hash {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         text::last_four(&self.last_four)?;
         text::grace(self.grace_s)?;
         check_takeover(state, caller, old)?;
@@ -257,22 +277,26 @@ impl Decide for RotateApiKey {
             ));
         }
         check_new_secret(state, old.tenant.org, &self.secret_hash)?;
+
         let previous = (self.grace_s > 0).then(|| PreviousSecret {
             hash: old.secret_hash,
             works_until: at.saturating_add(self.grace_s * 1000),
         });
-        let spared = previous.iter().map(|_| &old.secret_set_by);
+        let mut holders = caller.holders_of_new_secret(state, at);
+        if previous.is_some() {
+            holders = holders.and(&old.secret_set_by);
+        }
+
         let key = ApiKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
-            secret_set_by: spared
-                .fold(caller.holders_of_new_secret(state, at), SecretHolders::and)
-                .bounded()?,
+            secret_set_by: holders.bounded()?,
             previous,
             ..ApiKey::clone(old)
         };
-        let event = |it| ApiKeyEvent::Rotated(it, old.secret_hash, at);
-        Ok(Decision::storing(Tenant::live(key.tenant.org), key, event))
+        Ok(Decision::storing(Tenant::live(key.tenant.org), key, |key| {
+            ApiKeyEvent::Rotated(key, old.secret_hash, at)
+        }))
     }
 }
 
@@ -283,9 +307,9 @@ impl Decide for RotateApiKey {
 /// keys, which depend on no one. A human administrator may rotate any key.
 fn check_takeover(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(), Rejection> {
     let is_own = match caller.party() {
-        Some(Party::ApiKey(own)) => own == key.id || state.api_keys.descends_from(key.id, own),
-        Some(Party::Person(own)) => {
-            let owns = state.api_keys.owner(key.id) == Some(own) && caller.holds(key.permissions);
+        Some(Party::ApiKey(id)) => id == key.id || state.api_keys.descends_from(key.id, id),
+        Some(Party::Person(id)) => {
+            let owns = state.api_keys.owner(key.id) == Some(id) && caller.holds(key.permissions);
             owns || caller.is_administrator()
         }
         None => true,
@@ -293,6 +317,7 @@ fn check_takeover(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(),
     if is_own || key.is_adopted && caller.is_administrator() {
         return Ok(());
     }
+
     Err(Rejection::forbidden(
         "an API key can rotate only itself and its descendants (keys it created, directly or \
          indirectly). Nothing was changed. Rotate the key using its own secret, or delete it and \
@@ -334,6 +359,7 @@ impl Decide for AdoptApiKey {
         if old.is_adopted && !extends {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         if old.expires_at.is_some_and(|end| end <= at) {
             return Err(Rejection::forbidden("this key has expired; create a new key"));
         }
@@ -344,9 +370,8 @@ impl Decide for AdoptApiKey {
             ));
         }
         // Otherwise a stolen key could create keys that survive its deletion.
-        if caller
-            .api_key()
-            .is_some_and(|own| own.id == old.id || state.api_keys.descends_from(old.id, own.id))
+        if let Some(caller_key) = caller.api_key()
+            && (caller_key.id == old.id || state.api_keys.descends_from(old.id, caller_key.id))
         {
             return Err(Rejection::forbidden(
                 "an API key cannot adopt itself or its descendants; sign in as an administrator, \
@@ -368,9 +393,10 @@ impl Decide for AdoptApiKey {
             ));
         }
 
-        // The key no longer needs its person's access, so record the adopter's part in that access.
-        let given = state.provenance_of_sponsors(old).with_only_sources_of(&adopter);
-        let mut holders = old.secret_set_by.clone().and_provenance_of(&given);
+        // Adoption detaches the key from its sponsors, so keep any provenance that they got from
+        // the adopter.
+        let sponsors = state.provenance_of_sponsors(old).with_only_sources_of(&adopter);
+        let mut holders = old.secret_set_by.clone().and_provenance_of(&sponsors);
         let revivers = state.provenance_of_ancestors(old).with_only_sources_of(&adopter);
         holders = holders.and_provenance_of(&revivers);
         if extends || !works {
@@ -385,8 +411,9 @@ impl Decide for AdoptApiKey {
         }
 
         let changed = marked(&[("adopted", !old.is_adopted), ("expires_at", extends)]);
-        let event = |key| ApiKeyEvent::Updated(key, Arc::clone(old), changed);
-        Ok(Decision::storing(Tenant::live(key.tenant.org), key, event))
+        Ok(Decision::storing(Tenant::live(key.tenant.org), key, |key| {
+            ApiKeyEvent::Updated(key, Arc::clone(old), changed)
+        }))
     }
 }
 
@@ -398,11 +425,12 @@ impl Decide for TouchApiKeys {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        let is_news = |(id, used_at): &(ApiKeyId, Millis)| {
-            state.api_keys.get(id).is_some_and(|key| key.last_used_at < Some(*used_at))
-        };
-        let used = self.0.iter().map(|(id, used_at)| (*id, (*used_at).min(at)));
-        let facts = used.filter(is_news).map(|(id, at)| ApiKeyEvent::Used(id, at).into());
+        let Self(uses) = self;
+        let facts = uses.iter().filter_map(|&(id, used_at)| {
+            let used_at = used_at.min(at);
+            let is_newer = state.api_keys.get(&id)?.last_used_at < Some(used_at);
+            is_newer.then(|| ApiKeyEvent::Used(id, used_at).into())
+        });
         Ok(Decision::all(Tenant::SYSTEM, facts, ()))
     }
 }
@@ -411,15 +439,16 @@ impl Decide for TouchApiKeys {
 /// have to be tracked too.
 pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rejection> {
     let retired = &state.retired_secrets;
-    let own = Bound {
+    let org_bound = Bound {
         used: retired.of_org.get(&org),
         max: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
         what: "secrets in this organization that were replaced or deleted in the last minute",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: retired.secrets.len() as u64,
         max: limits::RETIRED_SECRETS_MAX,
         what: "secrets in the cluster that were replaced or deleted in the last minute",
     };
-    shares::check(1, &own, &all)
+
+    shares::check(1, &org_bound, &cluster_bound)
 }

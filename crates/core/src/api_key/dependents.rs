@@ -28,6 +28,7 @@ impl Dependents {
             self.index.remove(entry);
         }
         self.index.extend(new.iter().copied());
+
         for &(party, ..) in old {
             if self.of(party).next().is_none() {
                 self.due.remove(&party);

@@ -51,14 +51,14 @@ impl State {
     }
 
     pub(super) fn is_key_revoked(&self, key: &ApiKey) -> bool {
-        self.api_keys.sponsors(key.id).iter().any(|it| self.key_sponsor(it).is_none())
+        self.api_keys.sponsors(key.id).iter().any(|sponsor| self.key_sponsor(sponsor).is_none())
     }
 
     /// Returns a key's sponsor, unless they have since been offboarded or erased.
     fn key_sponsor(&self, sponsor: &Sponsor) -> Option<&Arc<Person>> {
-        let person = self.people.get(&sponsor.person()?);
-        person
-            .filter(|it| it.status != PersonStatus::Erased && it.offboarded_epoch <= sponsor.epoch)
+        self.people.get(&sponsor.person()?).filter(|person| {
+            person.status != PersonStatus::Erased && person.offboarded_epoch <= sponsor.epoch
+        })
     }
 
     /// Returns whether the sponsor is active and holds the key's permissions.
@@ -73,11 +73,14 @@ impl State {
     /// Whether the key and everything it depends on are active at `at`.
     pub fn key_works<'a>(&'a self, mut key: &'a ApiKey, at: Millis) -> bool {
         for _ in 0..limits::API_KEY_GENERATIONS_MAX {
+            if !key.is_alive(at) {
+                return false;
+            }
+
             match key.depends_on() {
-                _ if !key.is_alive(at) => return false,
                 None => return true,
                 Some(Party::Person(_)) => {
-                    return key.sponsors.iter().all(|it| self.backs_key(it, key));
+                    return key.sponsors.iter().all(|sponsor| self.backs_key(sponsor, key));
                 }
                 Some(Party::ApiKey(id)) => match self.api_keys.get(&id) {
                     Some(creator) => key = creator,

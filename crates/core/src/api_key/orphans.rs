@@ -6,7 +6,7 @@
 //! on it.
 
 use super::ApiKeyEvent;
-use crate::{Millis, Party, State, id::ApiKeyId, person::PersonStatus};
+use crate::{Millis, Party, State, person::PersonStatus};
 
 impl State {
     /// Returns the events that remove the orphaned keys due at `at`: at least one per party.
@@ -14,11 +14,11 @@ impl State {
         let dependents = &self.api_keys.dependents;
         dependents.due.expired(at).flat_map(move |&party| {
             let valid_from = self.first_valid_epoch(party);
-            let is_orphan =
-                move |(epoch, _): &(u64, ApiKeyId)| valid_from.is_none_or(|first| *epoch < first);
-            let orphans = dependents.of(party).take_while(is_orphan);
-            let removals = orphans.map(|(_, id)| ApiKeyEvent::Forgotten(id));
-            removals.chain([ApiKeyEvent::OrphansForgotten(party)])
+            dependents
+                .of(party)
+                .take_while(move |(epoch, _)| valid_from.is_none_or(|first| *epoch < first))
+                .map(|(_, id)| ApiKeyEvent::Forgotten(id))
+                .chain([ApiKeyEvent::OrphansForgotten(party)])
         })
     }
 
@@ -27,8 +27,8 @@ impl State {
         match party {
             Party::ApiKey(id) => self.api_keys.contains(&id).then_some(0),
             Party::Person(id) => {
-                let person = self.people.get(&id).filter(|it| it.status != PersonStatus::Erased);
-                person.map(|person| person.offboarded_epoch)
+                let person = self.people.get(&id)?;
+                (person.status != PersonStatus::Erased).then_some(person.offboarded_epoch)
             }
         }
     }

@@ -68,7 +68,7 @@ pub struct ApiKey {
 impl ApiKey {
     /// Returns the key or person this key depends on.
     pub(super) fn depends_on(&self) -> Option<Party> {
-        self.created_by.filter(|_| !self.is_adopted)
+        if self.is_adopted { None } else { self.created_by }
     }
 
     /// Returns whether the key itself works at `at`, regardless of its ancestors.
@@ -136,23 +136,34 @@ impl ApiKeys {
         tenant: Tenant,
         span: Span<ApiKeyId>,
     ) -> Found<ApiKeyId, Arc<ApiKey>> {
-        let tenants = tenant.org.tenants().into_iter();
-        let seen = tenants.filter(|of| *of == tenant || tenant == Tenant::live(tenant.org));
-        self.page(&seen.collect::<Vec<_>>(), span)
+        let is_live = tenant == Tenant::live(tenant.org);
+        let visible: Vec<_> =
+            tenant.org.tenants().into_iter().filter(|other| is_live || *other == tenant).collect();
+        self.page(&visible, span)
     }
 
     /// Returns the ancestors of `id`, creator first. Stops one step past the maximum depth.
     pub fn ancestors(&self, id: ApiKeyId) -> impl Iterator<Item = ApiKeyId> {
-        let creator = |id: &ApiKeyId| match self.get(id)?.depends_on()? {
+        std::iter::successors(self.parent(id), |id| self.parent(*id))
+            .take(limits::API_KEY_GENERATIONS_MAX)
+    }
+
+    /// Returns the key on which `id` depends directly.
+    fn parent(&self, id: ApiKeyId) -> Option<ApiKeyId> {
+        match self.get(&id)?.depends_on()? {
             Party::ApiKey(id) => Some(id),
             Party::Person(_) => None,
-        };
-        std::iter::successors(creator(&id), creator).take(limits::API_KEY_GENERATIONS_MAX)
+        }
+    }
+
+    /// Returns the key's oldest ancestor, or the key itself if it has none.
+    fn root(&self, id: ApiKeyId) -> Option<&Arc<ApiKey>> {
+        self.get(&self.ancestors(id).last().unwrap_or(id))
     }
 
     /// Returns the person on whom the key depends, directly or through its ancestors.
     pub fn owner(&self, id: ApiKeyId) -> Option<PersonId> {
-        match self.get(&self.ancestors(id).last().unwrap_or(id))?.depends_on()? {
+        match self.root(id)?.depends_on()? {
             Party::Person(person) => Some(person),
             Party::ApiKey(_) => None,
         }
@@ -160,8 +171,10 @@ impl ApiKeys {
 
     /// Returns everyone on whom the key depends, directly or through its ancestors.
     pub fn sponsors(&self, id: ApiKeyId) -> &[Sponsor] {
-        let top = self.get(&self.ancestors(id).last().unwrap_or(id));
-        top.filter(|key| !key.is_adopted).map(|key| key.sponsors.as_slice()).unwrap_or_default()
+        match self.root(id) {
+            Some(root) if !root.is_adopted => &root.sponsors,
+            Some(_) | None => &[],
+        }
     }
 
     /// Returns whether the key or one of its ancestors is suspended.
@@ -195,7 +208,8 @@ impl ApiKeys {
     }
 
     pub(crate) fn remove(&mut self, id: ApiKeyId) {
-        self.dependents.replace(&dependencies(self.table.remove(&id).as_ref()), &[]);
+        let old = self.table.remove(&id);
+        self.dependents.replace(&dependencies(old.as_ref()), &[]);
         self.suspended.remove(&id);
     }
 }

@@ -47,10 +47,10 @@ impl CreateOperatorKey {
 
     pub(crate) fn check_secret(&self, state: &State) -> Result<(), Rejection> {
         let is_known = state.operator_keys.by_secret(&self.secret_hash).is_some();
-        match is_known || state.retired_secrets.contains(&self.secret_hash) {
-            true => Err(Rejection::IdTaken(KIND)),
-            false => Ok(()),
+        if is_known || state.retired_secrets.contains(&self.secret_hash) {
+            return Err(Rejection::IdTaken(KIND));
         }
+        Ok(())
     }
 }
 
@@ -62,6 +62,7 @@ impl Decide for CreateOperatorKey {
         if let Some(key) = state.operator_keys.get(&self.id) {
             return Decision::repeated(key, self.key(key.created_at) == *key, KIND);
         }
+
         if matches!(caller, Caller::Setup) && !state.operator_keys.is_empty() {
             return Err(Rejection::forbidden("the cluster already has an operator key"));
         }
@@ -71,6 +72,7 @@ impl Decide for CreateOperatorKey {
             limits::OPERATOR_KEYS_MAX,
             "operator keys",
         )?;
+
         let key = self.key(at);
         Ok(Decision::one(Tenant::SYSTEM, OperatorKeyEvent::Created(Arc::clone(&key)), key))
     }
@@ -94,8 +96,10 @@ impl Decide for ReplaceOperatorKey {
         if let Some(key) = state.operator_keys.get(&self.new.id) {
             return Decision::repeated(key, self.new.key(key.created_at) == *key, KIND);
         }
+
         self.new.check_secret(state)?;
         let lost = state.operator_keys.get(&self.lost).ok_or(Rejection::NotFound(KIND))?;
+
         let key = self.new.key(at);
         let events = [
             OperatorKeyEvent::Deleted(Arc::clone(lost), at).into(),
@@ -117,6 +121,7 @@ impl Decide for DeleteOperatorKey {
         if state.operator_keys.len() == 1 {
             return Err(Rejection::CannotDeleteLast(KIND));
         }
+
         let event = OperatorKeyEvent::Deleted(Arc::clone(key), at);
         Ok(Decision::one(Tenant::SYSTEM, event, Deleted))
     }
