@@ -27,17 +27,24 @@ pub(crate) fn canceled_by(
     agent: Option<AgentId>,
     events: &[Event],
 ) -> Vec<Event> {
-    let requesters =
-        agent.into_iter().flat_map(|id| [Requester::Agent(id), Requester::Delegate(id)]);
-    let own = requesters.flat_map(|requester| state.approvals.open_of(requester));
-    let all: BTreeMap<_, _> =
-        own.chain(orphaned_by(state, at, events)).map(|it| (it.id, it)).collect();
-    all.into_values().filter(|it| it.status_at(at).is_open()).map(|it| cancel(it)).collect()
+    let mut affected = orphaned_by(state, at, events);
+    if let Some(id) = agent {
+        affected.extend(state.approvals.open_of(Requester::Agent(id)));
+        affected.extend(state.approvals.open_of(Requester::Delegate(id)));
+    }
+
+    let unique: BTreeMap<_, _> =
+        affected.into_iter().map(|approval| (approval.id, approval)).collect();
+    unique
+        .into_values()
+        .filter(|approval| approval.status_at(at).is_open())
+        .map(|approval| cancel(approval))
+        .collect()
 }
 
 /// Finds the open approvals that `events` invalidate. Diffing the state before and after catches
-/// every way of revoking a person, grant, token or target. Approvals beyond the recheck limit stay listed
-/// but cannot be approved or collected.
+/// every way of revoking a person, grant, token or target. Approvals beyond the recheck limit stay
+/// listed but cannot be approved or collected.
 fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Arc<Approval>> {
     let orgs: BTreeSet<_> = events.iter().map(|event| event.chain.org).collect();
     let revokes_target = events.iter().any(
@@ -49,48 +56,72 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
             .take(limits::APPROVALS_RECHECKED_MAX)
     });
     let mut approvals: Vec<_> = candidates.collect();
-    if !approvals.is_empty() {
-        let mut after = state.clone();
-        events.iter().for_each(|event| after.apply(event));
-        // `events` may already cancel some.
-        approvals.retain(|it| after.approvals.get(&it.id).is_some_and(|it| it.status.is_open()));
-        approvals.retain(|it| !after.source_holds(it, at) && state.source_holds(it, at));
+    if approvals.is_empty() {
+        return approvals;
     }
+
+    let mut after = state.clone();
+    for event in events {
+        after.apply(event);
+    }
+
+    approvals.retain(|approval| {
+        // `events` may already cancel some.
+        let is_open = after.approvals.get(&approval.id).is_some_and(|new| new.status.is_open());
+        is_open && !after.source_holds(approval, at) && state.source_holds(approval, at)
+    });
     approvals
 }
 
 impl State {
-    /// Whether no resource was created, moved or deleted at the approval's target since the request.
+    /// Whether no resource was created, moved or deleted at the approval's target since the
+    /// request.
     pub(super) fn target_holds(&self, approval: &Approval) -> bool {
         let Approval { tenant, target_service, policy_epoch, .. } = approval;
         !self.revoked_targets.revokes(*tenant, target_service, *policy_epoch)
     }
 
-    /// Whether the target, the person, the grant and the subject token behind `approval` are still valid.
+    /// Whether the target, the person, the grant and the subject token behind `approval` are still
+    /// valid.
     pub(super) fn source_holds(&self, approval: &Approval, at: Millis) -> bool {
-        let is_live = |id| self.tokens.get(&id).is_some_and(|it| !self.has_ended(it, at / 1000));
-        let is_granted = |id| self.grants.get(&id).is_some_and(|it| self.is_live(it, at));
-        self.target_holds(approval)
-            && approval.source.as_ref().is_none_or(|source| {
-                source
-                    .on_behalf_of
-                    .is_none_or(|it| self.holds(&it) && it.grant.is_none_or(is_granted))
-                    && source.parent.is_none_or(is_live)
-            })
+        if !self.target_holds(approval) {
+            return false;
+        }
+        let Some(source) = &approval.source else { return true };
+
+        if let Some(on_behalf_of) = &source.on_behalf_of {
+            if !self.holds(on_behalf_of) {
+                return false;
+            }
+            if let Some(id) = on_behalf_of.grant
+                && !self.grants.get(&id).is_some_and(|grant| self.is_live(grant, at))
+            {
+                return false;
+            }
+        }
+
+        let Some(parent) = source.parent else { return true };
+        self.tokens.get(&parent).is_some_and(|token| !self.has_ended(token, at / 1000))
     }
 
     /// Returns the approval's single-use token if it was collected and could still be consumed.
     pub fn unconsumed_token(&self, approval: &Approval, at: Millis) -> Option<&TokenRecord> {
         let is_collected = approval.single_use && approval.status == ApprovalStatus::Consumed;
-        let id =
-            approval.token.filter(|id| is_collected && !self.tokens.consumed.contains_key(id))?;
+        let id = approval.token?;
+        if !is_collected || self.tokens.consumed.contains_key(&id) {
+            return None;
+        }
+
         self.tokens.get(&id).filter(|token| !self.has_ended(token, at / 1000))
     }
 
     /// Returns the record to revoke for `token`. If the token was replaced by collecting its
     /// approval again, this is the newest replacement, even after `token` has expired.
     pub fn revocation_target(&self, token: &TokenFingerprint) -> Option<&TokenRecord> {
-        let approval = self.approvals.of_token(token.id).filter(|it| it.replaced.contains(token));
-        approval.and_then(|it| self.tokens.get(&it.token?)).or_else(|| self.tokens.find(token))
+        self.approvals
+            .of_token(token.id)
+            .filter(|approval| approval.replaced.contains(token))
+            .and_then(|approval| self.tokens.get(&approval.token?))
+            .or_else(|| self.tokens.find(token))
     }
 }

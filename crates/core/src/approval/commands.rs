@@ -92,6 +92,7 @@ impl Decide for DenyApproval {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let (old, by) = find(state, caller, self.id)?;
         text::reason(self.reason.as_deref())?;
+
         let unconsumed = state.unconsumed_token(old, at);
         match old.status_at(at) {
             ApprovalStatus::Pending | ApprovalStatus::Approved => {}
@@ -103,6 +104,7 @@ impl Decide for DenyApproval {
                 return Err(Rejection::ApprovalWrongStatus(other));
             }
         }
+
         let approval = Approval {
             status: ApprovalStatus::Denied,
             answered_by: Some(by),
@@ -111,9 +113,12 @@ impl Decide for DenyApproval {
             ..Approval::clone(old)
         };
         let mut decision = Decision::storing(old.tenant, approval, ApprovalEvent::Denied);
+
         // Only a later log entry could consume the token, so no node can accept it after this one.
-        let revoked = unconsumed.map(|token| TokenEvent::Revoked(token.live.id, old.agent, at));
-        decision.events.extend(revoked.map(|event| Event::new(old.tenant, event)));
+        if let Some(token) = unconsumed {
+            let revoked = TokenEvent::Revoked(token.live.id, old.agent, at);
+            decision.events.push(Event::new(old.tenant, revoked));
+        }
         Ok(decision)
     }
 }
@@ -124,9 +129,17 @@ pub(super) fn find<'a>(
     caller: Caller<'_>,
     id: ApprovalId,
 ) -> Result<(&'a Arc<Approval>, Party), Rejection> {
-    let found = state.approvals.find(caller.tenant()?, id).zip(caller.party());
-    if !found.is_some_and(|(approval, by)| state.is_named_in(approval, by)) {
-        caller.check_has(Permission::ApprovalsWrite)?;
+    let approval = state.approvals.find(caller.tenant()?, id);
+    if let Some(approval) = approval
+        && let Some(by) = caller.party()
+    {
+        if !state.is_named_in(approval, by) {
+            caller.check_has(Permission::ApprovalsWrite)?;
+        }
+        return Ok((approval, by));
     }
-    found.ok_or(Rejection::NotFound(ResourceKind::Approval(())))
+
+    // Only a caller with the permission learns whether the approval exists.
+    caller.check_has(Permission::ApprovalsWrite)?;
+    Err(Rejection::NotFound(ResourceKind::Approval(())))
 }

@@ -68,6 +68,7 @@ fn data(approval: &Approval) -> Data {
         "waiting_for": waiting_for(&progress),
         "expires_at": time(approval.expires_at),
     }));
+
     data.extend(approval.error.as_ref().map(|error| error.event_field()));
     if let Some(call) = &approval.call {
         data.extend(call.data());
@@ -77,9 +78,11 @@ fn data(approval: &Approval) -> Data {
 }
 
 fn requirement(progress: &Progress<'_>) -> Value {
-    let rules = progress.requirement.rules.iter();
-    let rules =
-        rules.map(|rule| json!({ "policy_id": rule.policy.to_string(), "rule": rule.rule }));
+    let rules = progress
+        .requirement
+        .rules
+        .iter()
+        .map(|rule| json!({ "policy_id": rule.policy.to_string(), "rule": rule.rule }));
 
     json!({
         "approvers": progress.requirement.approvers.to_json(),

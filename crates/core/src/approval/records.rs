@@ -79,7 +79,8 @@ pub struct Approval {
     pub intent: Option<String>,
     /// The first rule that requires the approval. Events are filed under its policy.
     pub rule: RuleRef,
-    /// A digest of all rules that require the approval. It must be unchanged when the approval is used.
+    /// A digest of all rules that require the approval. It must be unchanged when the approval is
+    /// used.
     pub rules_digest: Hash,
     /// The call to approve, with all its arguments.
     pub call: Option<Arc<Call>>,
@@ -109,7 +110,8 @@ pub struct Approval {
     pub token: Option<TokenId>,
     /// The reason for the denial.
     pub reason: Option<String>,
-    /// A digest of the agent and the called tool as shown to the approver, and the agent's credentials.
+    /// A digest of the agent and the called tool as shown to the approver, and the agent's
+    /// credentials.
     pub context_digest: Hash,
     /// Who the agent is acting for. `None` if it acts for itself, without delegation.
     pub source: Option<ApprovalSource>,
@@ -121,9 +123,10 @@ impl Approval {
     /// Returns the effective status at `at`, which may be expired before a tick has recorded the
     /// expiry.
     pub fn status_at(&self, at: Millis) -> ApprovalStatus {
-        match self.status.is_open() && at >= self.expires_at {
-            true => ApprovalStatus::Expired,
-            false => self.status,
+        if self.status.is_open() && at >= self.expires_at {
+            ApprovalStatus::Expired
+        } else {
+            self.status
         }
     }
 
@@ -134,7 +137,7 @@ impl Approval {
 
     /// Whether the request is for a call with the same tool, arguments and `call_id`.
     pub(crate) fn has_call(&self, call: &Call) -> bool {
-        self.call.as_ref().is_some_and(|own| own.digest == call.digest)
+        self.call.as_ref().is_some_and(|stored| stored.digest == call.digest)
     }
 
     /// Returns the rejection for a request that cannot use the approval at `at`.
@@ -253,15 +256,19 @@ impl Approvals {
     }
 
     /// Returns one requester's closed approvals, or everyone's, in removal order.
-    pub(super) fn ended_of(&self, of: Option<Requester>) -> impl Iterator<Item = &Arc<Approval>> {
-        let first = (of, 0, ApprovalId([0; 16]));
-        let last = (of, Millis::MAX, ApprovalId([u8::MAX; 16]));
+    pub(super) fn ended_of(
+        &self,
+        requester: Option<Requester>,
+    ) -> impl Iterator<Item = &Arc<Approval>> {
+        let first = (requester, 0, ApprovalId([0; 16]));
+        let last = (requester, Millis::MAX, ApprovalId([u8::MAX; 16]));
         self.ended.range(first..=last).filter_map(|(.., id)| self.get(id))
     }
 
     /// Returns a requester's open approvals, those with a source first, then newest first.
-    pub(super) fn open_of(&self, of: Requester) -> impl Iterator<Item = &Arc<Approval>> {
-        let all = (of, false, ApprovalId([0; 16]))..=(of, true, ApprovalId([u8::MAX; 16]));
+    pub(super) fn open_of(&self, requester: Requester) -> impl Iterator<Item = &Arc<Approval>> {
+        let all =
+            (requester, false, ApprovalId([0; 16]))..=(requester, true, ApprovalId([u8::MAX; 16]));
         self.open.range(all).rev().filter_map(|(.., id)| self.get(id))
     }
 
@@ -285,18 +292,21 @@ impl Approvals {
         are_open: bool,
     ) -> impl DoubleEndedIterator<Item = &Arc<Approval>> + use<'_> {
         let digest = new.digest();
-        let bound = |byte| (are_open, new.tenant, digest, ApprovalId([byte; 16]));
-        self.by_digest.range(bound(0)..=bound(u8::MAX)).filter_map(|(.., id)| self.get(id))
+        let first = (are_open, new.tenant, digest, ApprovalId([0; 16]));
+        let last = (are_open, new.tenant, digest, ApprovalId([u8::MAX; 16]));
+        self.by_digest.range(first..=last).filter_map(|(.., id)| self.get(id))
     }
 
     pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
         self.remove(approval.id);
+
         if approval.status != ApprovalStatus::Consumed || approval.single_use {
             self.by_digest.insert(entry(&approval));
         }
         if !approval.status.is_open() {
             self.ended.insert((None, approval.due(), approval.id));
         }
+
         let (_, bytes) = approval.quota();
         for requester in approval.charged_to() {
             self.bytes.add(requester, bytes);
@@ -307,6 +317,7 @@ impl Approvals {
                 self.ended.insert((Some(requester), approval.due(), approval.id));
             }
         }
+
         self.by_token.extend(approval.tokens().map(|token| (token, approval.id)));
         self.table.insert(approval);
     }
@@ -315,6 +326,7 @@ impl Approvals {
         let Some(old) = self.table.remove(&id) else { return };
         self.by_digest.remove(&entry(&old));
         self.ended.remove(&(None, old.due(), id));
+
         let (_, bytes) = old.quota();
         for requester in old.charged_to() {
             self.bytes.subtract(requester, bytes);
@@ -325,6 +337,7 @@ impl Approvals {
                 self.ended.remove(&(Some(requester), old.due(), id));
             }
         }
+
         for token in old.tokens() {
             self.by_token.remove(&(token, id));
         }

@@ -32,38 +32,47 @@ pub(crate) fn request(
     new: Approval,
     from: &Arc<Provenance>,
 ) -> Decided<TokenReply> {
-    let pending = |approval: &Arc<Approval>| TokenReply::Pending(Arc::clone(approval));
-    if let Some(known) = state.approvals.get(&new.id) {
-        return Decision::repeated(&pending(known), known.has_request_of(&new), KIND);
+    if let Some(existing) = state.approvals.get(&new.id) {
+        return Decision::repeated(&pending(existing), existing.has_request_of(&new), KIND);
     }
+
     // The node had not seen this decision when it proposed the request. Its next request will
     // collect the token.
-    if let Some(known) = find_settled(state, at, &new).and_then(|id| state.approvals.get(&id)) {
-        return match known.status_at(at) {
+    if let Some(existing) = find_settled(state, at, &new).and_then(|id| state.approvals.get(&id)) {
+        return match existing.status_at(at) {
             ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Canceled => {
-                Err(known.rejection(at))
+                Err(existing.rejection(at))
             }
             ApprovalStatus::Pending | ApprovalStatus::Approved | ApprovalStatus::Consumed => {
-                Ok(Decision::unchanged(pending(known)))
+                Ok(Decision::unchanged(pending(existing)))
             }
         };
     }
-    let mut equal = state.approvals.open_like(&new);
-    if let Some(known) = equal.find(|known| known.status_at(at) == ApprovalStatus::Pending) {
-        let requesters = new.requesters.and(&known.requesters);
-        if requesters == known.requesters {
-            return Ok(Decision::unchanged(pending(known)));
+
+    let mut identical = state.approvals.open_like(&new);
+    if let Some(existing) =
+        identical.find(|existing| existing.status_at(at) == ApprovalStatus::Pending)
+    {
+        let requesters = new.requesters.and(&existing.requesters);
+        if requesters == existing.requesters {
+            return Ok(Decision::unchanged(pending(existing)));
         }
+
         let joined =
-            Arc::new(Approval { requesters: requesters.bounded()?, ..Approval::clone(known) });
+            Arc::new(Approval { requesters: requesters.bounded()?, ..Approval::clone(existing) });
         let reply = pending(&joined);
-        return Ok(Decision::one(known.tenant, ApprovalEvent::Joined(joined), reply));
+        return Ok(Decision::one(existing.tenant, ApprovalEvent::Joined(joined), reply));
     }
-    let forgotten = make_room(state, at, &new)?;
+
+    let mut events = make_room(state, at, &new)?;
     let new = Arc::new(new);
-    let requested =
-        Event::new(new.tenant, ApprovalEvent::Requested(Arc::clone(&new), Arc::clone(from)));
-    Ok(Decision::of(forgotten.into_iter().chain([requested]).collect(), pending(&new)))
+    let requested = ApprovalEvent::Requested(Arc::clone(&new), Arc::clone(from));
+    events.push(Event::new(new.tenant, requested));
+    Ok(Decision::of(events, pending(&new)))
+}
+
+fn pending(approval: &Arc<Approval>) -> TokenReply {
+    TokenReply::Pending(Arc::clone(approval))
 }
 
 /// Returns a single-use approval's token if it is valid and unconsumed. The response that carried
@@ -81,31 +90,38 @@ fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFi
 /// was recently denied or expired. This way a retrying client learns of the denial, and reviewers
 /// are not immediately asked again.
 pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
-    let open = || state.approvals.open_like(new);
-    let with = |status| open().find(|known| known.status_at(at) == status);
-    let mut approved = open().filter(|known| known.status_at(at) == ApprovalStatus::Approved);
-    if let Some(approved) = approved.find(|known| state.are_requirements_met(known, at)) {
+    let open_with =
+        |status| state.approvals.open_like(new).filter(move |open| open.status_at(at) == status);
+
+    let approved = open_with(ApprovalStatus::Approved)
+        .find(|approval| state.are_requirements_met(approval, at));
+    if let Some(approved) = approved {
         return Some(approved.id);
     }
-    if with(ApprovalStatus::Pending).is_some() {
+    if open_with(ApprovalStatus::Pending).next().is_some() {
         return None;
     }
+
     let ended = state.approvals.ended_like(new);
-    if let Some(collected) = ended.filter(|known| replaceable(state, at, known).is_some()) {
+    if let Some(collected) = ended
+        && replaceable(state, at, collected).is_some()
+    {
         return Some(collected.id);
     }
+
     let rejected = ended
-        .filter(|known| matches!(known.status, ApprovalStatus::Denied | ApprovalStatus::Expired));
+        .filter(|ended| matches!(ended.status, ApprovalStatus::Denied | ApprovalStatus::Expired));
     // An expired approval stays open until the next tick.
-    let rejected = with(ApprovalStatus::Expired).or(rejected);
-    let stands = |known: &&Arc<Approval>| {
-        let (since, for_s) = match known.answered_at {
-            Some(answered_at) => (answered_at, limits::APPROVAL_DENIAL_COOLDOWN_S),
-            None => (known.expires_at, limits::APPROVAL_EXPIRY_COOLDOWN_S),
-        };
-        at < since.saturating_add(for_s * 1000)
-    };
-    rejected.filter(stands).map(|known| known.id)
+    let rejected = open_with(ApprovalStatus::Expired).next().or(rejected)?;
+    (at < cooldown_end(rejected)).then_some(rejected.id)
+}
+
+/// Returns when a denied or expired request may be made again.
+fn cooldown_end(approval: &Approval) -> Millis {
+    match approval.answered_at {
+        Some(at) => at.saturating_add(limits::APPROVAL_DENIAL_COOLDOWN_S * 1000),
+        None => approval.expires_at.saturating_add(limits::APPROVAL_EXPIRY_COOLDOWN_S * 1000),
+    }
 }
 
 /// Marks approval `id` as consumed, by `token` if the request gets one, and returns it with the
@@ -121,10 +137,12 @@ pub(crate) fn collect(
     if !approval.has_request_of(requested) {
         return Err(Rejection::ApprovalMismatch(()));
     }
-    let (status, replaced) = (approval.status_at(at), replaceable(state, at, approval));
-    if status != ApprovalStatus::Approved && replaced.is_none() {
+
+    let replaced = replaceable(state, at, approval);
+    if approval.status_at(at) != ApprovalStatus::Approved && replaced.is_none() {
         return Err(approval.rejection(at));
     }
+
     // Otherwise a reviewer could have someone else request a token, approve it and keep it.
     if let Some(party) = approval.reviewer_among(&approval.reviews, &requested.requesters, true) {
         return Err(Rejection::forbidden(format!(
@@ -146,11 +164,15 @@ pub(crate) fn collect(
 
     let status = ApprovalStatus::Consumed;
     let mut new = Approval { status, token, reviews, ..Approval::clone(approval) };
-    new.replaced.extend(replaced);
+    let mut facts = Vec::new();
+    if let Some(old) = replaced {
+        new.replaced.push(old);
+        facts.push(TokenEvent::Revoked(old.id, approval.agent, at).into());
+    }
+
     let new = Arc::new(new);
-    let revoked = replaced.map(|old| TokenEvent::Revoked(old.id, approval.agent, at).into());
-    let facts = revoked.into_iter().chain([ApprovalEvent::Consumed(Arc::clone(&new)).into()]);
-    Ok((new, facts.collect()))
+    facts.push(ApprovalEvent::Consumed(Arc::clone(&new)).into());
+    Ok((new, facts))
 }
 
 impl State {
@@ -158,13 +180,19 @@ impl State {
     /// of a new credential cannot collect a token approved for someone else. It also covers the
     /// called tool's signature and units, which say what the arguments mean.
     pub(crate) fn approval_digest(&self, agent: &Agent, target: &str, call: Option<&Call>) -> Hash {
-        let own = (agent.public_key, agent.require_signature, &agent.client.keys);
+        let credentials = (agent.public_key, agent.require_signature, &agent.client.keys);
         let digest: Hash =
-            Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), own)));
+            Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), credentials)));
+
         // An issuer's epoch advances when its keys change.
-        let epoch = |issuer| self.trusted_issuers.get(&issuer).map(|issuer| issuer.epoch);
-        let identities = self.identities.list(&agent.id);
-        let identities: Vec<_> = identities.map(|it| (it.id, epoch(it.issuer))).collect();
+        let identities: Vec<_> = self
+            .identities
+            .list(&agent.id)
+            .map(|identity| {
+                let issuer = self.trusted_issuers.get(&identity.issuer);
+                (identity.id, issuer.map(|issuer| issuer.epoch))
+            })
+            .collect();
 
         let tool = call.and_then(|call| self.resources.at(agent.tenant, target)?.tool(&call.tool));
         let declaration = tool.map(|tool| (&tool.signature, &tool.units));

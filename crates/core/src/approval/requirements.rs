@@ -43,8 +43,8 @@ impl Terms {
 
             ttl_s = ttl_s.min(effect.approval_ttl_s);
             contents.insert((place.policy, digest));
-            match requirements.iter_mut().find(|known| known.approvers == effect.approvers) {
-                Some(known) => known.rules.push(place),
+            match requirements.iter_mut().find(|existing| existing.approvers == effect.approvers) {
+                Some(existing) => existing.rules.push(place),
                 None => requirements
                     .push(Requirement { approvers: effect.approvers.clone(), rules: vec![place] }),
             }
@@ -56,8 +56,8 @@ impl Terms {
 }
 
 impl State {
-    /// Returns the requirements of `rules`, if those are the rules that required `approval`, wherever
-    /// they are now.
+    /// Returns the requirements of `rules` if they are the same rules that required `approval`,
+    /// even if they have since been reordered.
     pub fn requirements_under(
         &self,
         approval: &Approval,
@@ -67,7 +67,7 @@ impl State {
         (terms.digest == approval.rules_digest).then_some(terms.requirements)
     }
 
-    /// Returns the approval's requirements if the positions that it stores still hold its rules.
+    /// Returns the approval's requirements if its rules are still at their recorded positions.
     pub fn unmoved_requirements(&self, approval: &Approval) -> Option<Vec<Requirement>> {
         let places = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
         self.requirements_under(approval, &ApprovalRules::of(places.copied())?)
@@ -118,10 +118,11 @@ pub fn waiting_for(progress: &[Progress<'_>]) -> Option<String> {
 }
 
 impl Approval {
-    /// Returns each requirement's progress, given these of the approval's reviews.
+    /// Returns each requirement's progress, counting only `reviews`.
     pub(super) fn progress_with(&self, reviews: &[Review]) -> Vec<Progress<'_>> {
-        let requirements = self.requirements.iter().zip(0..);
-        requirements
+        self.requirements
+            .iter()
+            .zip(0..)
             .map(|(requirement, index)| {
                 let counted = reviews.iter().filter(|review| review.counts_for.contains(&index));
                 Progress { requirement, approved_by: counted.map(|review| review.by).collect() }
@@ -129,7 +130,7 @@ impl Approval {
             .collect()
     }
 
-    /// Whether these of the approval's reviews meet every requirement.
+    /// Whether `reviews` meet every requirement.
     pub(super) fn is_met_by(&self, reviews: &[Review]) -> bool {
         self.progress_with(reviews).iter().all(Progress::is_met)
     }

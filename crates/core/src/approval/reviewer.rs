@@ -52,7 +52,8 @@ impl<'a> Reviewer<'a> {
         match approvers {
             Approvers::Subject(()) => caller.party().is_some_and(|by| approval.is_on_behalf_of(by)),
             Approvers::Reviewers(rule) => {
-                let person = caller.session().and_then(|own| self.state.people.get(&own.person));
+                let person =
+                    caller.session().and_then(|session| self.state.people.get(&session.person));
                 let has_permission = caller.has(Permission::ApprovalsWrite);
                 self.state.eligibility(rule, person.map(AsRef::as_ref), has_permission).is_ok()
             }

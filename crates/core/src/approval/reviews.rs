@@ -19,8 +19,8 @@ use crate::{
 pub(super) enum Ineligible {
     LacksPermission,
     NotInGroups,
-    /// The person is in one of the groups and lacks the permission, but their provider does not have
-    /// `groups_can_approve`.
+    /// The person is in one of the groups and lacks the permission, but their provider does not
+    /// have `groups_can_approve`.
     GroupsCannotApprove,
 }
 
@@ -75,14 +75,14 @@ pub(super) fn with_review_by(
     let mut adds_approval = false;
     let mut reasons = Vec::new();
     for (progress, index) in progress.iter().zip(0..) {
-        let is_wanted = !progress.is_met() && !progress.approved_by.contains(&by);
+        let is_needed = !progress.is_met() && !progress.approved_by.contains(&by);
         let approvers = &progress.requirement.approvers;
         match check_approver(state, approval, approvers, &reviews, caller, by) {
             Ok(()) => {
                 counts_for.insert(index);
-                adds_approval |= is_wanted;
+                adds_approval |= is_needed;
             }
-            Err(reason) if is_wanted && !reasons.contains(&reason) => reasons.push(reason),
+            Err(reason) if is_needed && !reasons.contains(&reason) => reasons.push(reason),
             Err(_) => {}
         }
     }
@@ -210,12 +210,14 @@ impl State {
         person: Option<&Person>,
         has_permission: bool,
     ) -> Result<(), Ineligible> {
-        let Some(wanted) = &rule.groups else {
+        let Some(required) = &rule.groups else {
             return if has_permission { Ok(()) } else { Err(Ineligible::LacksPermission) };
         };
 
         let member = person
-            .filter(|person| self.groups_of(person).is_ok_and(|own| !own.is_disjoint(wanted)))
+            .filter(|person| {
+                self.groups_of(person).is_ok_and(|groups| !groups.is_disjoint(required))
+            })
             .ok_or(Ineligible::NotInGroups)?;
 
         // Every provider can assert any group name, so only a chosen one replaces the permission.
@@ -253,8 +255,8 @@ impl State {
         reviews
     }
 
-    /// An API key must still work. A person must still be eligible, and must not have been suspended
-    /// or had all their tokens revoked since the review.
+    /// An API key must still work. A person must still be eligible, and must not have been
+    /// suspended or had all their tokens revoked since the review.
     fn still_counts_for(&self, approval: &Approval, review: &Review, at: Millis) -> BTreeSet<u8> {
         let has_access = match review.by {
             Party::Person(id) => self.person_at(id, review.epoch).is_some(),

@@ -24,13 +24,17 @@ pub(super) fn make_room(
     at: Millis,
     new: &Approval,
 ) -> Result<Vec<Event>, Rejection> {
-    let mut evicted = Vec::from_iter(evict_for_count(state, at, new.tenant)?);
+    let mut evicted = Vec::new();
+    evicted.extend(evict_for_count(state, at, new.tenant)?);
     for requester in new.charged_to() {
         evicted.extend(evict_for_share(state, at, requester, new)?);
     }
+
     let unique: BTreeMap<_, _> = evicted.iter().map(|old| (old.id, old.tenant)).collect();
-    let forget = |(id, tenant)| Event::new(tenant, ApprovalEvent::Forgotten(id));
-    Ok(unique.into_iter().map(forget).collect())
+    Ok(unique
+        .into_iter()
+        .map(|(id, tenant)| Event::new(tenant, ApprovalEvent::Forgotten(id)))
+        .collect())
 }
 
 /// Returns the oldest closed approvals, skipping those with an unconsumed token. Otherwise a flood
@@ -38,9 +42,9 @@ pub(super) fn make_room(
 fn evictable(
     state: &State,
     at: Millis,
-    of: Option<Requester>,
+    requester: Option<Requester>,
 ) -> impl Iterator<Item = &Arc<Approval>> {
-    let oldest = state.approvals.ended_of(of).take(limits::APPROVALS_EVICTED_MAX);
+    let oldest = state.approvals.ended_of(requester).take(limits::APPROVALS_EVICTED_MAX);
     oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
 }
 
@@ -61,20 +65,27 @@ fn evict_for_share<'a>(
         Requester::Delegate(_) => (limits::OPEN_APPROVALS_PER_DELEGATE_MAX, quota / 8),
         Requester::Tenant(_) => (u64::MAX, quota / 4),
     };
-    let full = || Rejection::ApprovalBacklog(requester.phrase().into());
+
     if state.approvals.open_counts.get(&requester) >= open_max {
-        return Err(full());
+        return Err(backlog_full(requester));
     }
+
     // A requester already over its share, e.g. after a plan downgrade, only has to stop growing.
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
-    let (mut candidates, mut evicted) = (evictable(state, at, Some(requester)), Vec::new());
+    let mut candidates = evictable(state, at, Some(requester));
+    let mut evicted = Vec::new();
     while missing > 0 {
-        let old = candidates.next().ok_or_else(full)?;
-        missing = missing.saturating_sub(old.quota().1);
+        let old = candidates.next().ok_or_else(|| backlog_full(requester))?;
+        let (_, freed) = old.quota();
+        missing = missing.saturating_sub(freed);
         evicted.push(old);
     }
     Ok(evicted)
+}
+
+fn backlog_full(requester: Requester) -> Rejection {
+    Rejection::ApprovalBacklog(requester.phrase().into())
 }
 
 /// Picks an approval to evict if a count limit requires it: the oldest closed one, preferably from
@@ -88,19 +99,27 @@ fn evict_for_count(
     at: Millis,
     tenant: Tenant,
 ) -> Result<Option<&Arc<Approval>>, Rejection> {
-    let own = Bound {
+    let tenant_bound = Bound {
         used: state.approvals.count_of(tenant) as u64,
         max: limits::APPROVALS_PER_TENANT_MAX as u64,
         what: "approvals in this environment, including decided ones",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: state.approvals.len() as u64,
         max: limits::APPROVALS_MAX as u64,
         what: "approvals in the cluster, including decided ones",
     };
-    let Err(full) = shares::check(1, &own, &all) else { return Ok(None) };
+    let Err(full) = shares::check(1, &tenant_bound, &cluster_bound) else { return Ok(None) };
+
+    if let Some(oldest) = evictable(state, at, Some(Requester::Tenant(tenant))).next() {
+        return Ok(Some(oldest));
+    }
+
     // Evict from another tenant only if the cluster is completely full.
-    let is_cluster_full = all.used >= all.max && own.used < own.max;
-    let any = || evictable(state, at, None).next().filter(|_| is_cluster_full);
-    evictable(state, at, Some(Requester::Tenant(tenant))).next().or_else(any).map(Some).ok_or(full)
+    let is_cluster_full =
+        cluster_bound.used >= cluster_bound.max && tenant_bound.used < tenant_bound.max;
+    if is_cluster_full && let Some(oldest) = evictable(state, at, None).next() {
+        return Ok(Some(oldest));
+    }
+    Err(full)
 }

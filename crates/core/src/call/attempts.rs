@@ -60,17 +60,18 @@ impl Attempts {
 
     /// Checks that one more of `tenant`'s attempts can be remembered.
     pub(super) fn check_room(&self, tenant: Tenant) -> Result<(), Rejection> {
-        let own = Bound {
+        let tenant_bound = Bound {
             used: self.of_tenant.get(&tenant),
             max: limits::CALL_ATTEMPTS_PER_TENANT_MAX,
             what: "calls in this environment in the last minute",
         };
-        let all = Bound {
+        let cluster_bound = Bound {
             used: self.admitted.len() as u64,
             max: limits::CALL_ATTEMPTS_MAX,
             what: "calls in the cluster in the last minute",
         };
-        shares::check(1, &own, &all)
+
+        shares::check(1, &tenant_bound, &cluster_bound)
     }
 
     pub(crate) fn insert(&mut self, id: AttemptId, attempt: Attempt) {

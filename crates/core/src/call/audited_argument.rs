@@ -84,17 +84,20 @@ impl AuditedArgument {
             Err(_) if literal(json).is_some() => (ArgumentForm::Literal, json.to_owned()),
             Err(_) => (ArgumentForm::Encoded, json.to_owned()),
         };
-        let most = limits::AUDITED_ARGUMENT_MAX_BYTES;
-        if text.len() > most {
-            let end = (0..=most).rfind(|end| text.is_char_boundary(*end)).unwrap_or(0);
-            (form, text) = (ArgumentForm::Truncated, format!("{}…", &text[..end]));
+
+        let max = limits::AUDITED_ARGUMENT_MAX_BYTES;
+        if text.len() > max {
+            let end = (0..=max).rfind(|end| text.is_char_boundary(*end)).unwrap_or(0);
+            form = ArgumentForm::Truncated;
+            text = format!("{}…", &text[..end]);
         }
         Self { name: name.to_owned(), form, text }
     }
 
     /// Returns the most that the argument adds to an event. Control characters take six bytes.
     pub(super) fn json_bytes(&self) -> usize {
-        let escapes = self.text.bytes().filter(|it| *it < b' ' || b"\"\\".contains(it)).count();
+        let escapes =
+            self.text.bytes().filter(|byte| *byte < b' ' || b"\"\\".contains(byte)).count();
         2 * self.name.len() + self.text.len() + 5 * escapes + r#""":"","","#.len()
     }
 
@@ -105,31 +108,51 @@ impl AuditedArgument {
 
     /// Returns the event fields `arguments`, `encoded_arguments` and `truncated_arguments`. Empty
     /// ones are omitted.
-    pub(super) fn data(all: &[Self]) -> Data {
-        let names = |form| {
-            let names = all.iter().filter(|it| it.form == form).map(|it| it.name.as_str());
-            names.collect::<Value>()
-        };
-        let fields = [
-            ("arguments", all.iter().map(|it| (it.name.as_str(), it.value())).collect()),
-            ("encoded_arguments", names(ArgumentForm::Encoded)),
-            ("truncated_arguments", names(ArgumentForm::Truncated)),
-        ];
-        let is_filled = |value: &Value| !all.is_empty() && *value != Value::Array(Vec::new());
-        fields.into_iter().filter(|(_, it)| is_filled(it)).map(|(k, v)| (k.to_owned(), v)).collect()
+    pub(super) fn data(arguments: &[Self]) -> Data {
+        let mut data = Data::new();
+        if arguments.is_empty() {
+            return data;
+        }
+
+        let values = arguments.iter().map(|argument| (argument.name.as_str(), argument.value()));
+        data.insert("arguments".into(), values.collect());
+
+        for (field, form) in [
+            ("encoded_arguments", ArgumentForm::Encoded),
+            ("truncated_arguments", ArgumentForm::Truncated),
+        ] {
+            let names: Vec<_> = arguments
+                .iter()
+                .filter(|argument| argument.form == form)
+                .map(|argument| argument.name.as_str())
+                .collect();
+            if !names.is_empty() {
+                data.insert(field.into(), names.into());
+            }
+        }
+        data
     }
 
     fn value(&self) -> Value {
-        let literal = literal(&self.text).filter(|_| self.form == ArgumentForm::Literal);
-        literal.unwrap_or_else(|| self.text.as_str().into())
+        if self.form == ArgumentForm::Literal
+            && let Some(literal) = literal(&self.text)
+        {
+            return literal;
+        }
+        self.text.as_str().into()
     }
 }
 
 fn literal(json: &str) -> Option<Value> {
-    let integer =
-        json.parse::<i64>().ok().filter(|it| it.unsigned_abs() <= limits::JSON_INTEGER_MAX);
-    let truth = json.parse::<bool>().ok().map(Value::Bool);
-    integer.map(Value::from).or(truth).or_else(|| (json == "null").then_some(Value::Null))
+    match json {
+        "null" => Some(Value::Null),
+        "true" => Some(Value::Bool(true)),
+        "false" => Some(Value::Bool(false)),
+        _ => {
+            let integer: i64 = json.parse().ok()?;
+            (integer.unsigned_abs() <= limits::JSON_INTEGER_MAX).then(|| integer.into())
+        }
+    }
 }
 
 #[cfg(test)]

@@ -43,10 +43,11 @@ impl Decide for DecideCall {
             Granting { request: RequestRef::Call(request), agent, evaluation, id: id.0, caller };
         // The token comes first: a retry must not outlive a revocation.
         let checked = granting.check_source(state, at)?;
+
         let (attempt, digest) = self.attempt(agent.tenant, &checked);
         match state.attempts.get(&attempt, at) {
-            Some(known) if known.request == digest => {
-                return Ok(Decision::unchanged(TokenReply::Admitted(known.admission)));
+            Some(earlier) if earlier.request == digest => {
+                return Ok(Decision::unchanged(TokenReply::Admitted(earlier.admission)));
             }
             Some(_) => return Err(Rejection::AttemptReused(())),
             None => {}
@@ -54,10 +55,12 @@ impl Decide for DecideCall {
         if let Some(reply) = state.denials.reply_to(&id.0) {
             return Ok(Decision::unchanged(reply));
         }
+
         granting.check_evaluation(state, at)?;
         if let Some(part) = rejected(state, &granting, &checked) {
             return granting.deny(state, at, &checked, DenialReason::NotAllowed(part));
         }
+
         let approval = match evaluation.result.decision {
             PolicyDecision::Allow(_) => request.approval,
             PolicyDecision::Deny(_) => {
@@ -65,12 +68,14 @@ impl Decide for DecideCall {
             }
             PolicyDecision::RequireApproval(rules) => {
                 let new = granting.approval(state, at, *id, rules, &checked)?;
-                match request.approval.or_else(|| approval::find_settled(state, at, &new)) {
-                    None => return granting.decline(state, at, &checked, &self.public_url),
-                    known => known,
+                let settled = request.approval.or_else(|| approval::find_settled(state, at, &new));
+                if settled.is_none() {
+                    return granting.decline(state, at, &checked, &self.public_url);
                 }
+                settled
             }
         };
+
         granting.grant(state, at, approval, None, &checked, |granted| {
             self.admit(state, at, agent.tenant, (attempt, digest), granted)
         })
@@ -79,13 +84,16 @@ impl Decide for DecideCall {
 
 /// Returns the part of a call that no policy can admit.
 fn rejected(state: &State, granting: &Granting<'_>, checked: &Checked<'_>) -> Option<Rejected> {
+    if let Some(part) = granting.request.rejected_by_resource(state, granting.agent.tenant) {
+        return Some(part);
+    }
+    if granting.check_allowed_scope().is_err() {
+        return Some(Rejected::Scope);
+    }
+
     let lacks_approval_rule = checked.needs_approval
         && matches!(granting.evaluation.result.decision, PolicyDecision::Allow(_));
-    let Granting { request, agent, .. } = granting;
-    request
-        .rejected_by_resource(state, agent.tenant)
-        .or_else(|| granting.check_allowed_scope().err().map(|_| Rejected::Scope))
-        .or_else(|| lacks_approval_rule.then_some(Rejected::UnapprovedScope))
+    lacks_approval_rule.then_some(Rejected::UnapprovedScope)
 }
 
 impl DecideCall {
@@ -108,6 +116,7 @@ impl DecideCall {
     ) -> Result<(Fact, TokenReply), Rejection> {
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, Allowance::WHOLE)?;
         state.attempts.check_room(tenant)?;
+
         let admission = Admission { seq: state.chain_end(tenant) + earlier_events + 1 };
         let until = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);
         let writer = Writer::new(self.request.agent, provenance.person());

@@ -48,8 +48,8 @@ events! {
 impl AdmittedCall {
     /// Returns the budgets that pay for the event.
     pub(crate) fn budgets(&self) -> Vec<Budget> {
-        let person = self.provenance.delegation_chain.on_behalf_of.map(|it| it.person);
-        let requesters = Requester::all(self.attempt.1.tenant, self.agent, person);
+        let (_, attempt) = &self.attempt;
+        let requesters = Requester::all(attempt.tenant, self.agent, self.provenance.person());
         requesters.into_iter().map(Budget::Calls).collect()
     }
 
@@ -58,10 +58,11 @@ impl AdmittedCall {
     pub(crate) fn estimated_bytes(&self) -> usize {
         let facts = self.provenance.call.as_deref();
         let texts = (&self.scope, &self.target_service, &self.provenance.attributes.on_approval);
-        let name = facts.and_then(|it| it.client_name.as_deref()).unwrap_or_default();
-        let call = facts.map(|it| (&it.call.tool, name));
-        let audited = facts.iter().flat_map(|it| &it.call.audited);
+        let name = facts.and_then(|facts| facts.client_name.as_deref()).unwrap_or_default();
+        let call = facts.map(|facts| (&facts.call.tool, name));
+        let audited = facts.iter().flat_map(|facts| &facts.call.audited);
         let holders = self.provenance.delegation_chain.holders.len();
+
         DATA_FIXED_BYTES
             + holders * HOLDER_BYTES
             + codec::encoded_len(&(texts, call))

@@ -33,11 +33,15 @@ impl CallFacts {
     /// Returns the event fields that repeated calls have in common.
     pub(crate) fn shared_data(&self) -> Data {
         let mut data = self.call.data();
-        data.extend(self.client_name.as_deref().map(|name| ("client_name".into(), name.into())));
-        data.extend(
-            self.is_client_unverified.then(|| ("is_client_unverified".into(), true.into())),
-        );
-        data.extend(self.cost.map(|cost| ("cost".into(), cost.into())));
+        if let Some(name) = self.client_name.as_deref() {
+            data.insert("client_name".into(), name.into());
+        }
+        if self.is_client_unverified {
+            data.insert("is_client_unverified".into(), true.into());
+        }
+        if let Some(cost) = self.cost {
+            data.insert("cost".into(), cost.into());
+        }
         data
     }
 

@@ -37,23 +37,33 @@ impl Call {
     /// Wraps a call that a node received. `salt` must be fresh.
     pub fn new(call: ToolCall, salt: [u8; 16]) -> Self {
         let ToolCall { tool, call_id, arguments, visible, digest } = call;
-        let (bytes, arguments, visible) = (arguments.len() as u64, Some(arguments), Some(visible));
-        Self { tool, call_id, digest, salt, bytes, arguments, audited: Vec::new(), visible }
+        Self {
+            tool,
+            call_id,
+            digest,
+            salt,
+            bytes: arguments.len() as u64,
+            arguments: Some(arguments),
+            audited: Vec::new(),
+            visible: Some(visible),
+        }
     }
 
     /// Returns the call as it enters the log, with the arguments named in `audited`. It keeps all
     /// arguments only if it `opens_approval`.
     #[must_use]
     pub fn for_log(&self, audited: &[String], opens_approval: bool) -> Self {
-        let arguments = self.arguments.as_ref();
-        Self {
-            audited: arguments.map(|it| AuditedArgument::pick(it, audited)).unwrap_or_default(),
-            arguments: arguments.filter(|_| opens_approval && self.is_reviewable()).cloned(),
-            ..self.without_arguments()
+        let mut call = self.without_arguments();
+        let Some(arguments) = &self.arguments else { return call };
+
+        call.audited = AuditedArgument::pick(arguments, audited);
+        if opens_approval && self.is_reviewable() {
+            call.arguments = Some(Arc::clone(arguments));
         }
+        call
     }
 
-    /// Returns what a token needs to be bound to the call.
+    /// Returns a copy without arguments, which is enough to bind a token to the call.
     pub(crate) fn without_arguments(&self) -> Self {
         Self { arguments: None, audited: Vec::new(), visible: None, ..self.clone() }
     }
@@ -71,9 +81,13 @@ impl Call {
     /// Checks that every part is within its limit.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         check_tool_name(&self.tool).map_err(|rule| invalid("tool", rule))?;
-        let is_stored_whole = |it: &Arc<str>| it.len() as u64 == self.bytes && self.is_reviewable();
-        let is_bounded = self.call_id.iter().all(|id| id.len() <= CALL_ID_MAX_BYTES)
-            && self.arguments.iter().all(is_stored_whole)
+
+        let are_arguments_storable = self
+            .arguments
+            .as_ref()
+            .is_none_or(|json| json.len() as u64 == self.bytes && self.is_reviewable());
+        let is_bounded = self.call_id.as_ref().is_none_or(|id| id.len() <= CALL_ID_MAX_BYTES)
+            && are_arguments_storable
             && self.audited.len() <= limits::AUDITED_ARGUMENTS_MAX
             && self.audited.iter().all(AuditedArgument::is_bounded);
         if is_bounded { Ok(()) } else { Err(invalid("arguments", "are too large to store")) }

@@ -19,7 +19,8 @@ pub struct CallRequest {
     pub agent: AgentId,
     /// The token's target, which must be a registered resource.
     pub target_service: String,
-    /// The scopes that the call needs. Empty only if the resource does not list the tool, or hides it.
+    /// The scopes that the call needs. Empty only if the resource does not list the tool, or hides
+    /// it.
     pub scope: Vec<String>,
     pub call: Arc<Call>,
     /// The only approval that the call may consume.
