@@ -31,10 +31,10 @@ pub(super) trait Canonical {
 /// 8785 library.
 impl Canonical for Data {
     fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
-        match has_ascii_names(self) {
-            true => to_raw_value(self),
-            false => RawValue::from_string(serde_json_canonicalizer::to_string(self)?),
+        if has_ascii_names(self) {
+            return to_raw_value(self);
         }
+        RawValue::from_string(serde_json_canonicalizer::to_string(self)?)
     }
 }
 
@@ -46,6 +46,7 @@ fn has_ascii_names(object: &Data) -> bool {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
         }
     }
+
     object.iter().all(|(name, value)| name.is_ascii() && inside(value))
 }
 
@@ -171,7 +172,9 @@ pub(super) fn set<T: PartialEq + Clone>(
         && field != value
     {
         field.clone_from(value);
-        changed.extend((!changed.contains(&name)).then_some(name));
+        if !changed.contains(&name) {
+            changed.push(name);
+        }
     }
 }
 
@@ -185,12 +188,19 @@ pub(super) fn only(mut all: Data, names: &[&str]) -> Data {
 /// `changed` field to `{"from":…,"to":…}`. A redacted change (a secret, personal data or a URL
 /// query) appears as `{}`.
 pub(super) fn change(mut old: Data, new: Data, changed: &[&str], kept: &[&str]) -> Data {
-    let field = |name: &&str| {
-        let values = old.remove(*name).zip(new.get(*name)).filter(|(from, to)| from != *to);
-        let values = values.map(|(from, to)| [("from".into(), from), ("to".into(), to.clone())]);
-        ((*name).to_owned(), Value::Object(values.into_iter().flatten().collect()))
-    };
-    let changes: Data = changed.iter().map(field).collect();
+    let mut changes = Data::new();
+    for &name in changed {
+        let mut values = Data::new();
+        if let Some(from) = old.remove(name)
+            && let Some(to) = new.get(name)
+            && from != *to
+        {
+            values.insert("from".into(), from);
+            values.insert("to".into(), to.clone());
+        }
+        changes.insert(name.to_owned(), values.into());
+    }
+
     let mut data = only(new, kept);
     data.insert("changes".into(), changes.into());
     data
@@ -208,8 +218,10 @@ pub fn without_secrets(text: &str) -> String {
     let Some((scheme, rest)) = start.split_once("://") else {
         return if start.contains(':') { start } else { text }.to_owned();
     };
+
     let authority = rest.split(['/', '\\']).next().unwrap_or_default();
-    format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
+    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+    format!("{scheme}://{}", &rest[host_start..])
 }
 
 /// Returns only the scheme, host and port of a URL. For many webhook receivers, such as Slack, the
@@ -217,8 +229,10 @@ pub fn without_secrets(text: &str) -> String {
 pub fn origin_only(url: &str) -> String {
     let (scheme, rest) = url.split_once(':').unwrap_or_default();
     // URL parsers accept any number of slashes or backslashes after the scheme.
-    let authority = rest.trim_start_matches(['/', '\\']).split(['/', '\\', '?', '#']).next();
-    format!("{scheme}://{}", authority.and_then(|it| it.rsplit('@').next()).unwrap_or_default())
+    let rest = rest.trim_start_matches(['/', '\\']);
+    let authority = rest.split(['/', '\\', '?', '#']).next().unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    format!("{scheme}://{host}")
 }
 
 pub(super) fn time(at: Millis) -> String {

@@ -62,6 +62,7 @@ pub fn link(
     let seq = head.seq.saturating_add(1);
     let subject = event.fact.subject();
     let id = event_id(event.chain, &head.hash, seq, at);
+
     let content = Content {
         actor: actor.to_json(address),
         agent_id: subject.agent.map(Text),
@@ -74,6 +75,7 @@ pub fn link(
         seq,
         token_id: subject.token.map(Text),
     };
+
     let mut text = Vec::with_capacity(USUAL_TEXT_BYTES);
     serde_json::to_writer(&mut text, &content).expect("strings and integers have a JSON form");
     let bytes = append(head, &text);

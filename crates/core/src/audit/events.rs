@@ -45,26 +45,38 @@ events! {
 }
 
 fn log_key(LogKeys { name, keys }: &LogKeys) -> Data {
-    let public_key = |nth: usize| keys.get(nth).map(|key| hex::encode(key.public_key));
-    object(json!({ "name": name, "public_key": public_key(0), "replaces": public_key(1) }))
+    let mut public_keys = keys.iter().map(|key| hex::encode(key.public_key));
+    let newest = public_keys.next();
+    let replaced = public_keys.next();
+    object(json!({ "name": name, "public_key": newest, "replaces": replaced }))
 }
 
 fn settings_change(old: &(Option<String>, Retention), new: &(Option<String>, Retention)) -> Data {
-    let data = |(url, retention): &(Option<String>, Retention)| {
-        let url = url.as_deref().map(without_secrets);
-        object(json!({ "archive_url": url, "retention": retention.to_string() }))
-    };
-    let changed = marked(&[("archive_url", old.0 != new.0), ("retention", old.1 != new.1)]);
-    change(data(old), data(new), &changed, &[])
+    let (old_url, old_retention) = old;
+    let (new_url, new_retention) = new;
+    let changed = marked(&[
+        ("archive_url", old_url != new_url),
+        ("retention", old_retention != new_retention),
+    ]);
+    change(settings_data(old), settings_data(new), &changed, &[])
+}
+
+fn settings_data((url, retention): &(Option<String>, Retention)) -> Data {
+    let url = url.as_deref().map(without_secrets);
+    object(json!({ "archive_url": url, "retention": retention.to_string() }))
 }
 
 fn retention_change(org: OrgId, old: Retention, new: Retention) -> Data {
-    let data = |retention: Retention| {
-        object(
-            json!({ "organization_id": org.to_string(), "audit_retention": retention.to_string() }),
-        )
-    };
-    change(data(old), data(new), &["audit_retention"], &["organization_id"])
+    change(
+        retention_data(org, old),
+        retention_data(org, new),
+        &["audit_retention"],
+        &["organization_id"],
+    )
+}
+
+fn retention_data(org: OrgId, retention: Retention) -> Data {
+    object(json!({ "organization_id": org.to_string(), "audit_retention": retention.to_string() }))
 }
 
 impl AuditEvent {
@@ -79,8 +91,8 @@ impl AuditEvent {
                 state.audit.archive_url.clone_from(archive_url);
                 state.audit.retention = *retention;
             }
-            Self::RetentionChanged(org, Some(own), ..) => {
-                state.audit.retention_of.insert(*org, *own);
+            Self::RetentionChanged(org, Some(retention), ..) => {
+                state.audit.retention_of.insert(*org, *retention);
             }
             Self::RetentionChanged(org, None, ..) => {
                 state.audit.retention_of.remove(org);
@@ -91,14 +103,16 @@ impl AuditEvent {
                 // unfinished upload, so that an archive configured later receives every event still
                 // on the nodes.
                 if through.seq > chain.archived {
-                    (chain.archived, chain.uploading) = (through.seq, None);
+                    chain.archived = through.seq;
+                    chain.uploading = None;
                 }
                 chain.pruned = through.clone();
             }
             Self::UploadBegun(tenant, last) => state.chain_mut(*tenant).uploading = Some(*last),
             Self::UploadFinished(tenant, last) => {
                 let chain = state.chain_mut(*tenant);
-                (chain.archived, chain.uploading) = (*last, None);
+                chain.archived = *last;
+                chain.uploading = None;
             }
         }
     }

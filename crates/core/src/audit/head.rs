@@ -38,13 +38,17 @@ impl Head {
     /// Appends an event hash. Returns the non-leaf subtrees it completes and their roots, smallest
     /// first.
     pub fn push(&mut self, event_hash: Hash) -> Vec<(Subtree, Hash)> {
-        let (index, mut root, mut completed) = (self.seq, tree::leaf(&event_hash), Vec::new());
+        let index = self.seq;
+        let mut root = tree::leaf(&event_hash);
+        let mut completed = Vec::new();
         for level in 1..=index.trailing_ones().min(u64::BITS - 1) {
             root = tree::node(&self.edge.pop().unwrap_or_default(), &root);
             completed.push((Subtree { level, index: index >> level }, root));
         }
+
         self.edge.push(root);
-        (self.seq, self.hash) = (index.saturating_add(1), event_hash);
+        self.seq = index.saturating_add(1);
+        self.hash = event_hash;
         completed
     }
 
@@ -58,6 +62,9 @@ impl Head {
     pub fn subtree(&self, subtree: Subtree) -> Option<Hash> {
         let runs = self.seq.checked_shr(subtree.level)?;
         let is_on_edge = runs % 2 == 1 && runs - 1 == subtree.index;
-        self.edge.get((runs / 2).count_ones() as usize).copied().filter(|_| is_on_edge)
+        if !is_on_edge {
+            return None;
+        }
+        self.edge.get((runs / 2).count_ones() as usize).copied()
     }
 }

@@ -30,6 +30,7 @@ impl Decide for RegisterLogKey {
         if self.is_outdated(state) {
             return Ok(Decision::unchanged(Arc::clone(&state.log_keys)));
         }
+
         let keys = self.keys_after(state, at)?;
         let signing = state.log_keys.keys.iter().filter(|key| key.signs_at(at)).count();
         Rejection::check_room(signing, limits::LOG_KEYS_MAX, "active log keys")?;
@@ -50,16 +51,23 @@ impl RegisterLogKey {
         if self.sealed.len() > limits::LOG_KEY_SEALED_MAX_BYTES {
             return Err(text::invalid("sealed", "is longer than a sealed key"));
         }
+
         let LogKeys { name, keys } = &*state.log_keys;
-        let (public_key, sealed) = (self.public_key, self.sealed.clone());
-        let new = LogKey { public_key, sealed, created_at: at, replaced_at: None };
+        let name = if keys.is_empty() {
+            format!("authrai/{}", hex::encode(self.cluster))
+        } else {
+            name.clone()
+        };
+
+        let new = LogKey {
+            public_key: self.public_key,
+            sealed: self.sealed.clone(),
+            created_at: at,
+            replaced_at: None,
+        };
         let replaced = keys
             .iter()
             .map(|key| LogKey { replaced_at: key.replaced_at.or(Some(at)), ..key.clone() });
-        let name = match keys.is_empty() {
-            true => format!("authrai/{}", hex::encode(self.cluster)),
-            false => name.clone(),
-        };
         let keys = std::iter::once(new).chain(replaced).take(limits::LOG_KEYS_MAX).collect();
         Ok(LogKeys { name, keys })
     }

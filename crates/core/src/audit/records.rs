@@ -70,7 +70,7 @@ impl Retention {
 
     /// Returns whether events expire earlier than under `other`.
     pub fn is_shorter_than(self, other: Self) -> bool {
-        self.seconds().is_some_and(|own| other.seconds().is_none_or(|other| own < other))
+        self.seconds().is_some_and(|period| other.seconds().is_none_or(|other| period < other))
     }
 }
 
@@ -79,8 +79,10 @@ impl Retention {
 impl fmt::Display for Retention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(period) = self.seconds() else { return f.write_str("forever") };
-        let mut units = [('d', 86_400), ('h', 3_600), ('m', 60)].into_iter();
-        let (unit, seconds) = units.find(|it| period.is_multiple_of(it.1)).unwrap_or(('s', 1));
+        let (unit, seconds) = [('d', 86_400), ('h', 3_600), ('m', 60)]
+            .into_iter()
+            .find(|(_, seconds)| period.is_multiple_of(*seconds))
+            .unwrap_or(('s', 1));
         write!(f, "{}{unit}", period / seconds)
     }
 }

@@ -58,20 +58,24 @@ impl Decide for SetAuditSettings {
     type Reply = ();
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<()> {
+        let url = self.archive_url.as_ref().unwrap_or(&state.audit.archive_url);
+        let retention = self.retention.unwrap_or(state.audit.retention);
         let old = (state.audit.archive_url.clone(), state.audit.retention);
-        let url = self.archive_url.as_ref().unwrap_or(&old.0);
-        let new = (url.clone(), self.retention.unwrap_or(old.1));
+        let new = (url.clone(), retention);
         if new == old {
             return Ok(Decision::unchanged(()));
         }
-        check_retention(new.1)?;
+
+        check_retention(retention)?;
         if let Some(url) = url {
             text::filled("archive_url", url, limits::ARCHIVE_URL_MAX_CHARS)?;
         }
+
         // The configuration file only seeds a cluster that has no history yet.
         let is_seed = matches!(caller, Caller::Setup) && !state.is_set_up();
         let is_destructive = self.shortens_to(state).is_some() || self.stops_archiving(state);
         check_confirmed(is_destructive, self.confirmed || is_seed)?;
+
         Ok(Decision::one(Tenant::SYSTEM, AuditEvent::SettingsChanged(new, old), ()))
     }
 }
@@ -105,8 +109,12 @@ impl Decide for SetRetention {
         if state.audit.retention_of.get(&self.org) == self.retention.as_ref() {
             return Ok(Decision::unchanged(()));
         }
-        self.retention.map_or(Ok(()), check_retention)?;
+
+        if let Some(retention) = self.retention {
+            check_retention(retention)?;
+        }
         check_confirmed(self.shortens_to(state).is_some(), self.confirmed)?;
+
         let effective = self.retention.unwrap_or(state.audit.retention);
         let old = state.retention(self.org);
         let event = AuditEvent::RetentionChanged(self.org, self.retention, effective, old);
@@ -130,6 +138,7 @@ impl Decide for BeginUpload {
         let is_next = state.audit.archive_url.is_some()
             && self.first.checked_sub(1) == Some(chain.archived)
             && (self.first..=chain.head.seq).contains(&self.last);
+
         match chain.uploading {
             None if is_next => {
                 Ok(Decision::one(self.chain, AuditEvent::UploadBegun(self.chain, self.last), ()))
@@ -159,6 +168,7 @@ impl Decide for FinishUpload {
         if self.first.checked_sub(1) != Some(chain.archived) || chain.uploading != Some(self.last) {
             return Err(Rejection::Stale(()));
         }
+
         Ok(Decision::one(self.chain, AuditEvent::UploadFinished(self.chain, self.last), ()))
     }
 }
@@ -181,12 +191,14 @@ impl Decide for PruneAudit {
         if self.through.seq < first {
             return Ok(Decision::unchanged(()));
         }
+
         let age_s = at.saturating_sub(self.newest_at) / 1_000;
         let is_old = state.retention(self.chain.org).seconds().is_some_and(|kept| age_s >= kept);
         let is_free = self.through.seq <= state.prunable_seq(self.chain);
         if !(is_old && is_free && self.through.is_well_formed()) {
             return Err(Rejection::Stale(()));
         }
+
         let is_archived = state.audit.archive_url.is_some();
         let event = AuditEvent::Pruned(
             self.chain,
@@ -202,8 +214,10 @@ impl Decide for PruneAudit {
 impl State {
     /// Returns the number of events not yet archived, or 0 if there is no archive.
     pub fn archive_backlog(&self) -> u64 {
-        let backlogs = self.chains.values().map(|chain| chain.head.seq - chain.archived);
-        if self.audit.archive_url.is_some() { backlogs.sum() } else { 0 }
+        if self.audit.archive_url.is_none() {
+            return 0;
+        }
+        self.chains.values().map(|chain| chain.head.seq - chain.archived).sum()
     }
 
     /// Returns the last event of `tenant` that is no longer needed by the archive or an active
@@ -211,9 +225,13 @@ impl State {
     pub fn prunable_seq(&self, tenant: Tenant) -> u64 {
         let chain = self.chain(tenant);
         let end = if self.audit.archive_url.is_some() { chain.archived } else { chain.head.seq };
-        let active = self.webhooks.list(&tenant).filter(|webhook| webhook.disabled.is_none());
-        let outboxes = active.filter_map(|webhook| self.webhooks.outbox(&webhook.id));
-        outboxes.map(|outbox| outbox.prunable_through()).fold(end, u64::min)
+
+        self.webhooks
+            .list(&tenant)
+            .filter(|webhook| webhook.disabled.is_none())
+            .filter_map(|webhook| self.webhooks.outbox(&webhook.id))
+            .map(|outbox| outbox.prunable_through())
+            .fold(end, u64::min)
     }
 
     /// Restarts archiving from each chain's oldest event. A restored cluster uses a new archive
@@ -221,7 +239,8 @@ impl State {
     pub(crate) fn restart_archive(&mut self) {
         for tenant in self.chains.clone().keys() {
             let chain = self.chain_mut(*tenant);
-            (chain.archived, chain.uploading) = (chain.pruned.seq, None);
+            chain.archived = chain.pruned.seq;
+            chain.uploading = None;
         }
     }
 }

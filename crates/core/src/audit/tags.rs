@@ -61,7 +61,11 @@ pub fn agent_tag(agent: AgentId) -> Vec<u8> {
 
 /// Returns the tags that make up an object's history. No event has more than one of them.
 pub fn about_tags(id: &str) -> Vec<Vec<u8>> {
-    [id_tag(id)].into_iter().chain(id.parse().ok().map(agent_tag)).collect()
+    let mut tags = vec![id_tag(id)];
+    if let Ok(agent) = id.parse() {
+        tags.push(agent_tag(agent));
+    }
+    tags
 }
 
 /// Returns the tag of all events caused by this actor.
@@ -103,9 +107,10 @@ fn id_tag(id: &str) -> Vec<u8> {
 /// Short values are kept verbatim, since they compress well against the event. Longer ones are
 /// hashed.
 fn tag(kind: u8, value: &str) -> Vec<u8> {
-    match value.len() + 2 <= limits::EVENT_TAG_MAX_BYTES {
-        true => [[kind, b':'].as_slice(), value.as_bytes()].concat(),
-        false => [[kind, b'#'].as_slice(), Sha256::digest(value).as_slice()].concat(),
+    if value.len() + 2 <= limits::EVENT_TAG_MAX_BYTES {
+        [[kind, b':'].as_slice(), value.as_bytes()].concat()
+    } else {
+        [[kind, b'#'].as_slice(), Sha256::digest(value).as_slice()].concat()
     }
 }
 
@@ -121,7 +126,10 @@ pub(super) fn of(
     tags.push(name_tag(name));
     tags.extend(fact.subject().agent.map(agent_tag));
     tags.push(actor_tag(&actor.id()));
-    tags.extend((!request_id.is_empty()).then(|| request_tag(request_id)));
+    if !request_id.is_empty() {
+        tags.push(request_tag(request_id));
+    }
+
     for tag in history(fact, data, actor).chain(access(fact)) {
         if !tags.contains(&tag) {
             tags.push(tag);
@@ -144,7 +152,6 @@ pub fn of_grant(state: &State, fact: &Fact) -> Option<Vec<u8>> {
 /// Returns tags for the objects whose history includes the event, other than its agent.
 fn history(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
     let subject = fact.subject();
-    let mut ids = Vec::from_iter(subject.policy.map(|id| id.to_string()));
     let is_in_history = match *actor {
         // Token issuance would drown out the rest of the key's history.
         Actor::ApiKey(_) => !matches!(fact, Fact::Token(TokenEvent::Issued(..))),
@@ -152,18 +159,25 @@ fn history(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = 
         Actor::Operator(_) | Actor::Person(_) | Actor::Provider(_) => true,
         Actor::Node(_) | Actor::Setup(()) => false,
     };
-    ids.extend(is_in_history.then(|| actor.id()));
+
+    let mut ids = Vec::new();
+    if let Some(policy) = subject.policy {
+        ids.push(policy.to_string());
+    }
+    if is_in_history {
+        ids.push(actor.id());
+    }
     match provenance(fact) {
         Some(provenance) => ids.extend(parties(provenance)),
         None => ids.extend(members(data)),
     }
-    ids.retain(|id| !id.parse().is_ok_and(|it| subject.agent == Some(it)));
+
+    ids.retain(|id| !id.parse().is_ok_and(|agent| subject.agent == Some(agent)));
     ids.into_iter().map(|id| id_tag(&id))
 }
 
 /// Returns tags for the resource, scopes and tool that an event grants, denies or requests.
 fn access(fact: &Fact) -> Vec<Vec<u8>> {
-    let call = provenance(fact).and_then(|it| it.call.as_ref());
     let mut tags = if let Fact::Token(event) = fact {
         token_access(event)
     } else if let Fact::Call(CallEvent::Allowed(call)) = fact {
@@ -177,7 +191,12 @@ fn access(fact: &Fact) -> Vec<Vec<u8>> {
     } else {
         Vec::new()
     };
-    tags.extend(call.map(|it| tool_tag(&it.call.tool)));
+
+    if let Some(provenance) = provenance(fact)
+        && let Some(facts) = &provenance.call
+    {
+        tags.push(tool_tag(&facts.call.tool));
+    }
     tags
 }
 
@@ -205,14 +224,14 @@ fn token_access(event: &TokenEvent) -> Vec<Vec<u8>> {
 
 fn approval_access(event: &ApprovalEvent) -> Vec<Vec<u8>> {
     match event {
-        ApprovalEvent::Requested(it, _)
-        | ApprovalEvent::Reviewed(it)
-        | ApprovalEvent::Approved(it)
-        | ApprovalEvent::Denied(it)
-        | ApprovalEvent::Canceled(it)
-        | ApprovalEvent::Consumed(it) => {
-            let tool = it.call.as_ref().map(|call| tool_tag(&call.tool));
-            access_tags(&it.target_service, &it.scope).into_iter().chain(tool).collect()
+        ApprovalEvent::Requested(approval, _)
+        | ApprovalEvent::Reviewed(approval)
+        | ApprovalEvent::Approved(approval)
+        | ApprovalEvent::Denied(approval)
+        | ApprovalEvent::Canceled(approval)
+        | ApprovalEvent::Consumed(approval) => {
+            let tool = approval.call.as_ref().map(|call| tool_tag(&call.tool));
+            access_tags(&approval.target_service, &approval.scope).into_iter().chain(tool).collect()
         }
         ApprovalEvent::Joined(_) | ApprovalEvent::Expired(_) | ApprovalEvent::Forgotten(_) => {
             Vec::new()
@@ -227,9 +246,9 @@ fn grant_access(event: &GrantEvent) -> Vec<Vec<u8>> {
 
 fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {
     match event {
-        ProtectedResourceEvent::Created(it)
-        | ProtectedResourceEvent::Updated(it, ..)
-        | ProtectedResourceEvent::Deleted(it) => access_tags(&it.identifier, &[]),
+        ProtectedResourceEvent::Created(resource)
+        | ProtectedResourceEvent::Updated(resource, ..)
+        | ProtectedResourceEvent::Deleted(resource) => access_tags(&resource.identifier, &[]),
         ProtectedResourceEvent::Forgotten(_) | ProtectedResourceEvent::RevocationForgotten(..) => {
             Vec::new()
         }
@@ -239,16 +258,26 @@ fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {
 /// Scopes covered by a wider scope are not tagged. Queries match the wider one and count the event
 /// once.
 fn access_tags(target: &str, scopes: &[String]) -> Vec<Vec<u8>> {
-    let mut tags = Vec::from_iter((!target.is_empty()).then(|| resource_tag(target)));
+    let mut tags = Vec::new();
+    if !target.is_empty() {
+        tags.push(resource_tag(target));
+    }
+
     if scopes.len() > limits::SCOPES_MAX {
         // `decide` rejects this many scopes, but fall back to the wildcard just in case: too many
         // tags would halt every node, and dropping some would hide the event from queries.
         tags.push(scope_tag("*"));
         return tags;
     }
-    let wildcards: Vec<_> = scopes.iter().filter(|it| it.ends_with('*')).collect();
-    let is_covered = |one: &String| wildcards.iter().any(|it| *it != one && scope::covers(it, one));
-    tags.extend(scopes.iter().filter(|it| !is_covered(it)).map(|it| scope_tag(it)));
+
+    let wildcards: Vec<_> = scopes.iter().filter(|scope| scope.ends_with('*')).collect();
+    for scope in scopes {
+        let is_covered =
+            wildcards.iter().any(|wider| *wider != scope && scope::covers(wider, scope));
+        if !is_covered {
+            tags.push(scope_tag(scope));
+        }
+    }
     tags
 }
 
@@ -264,19 +293,19 @@ fn provenance(fact: &Fact) -> Option<&Provenance> {
 /// Returns the ids of a token request's subject, intermediaries and vouching parties.
 fn parties(from: &Provenance) -> impl Iterator<Item = String> {
     let ids = [
-        from.delegation_chain.on_behalf_of.map(|it| it.person.to_string()),
+        from.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person.to_string()),
         from.delegation_chain.grant().map(|id| id.to_string()),
         from.attributes.parent_agent_id.clone(),
         from.workload.as_ref().map(|(issuer, _)| issuer.to_string()),
         from.provider.map(|id| id.to_string()),
-        from.call.as_ref().and_then(|it| it.approval.as_ref()).map(|(id, _)| id.to_string()),
+        from.call.as_ref().and_then(|call| call.approval.as_ref()).map(|(id, _)| id.to_string()),
     ];
     ids.into_iter().flatten()
 }
 
 fn members(data: &RawValue) -> Vec<String> {
-    let all: BTreeMap<&str, &RawValue> = serde_json::from_str(data.get()).unwrap_or_default();
-    let values = MEMBERS.iter().filter_map(|name| all.get(name));
+    let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(data.get()).unwrap_or_default();
+    let values = MEMBERS.iter().filter_map(|name| fields.get(name));
     values.filter_map(|value| serde_json::from_str(value.get()).ok()).collect()
 }
 

@@ -60,6 +60,7 @@ fn hash_of<E>(
     if count.is_power_of_two() {
         return read(Subtree { level: count.ilog2(), index: leaves.start / count });
     }
+
     let middle = middle(&leaves);
     Ok(node(&hash_of(leaves.start..middle, read)?, &hash_of(middle..leaves.end, read)?))
 }
@@ -72,19 +73,26 @@ pub fn root<E>(size: u64, mut read: impl FnMut(Subtree) -> Result<Hash, E>) -> R
 /// Narrows `leaves` to the child that has the leaf at `index`, and returns the other child.
 fn descend(leaves: &mut Range<u64>, index: u64) -> Range<u64> {
     let middle = middle(leaves);
-    match index < middle {
-        true => middle..std::mem::replace(&mut leaves.end, middle),
-        false => std::mem::replace(&mut leaves.start, middle)..middle,
+    if index < middle {
+        let right = middle..leaves.end;
+        leaves.end = middle;
+        right
+    } else {
+        let left = leaves.start..middle;
+        leaves.start = middle;
+        left
     }
 }
 
 /// Returns the inclusion proof nodes for the leaf at `index`, from the leaf up, or `None` if the
 /// tree has no such leaf.
 pub(super) fn inclusion_path(index: u64, size: u64) -> Option<Vec<Range<u64>>> {
-    let (mut leaves, mut path) = (0..size, Vec::new());
+    let mut leaves = 0..size;
     if !leaves.contains(&index) {
         return None;
     }
+
+    let mut path = Vec::new();
     while leaves.end - leaves.start > 1 {
         path.push(descend(&mut leaves, index));
     }
@@ -95,7 +103,8 @@ pub(super) fn inclusion_path(index: u64, size: u64) -> Option<Vec<Range<u64>>> {
 /// Returns the largest subtree of the newer tree that ends where the older tree does, and its
 /// siblings up to the root. `from` must be in `1..=to`.
 fn consistency_path(from: u64, to: u64) -> (Range<u64>, Vec<Range<u64>>) {
-    let (mut leaves, mut path) = (0..to, Vec::new());
+    let mut leaves = 0..to;
+    let mut path = Vec::new();
     while leaves.end != from {
         path.push(descend(&mut leaves, from - 1));
     }
@@ -124,6 +133,7 @@ pub fn consistency_proof<E>(
     if !(1..to).contains(&from) {
         return Ok(Vec::new());
     }
+
     let (shared, path) = consistency_path(from, to);
     // The verifier knows the root of the older tree.
     let shared = Some(shared).filter(|leaves| leaves.start > 0);
@@ -133,31 +143,46 @@ pub fn consistency_proof<E>(
 /// Verifies that `leaf` is at `index` in the tree with this `size` and `root`.
 pub fn proves_inclusion(leaf: Hash, index: u64, size: u64, proof: &[Hash], root: &Hash) -> bool {
     let Some(path) = inclusion_path(index, size) else { return false };
-    let climb = |below, (leaves, sibling): (&Range<u64>, &Hash)| match leaves.start < index {
-        true => node(sibling, &below),
-        false => node(&below, sibling),
-    };
-    path.len() == proof.len() && path.iter().zip(proof).fold(leaf, climb) == *root
+    if path.len() != proof.len() {
+        return false;
+    }
+
+    let mut hash = leaf;
+    for (leaves, sibling) in path.iter().zip(proof) {
+        hash = if leaves.start < index { node(sibling, &hash) } else { node(&hash, sibling) };
+    }
+    hash == *root
 }
 
 /// Verifies that the `older` tree is a prefix of the `newer` one. Each is given as (size, root).
 pub fn proves_consistency(older: (u64, &Hash), newer: (u64, &Hash), proof: &[Hash]) -> bool {
-    let ((from, old_root), (to, new_root)) = (older, newer);
+    let (from, old_root) = older;
+    let (to, new_root) = newer;
     if from == 0 {
         return proof.is_empty() && *old_root == empty_root() && (to > 0 || new_root == old_root);
     }
     if from > to {
         return false;
     }
+
     let (shared, path) = consistency_path(from, to);
     let start = if shared.start == 0 { Some((old_root, proof)) } else { proof.split_first() };
     let Some((shared, siblings)) = start else { return false };
-    let climb = |(old, new), (leaves, sibling): (&Range<u64>, &Hash)| match leaves.start < from {
-        true => (node(sibling, &old), node(sibling, &new)),
-        false => (old, node(&new, sibling)),
-    };
-    path.len() == siblings.len()
-        && path.iter().zip(siblings).fold((*shared, *shared), climb) == (*old_root, *new_root)
+    if path.len() != siblings.len() {
+        return false;
+    }
+
+    let mut old = *shared;
+    let mut new = *shared;
+    for (leaves, sibling) in path.iter().zip(siblings) {
+        if leaves.start < from {
+            old = node(sibling, &old);
+            new = node(sibling, &new);
+        } else {
+            new = node(&new, sibling);
+        }
+    }
+    old == *old_root && new == *new_root
 }
 
 #[cfg(test)]

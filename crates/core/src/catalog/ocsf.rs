@@ -105,7 +105,8 @@ impl Activity {
 
     /// Returns the event type id and caption for this activity in `class`.
     pub fn event_type(self, class: Class) -> (u32, String) {
-        let ((class_id, class), (id, activity)) = (class.term(), self.term());
+        let (class_id, class) = class.term();
+        let (id, activity) = self.term();
         let activity = if id == OTHER { "Other" } else { activity };
         (class_id * 100 + id, format!("{class}: {activity}"))
     }

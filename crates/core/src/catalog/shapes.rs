@@ -50,8 +50,14 @@ impl Shape {
     /// override inherited ones.
     pub fn members(&self) -> Vec<(&'static str, Type, bool)> {
         let mut members: Vec<_> = self.own.iter().map(presence).collect();
-        let inherited = self.extends.map(Self::members).unwrap_or_default().into_iter();
-        members.extend(inherited.filter(|it| self.own.iter().all(|own| own.0 != it.0)));
+        let Some(base) = self.extends else { return members };
+
+        for (name, kind, is_required) in base.members() {
+            let is_overridden = self.own.iter().any(|(own_name, _)| *own_name == name);
+            if !is_overridden {
+                members.push((name, kind, is_required));
+            }
+        }
         members
     }
 }
@@ -91,7 +97,7 @@ const TEXT_OR_NULL: Type = Nullable(&Text);
 const TEXTS_OR_NULL: Type = Nullable(&TEXTS);
 const TIME_OR_NULL: Type = Nullable(&Time);
 const INTEGER_OR_NULL: Type = Nullable(&Integer);
-const ASKED: Type = Optional(&Record(&Asked));
+const REQUEST: Type = Optional(&Record(&Asked));
 const UNEVALUATED: Type = Optional(&Record(&Unevaluated));
 const KEYS: Type = List(&Record(&KeyName));
 
@@ -146,14 +152,14 @@ shapes! {
     /// An admitted call. `rule` is the index of the rule that required its approval.
     CallAllowed about A_CALL extends CallFields {
         tool: Text, scope: TEXTS, target_service: Text, subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
-        rule: INTEGER_OR_NULL, approval_id: Optional(&Text), approved_by: Optional(&TEXTS), request: ASKED,
+        rule: INTEGER_OR_NULL, approval_id: Optional(&Text), approved_by: Optional(&TEXTS), request: REQUEST,
     }
     /// `count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     CallDenied about A_DENIED_CALL extends CallFields {
         evaluation_error: UNEVALUATED,
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
-        retry_after: Optional(&Integer), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: ASKED,
+        retry_after: Optional(&Integer), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: REQUEST,
     }
     /// A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`.
     TokenIssued about A_CALL extends CallFields {
@@ -162,14 +168,14 @@ shapes! {
         subject: Text, act: Nullable(&Schema("Act")), may_act: TEXT_OR_NULL, parent_token_id: TEXT_OR_NULL,
         root_token_id: TEXT_OR_NULL, client_auth: Text, grant_type: TEXT_OR_NULL, external_subject: TEXT_OR_NULL,
         trusted_issuer_id: TEXT_OR_NULL, identity_provider_id: Optional(&Text), grant_id: Optional(&Text),
-        approval_id: Optional(&Text), approved_by: Optional(&TEXTS), single_use: Optional(&Boolean), request: ASKED,
+        approval_id: Optional(&Text), approved_by: Optional(&TEXTS), single_use: Optional(&Boolean), request: REQUEST,
     }
     /// `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     TokenDenied about A_DENIAL extends CallFields {
         evaluation_error: UNEVALUATED, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
-        retry_after: Optional(&Integer), subject: Text, client_auth: Text, grant_type: TEXT_OR_NULL, request: ASKED,
+        retry_after: Optional(&Integer), subject: Text, client_auth: Text, grant_type: TEXT_OR_NULL, request: REQUEST,
     }
     /// A revoked token.
     TokenRevoked about A_TOKEN { revoked_at: Time }
@@ -190,7 +196,7 @@ shapes! {
     /// A new approval request, with the URL of its review page.
     ApprovalRequested about AN_APPROVAL extends Approval {
         approval_url: Text, subject: Text, may_act: TEXT_OR_NULL, client_auth: Optional(&Text),
-        grant_type: Optional(&TEXT_OR_NULL), act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: ASKED,
+        grant_type: Optional(&TEXT_OR_NULL), act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: REQUEST,
     }
     /// An approval canceled by a revocation.
     ApprovalCanceled about AN_APPROVAL { approval_id: Text, status: Text }
