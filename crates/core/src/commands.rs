@@ -141,7 +141,7 @@ impl Resource {
             Self::Identity(id) => state.identities.contains(&id),
             Self::IdentityProvider(id) => state.identity_providers.contains(&id),
             Self::Person(id) => {
-                state.people.get(&id).is_some_and(|it| it.status != PersonStatus::Erased)
+                state.people.get(&id).is_some_and(|person| person.status != PersonStatus::Erased)
             }
             Self::ErasedPerson(id) => state.people.contains(&id),
             Self::Session(id) => state.sessions.contains(&id),
@@ -149,7 +149,7 @@ impl Resource {
             Self::ScimUser(id) => state
                 .scim_users
                 .get(&id)
-                .is_some_and(|it| state.scim_users.of(it.provider, id).is_some()),
+                .is_some_and(|user| state.scim_users.of(user.provider, id).is_some()),
         }
     }
 }
@@ -160,8 +160,8 @@ impl Resource {
 pub(super) enum Limited {
     /// Unlimited: the command revokes access at most once per resource, or API keys cannot run it.
     Never,
-    /// At four times the quota. Other commands stop long before, even with the revocations that can
-    /// follow them, so only commands of this kind can use up this reserve.
+    /// Limited at four times the quota. All other commands, and the revocations that may follow
+    /// them, stay well below that, so the remainder is reserved for commands of this kind.
     AtReserve,
     /// Limited at twice the quota: the command can be repeated indefinitely, but may be needed in
     /// an emergency.
@@ -421,6 +421,10 @@ impl Action {
 
     /// Whether the command gives the caller access that outlives its own secret.
     pub(super) fn creates_lasting_credential(&self) -> bool {
+        if let Self::UpdateIdentityProvider(update) = self {
+            return !update.changes.only_disables();
+        }
+
         matches!(
             self,
             Self::CreateApiKey(_)
@@ -429,7 +433,7 @@ impl Action {
                 | Self::CreateIdentityProvider(_)
                 | Self::SetScimSecret(SetScimSecret { secret_hash: Some(_), .. })
                 | Self::SetGatewaySecret(SetGatewaySecret { secret_hash: Some(_), .. })
-        ) || matches!(self, Self::UpdateIdentityProvider(it) if !it.changes.only_disables())
+        )
     }
 
     /// Whether a node proposes the command for a gateway, whose organization's quotas apply.

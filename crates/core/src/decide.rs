@@ -2,8 +2,10 @@
 //! enforces limits on the result.
 
 use super::{
-    Action, Command, Decided, Event, EventsSpent, Millis, Rejection, State, Visible, approval,
-    authority::caller,
+    Action, Command, Decided, Event, EventsSpent, Millis, Rejection, State, Visible,
+    api_key::RotateApiKey,
+    approval,
+    authority::caller::{self, Caller},
     billing::{self, Allowance, Quota},
     capacity::{
         admission::{self, Write},
@@ -29,67 +31,101 @@ impl State {
     /// A [`Rejection`] if the command is rejected with no effect.
     pub fn decide(&self, at: Millis, command: &Command) -> Decided<Outcome> {
         text::request_id(&command.request_id)?;
+
         let callers = command.action.rules().callers;
-        let (credential, action) = (command.credential.as_ref(), &command.action);
+        let credential = command.credential.as_ref();
         let mut caller = caller::admit(self, at, command.actor, credential, callers)?;
         caller.check_quarantine(self, at)?;
         if command.idempotency.is_some() {
             caller.allow_replay();
         }
 
-        let rotation = if let Action::RotateApiKey(it) = action { Some(it) } else { None };
-        let gets_secret = rotation.is_some() || action.creates_lasting_credential();
-        credential.map_or(Ok(()), |it| it.check(self, at, caller, rotation))?;
-        let decide = || {
-            // Idempotent replays skip this check, because they only return the original response.
-            if let Some(credential) = credential.filter(|_| gets_secret) {
-                credential.check_can_get_secret(caller, rotation)?;
-            }
-            let mut decision = action.decide(self, at, caller)?;
-            if let Some(credential) = credential
-                && decision.events.iter().any(sets_upstream)
-            {
-                credential.check_can_get_secret(caller, rotation)?;
-            }
-            if let Some(epoch) = command.checked_in
-                && !decision.events.is_empty()
-                && epoch != self.policies.epoch(caller.tenant()?)
-            {
-                return Err(Rejection::Stale(()));
-            }
-            // Every command that revokes access is `Visible::Everywhere`.
-            if action.visible() == Visible::Everywhere {
-                let canceled =
-                    approval::canceled_by(self, at, action.revoked_agent(), &decision.events);
-                decision.events.extend(canceled);
-            }
-            Ok(decision)
-        };
-        let decision = match &command.idempotency {
-            Some(claim) => idempotency::decide_once(self, at, caller, claim, decide),
-            None => decide(),
-        }?;
-        let checked = sizes::check(self, &decision.events).and_then(|grows| {
-            charges::check(self, at, &decision.events)?;
-            let is_audited = decision.events.iter().any(|event| event.fact.name().is_some());
-            // For a sign-in or a gateway, take the organization from the events.
-            let acts_for_tenant = caller.signing_in().is_ok() || action.is_for_gateway();
-            let first = decision.events.first().filter(|_| acts_for_tenant);
-            let tenant = caller.tenant().ok().or(first.map(|event| event.chain));
-            let Some(tenant) = tenant else { return Ok(()) };
+        if let Some(credential) = credential {
+            credential.check(self, at, caller, key_rotation(&command.action))?;
+        }
 
-            check_quotas(self, at, tenant, action, grows, is_audited)?;
-            check_capacity(self, at, tenant, command, &decision.events, grows)
-        });
-        match checked {
+        let decision = match &command.idempotency {
+            Some(claim) => idempotency::decide_once(self, at, caller, claim, || {
+                run(self, at, caller, command)
+            })?,
+            None => run(self, at, caller, command)?,
+        };
+
+        match check_limits(self, at, caller, command, &decision.events) {
             Ok(()) => Ok(decision),
             Err(rejection) => decision.reject(rejection),
         }
     }
 }
 
-/// Whether the event chooses where people's credentials are sent, which is as good as a lasting secret.
-/// A command does not show this: an apply repeats unchanged settings.
+fn key_rotation(action: &Action) -> Option<&RotateApiKey> {
+    if let Action::RotateApiKey(rotation) = action { Some(rotation) } else { None }
+}
+
+/// Decides the command for a caller that has been admitted.
+fn run(state: &State, at: Millis, caller: Caller<'_>, command: &Command) -> Decided<Outcome> {
+    let action = &command.action;
+    let rotation = key_rotation(action);
+
+    // Idempotent replays skip this check, because they only return the original response.
+    let gets_secret = rotation.is_some() || action.creates_lasting_credential();
+    if gets_secret && let Some(credential) = &command.credential {
+        credential.check_can_get_secret(caller, rotation)?;
+    }
+
+    let mut decision = action.decide(state, at, caller)?;
+    if let Some(credential) = &command.credential
+        && decision.events.iter().any(sets_upstream)
+    {
+        credential.check_can_get_secret(caller, rotation)?;
+    }
+    if let Some(epoch) = command.checked_in
+        && !decision.events.is_empty()
+        && epoch != state.policies.epoch(caller.tenant()?)
+    {
+        return Err(Rejection::Stale(()));
+    }
+
+    // Every command that revokes access is `Visible::Everywhere`.
+    if action.visible() == Visible::Everywhere {
+        let canceled = approval::canceled_by(state, at, action.revoked_agent(), &decision.events);
+        decision.events.extend(canceled);
+    }
+    Ok(decision)
+}
+
+/// Checks the command's `events` against size limits, budgets, quotas and capacity.
+fn check_limits(
+    state: &State,
+    at: Millis,
+    caller: Caller<'_>,
+    command: &Command,
+    events: &[Event],
+) -> Result<(), Rejection> {
+    let grows = sizes::check(state, events)?;
+    charges::check(state, at, events)?;
+
+    let Some(tenant) = charged_tenant(caller, &command.action, events) else { return Ok(()) };
+    let is_audited = events.iter().any(|event| event.fact.name().is_some());
+    check_quotas(state, at, tenant, &command.action, grows, is_audited)?;
+    check_capacity(state, at, tenant, command, events, grows)
+}
+
+/// Returns the tenant whose quotas apply to the command, if any.
+fn charged_tenant(caller: Caller<'_>, action: &Action, events: &[Event]) -> Option<Tenant> {
+    if let Ok(tenant) = caller.tenant() {
+        return Some(tenant);
+    }
+
+    // For a sign-in or a gateway, take the tenant from the events.
+    if caller.signing_in().is_ok() || action.is_for_gateway() {
+        return events.first().map(|event| event.chain);
+    }
+    None
+}
+
+/// Whether the event sets an upstream. People's credentials are sent there, so this is equivalent
+/// to obtaining a lasting secret. The command alone cannot tell: an apply repeats unchanged values.
 fn sets_upstream(event: &Event) -> bool {
     let Fact::Resource(event) = &event.fact else { return false };
     if let ProtectedResourceEvent::Updated(new, old, _) = event {
@@ -117,14 +153,19 @@ fn check_quotas(
     if grows {
         billing::check(state, at, org, Quota::StateBytes, allowance)?;
     }
-    let Some(plan) = state.plan_of(org).filter(|_| is_audited) else { return Ok(()) };
-    let of_plan = plan.limits.event_bytes_per_day();
-    let usage = state.usage.events_of_org(org, at).bytes;
-    if usage < allowance.max(of_plan) {
+    if !is_audited {
         return Ok(());
     }
+
+    let Some(plan) = state.plan_of(org) else { return Ok(()) };
+    let plan_limit = plan.limits.event_bytes_per_day();
+    let usage = state.usage.events_of_org(org, at).bytes;
+    if usage < allowance.max(plan_limit) {
+        return Ok(());
+    }
+
     Err(Rejection::EventsSpent(EventsSpent {
-        limit: allowance.limit(of_plan),
+        limit: allowance.limit(plan_limit),
         usage,
         plan: plan.name.clone(),
         retry_after_s: billing::rest_of_day_s(at),
@@ -141,6 +182,7 @@ fn check_capacity(
     grows: bool,
 ) -> Result<(), Rejection> {
     let Some(allowance) = allowance(tenant.environment, &command.action) else { return Ok(()) };
+
     match command.action.rules().limited {
         Limited::AtDouble if grows => admission::check_urgent(state, tenant.org),
         Limited::Never | Limited::AtReserve | Limited::AtDouble => Ok(()),
@@ -168,6 +210,7 @@ fn allowance(environment: Environment, action: &Action) -> Option<Allowance> {
         Limited::AtDouble => 2,
         Limited::AtQuota => 1,
     };
+
     Some(match environment {
         Environment::Live => Allowance { divisor: 1, factor },
         Environment::Test => Allowance { divisor: limits::TEST_BYTES_PART, factor: 1 },

@@ -27,13 +27,13 @@ impl<R> Decision<R> {
         Self::of(Vec::new(), reply)
     }
 
-    /// Handles a create command whose id is already taken by `known`. It is a no-op if it is a
-    /// retry of the command that created `known`.
-    pub(super) fn repeated(known: &R, is_same: bool, kind: ResourceKind) -> Decided<R>
+    /// Handles a create command whose id is already taken. It is a no-op if it is a retry of the
+    /// command that created `existing`.
+    pub(super) fn repeated(existing: &R, is_same: bool, kind: ResourceKind) -> Decided<R>
     where
         R: Clone,
     {
-        if is_same { Ok(Self::unchanged(known.clone())) } else { Err(Rejection::IdTaken(kind)) }
+        if is_same { Ok(Self::unchanged(existing.clone())) } else { Err(Rejection::IdTaken(kind)) }
     }
 
     /// Creates a decision with one event in `chain`.
@@ -55,6 +55,7 @@ impl<R> Decision<R> {
     /// Adds the event that consumes a nonce, even if the command is rejected.
     pub(super) fn with_nonce(nonce: Option<Event>, decided: Decided<R>) -> Decided<R> {
         let Some(nonce) = nonce else { return decided };
+
         let mut decision = decided.unwrap_or_else(|rejection| Self {
             events: Vec::new(),
             reply: Err(rejection),
@@ -76,7 +77,7 @@ impl<R> Decision<R> {
 
     /// Returns the nonce-consuming event, if any.
     pub(super) fn into_nonce(self) -> Option<Event> {
-        self.events.into_iter().next().filter(|_| self.uses_nonce)
+        if self.uses_nonce { self.events.into_iter().next() } else { None }
     }
 
     /// Converts the reply into its stored form.

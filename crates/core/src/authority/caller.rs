@@ -57,6 +57,7 @@ impl Actor {
             id: String,
             r#type: &'static str,
         }
+
         let [api_key, operator_key, node, setup, agent, person, provider] = Self::TYPES;
         let kind = match self {
             Self::ApiKey(_) => api_key,
@@ -124,7 +125,7 @@ impl<'a> Caller<'a> {
 
     /// Rejects an agent acting for a different agent.
     pub(crate) fn check_acts_for(self, agent: AgentId) -> Result<(), Rejection> {
-        if self.agent().is_some_and(|own| own != agent) {
+        if self.agent().is_some_and(|caller| caller != agent) {
             return Err(Rejection::forbidden("an agent can do this only for itself"));
         }
         Ok(())
@@ -152,13 +153,19 @@ impl<'a> Caller<'a> {
 
     /// Returns the provider that calls SCIM.
     pub(crate) fn provider(self) -> Result<&'a IdentityProvider, Rejection> {
-        if let Self::Provider(it) = self { Ok(it) } else { Err(Rejection::CallerUnknown(())) }
+        if let Self::Provider(provider) = self {
+            Ok(provider)
+        } else {
+            Err(Rejection::CallerUnknown(()))
+        }
     }
 
     /// Returns the caller if it is an API key or a person.
     pub(crate) fn party(self) -> Option<Party> {
-        let person = || self.session().map(|session| Party::Person(session.person));
-        self.api_key().map(|key| Party::ApiKey(key.id)).or_else(person)
+        if let Some(key) = self.api_key() {
+            return Some(Party::ApiKey(key.id));
+        }
+        self.session().map(|session| Party::Person(session.person))
     }
 
     /// Notes that the response is stored for retries.
@@ -180,7 +187,7 @@ impl<'a> Caller<'a> {
     pub(crate) fn holds(self, permissions: Permissions) -> bool {
         match self {
             Self::ApiKey(key, _) => key.permissions.covers(permissions),
-            Self::Person(_, _, own, _) => own.covers(permissions),
+            Self::Person(_, _, held, _) => held.covers(permissions),
             Self::Agent(_) | Self::SigningIn(_) | Self::Provider(_) => false,
             Self::Operator | Self::Node(_) | Self::Setup => true,
         }
@@ -193,18 +200,18 @@ impl<'a> Caller<'a> {
 
     /// Requires a permission.
     pub(crate) fn check_has(self, permission: Permission) -> Result<(), Rejection> {
-        let lacks = || {
-            Rejection::forbidden(format!("this requires the {} permission", permission.as_str()))
-        };
-        if self.has(permission) { Ok(()) } else { Err(lacks()) }
+        if self.has(permission) {
+            return Ok(());
+        }
+        Err(Rejection::forbidden(format!("this requires the {} permission", permission.as_str())))
     }
 
     /// Returns whether the caller has [`Permissions::administrative`] in the live environment.
     pub(crate) fn is_administrator(self) -> bool {
-        self.holds(Permissions::administrative()) && !self.is_of_test()
+        self.holds(Permissions::administrative()) && !self.is_in_test_environment()
     }
 
-    fn is_of_test(self) -> bool {
+    fn is_in_test_environment(self) -> bool {
         self.tenant().is_ok_and(|tenant| tenant.environment == Environment::Test)
     }
 
@@ -222,7 +229,7 @@ impl<'a> Caller<'a> {
 
     /// Whether the caller may refer to resources of `org`.
     pub(crate) fn sees(self, org: OrgId) -> bool {
-        self.tenant().map_or(true, |own| own.org == org)
+        self.tenant().map_or(true, |tenant| tenant.org == org)
     }
 }
 
@@ -259,14 +266,13 @@ pub(crate) enum Allowed {
 impl Allowed {
     /// Returns the permissions a key needs, and whether it must be a live key.
     fn needs(self) -> Option<(Permissions, bool)> {
-        let of = |first: Permission, second| {
-            ([first, second].into_iter().collect(), first.requires_live_key())
-        };
         match self {
             Self::AnyKey => Some((Permissions::default(), false)),
-            Self::Key(needed) => Some(of(needed, needed)),
-            Self::KeyWithBoth(needed, second) => Some(of(needed, second)),
-            Self::LiveKey(needed) => Some((of(needed, needed).0, true)),
+            Self::Key(needed) => Some(([needed].into_iter().collect(), needed.requires_live_key())),
+            Self::KeyWithBoth(first, second) => {
+                Some(([first, second].into_iter().collect(), first.requires_live_key()))
+            }
+            Self::LiveKey(needed) => Some(([needed].into_iter().collect(), true)),
             Self::KeyWithAll => Some((Permissions::administrative(), true)),
             Self::Person
             | Self::SigningIn
@@ -310,8 +316,11 @@ pub(crate) fn admit<'a>(
             (Allowed::Provider, provider(state, id, credential)?, "a provider")
         }
         (Actor::Agent(id), _) => {
-            let agent = state.agents.get(&id).filter(|agent| agent.status != AgentStatus::Revoked);
-            let agent = agent.ok_or(unknown)?;
+            let agent = state
+                .agents
+                .get(&id)
+                .filter(|agent| agent.status != AgentStatus::Revoked)
+                .ok_or(unknown)?;
             check_organization(state, agent.tenant.org)?;
             (Allowed::Agent, Caller::Agent(agent), "an agent")
         }
@@ -320,6 +329,7 @@ pub(crate) fn admit<'a>(
         (Actor::Node(id), _) => (Allowed::Node, Caller::Node(id), "a node"),
         (Actor::Setup(()), _) => (Allowed::Setup, Caller::Setup, "setup"),
     };
+
     if callers.contains(&kind) { Ok(caller) } else { Err(cannot(name)) }
 }
 
@@ -337,8 +347,12 @@ pub(crate) fn check_organization(state: &State, org: OrgId) -> Result<(), Reject
 }
 
 fn api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Rejection> {
-    let key = state.api_keys.get(&id).filter(|key| state.key_works(key, at));
-    let key = key.ok_or(Rejection::CallerUnknown(()))?;
+    let key = state
+        .api_keys
+        .get(&id)
+        .filter(|key| state.key_works(key, at))
+        .ok_or(Rejection::CallerUnknown(()))?;
+
     check_organization(state, key.tenant.org)?;
     if state.api_keys.is_suspended(id) {
         return Err(Rejection::CallerSuspended(()));
@@ -353,10 +367,10 @@ fn person(
     session: SessionId,
     environment: Environment,
 ) -> Result<Caller<'_>, Rejection> {
-    let found =
-        state.sessions.find(id, session).and_then(|it| Some((it, state.person_of(it, at)?)));
-    let (session, person) = found.ok_or(Rejection::CallerUnknown(()))?;
+    let session = state.sessions.find(id, session).ok_or(Rejection::CallerUnknown(()))?;
+    let person = state.person_of(session, at).ok_or(Rejection::CallerUnknown(()))?;
     check_organization(state, person.org)?;
+
     let permissions = state.permissions_of(person, environment);
     Ok(Caller::Person(session, environment, permissions, Response::ShownOnce))
 }
@@ -368,11 +382,12 @@ fn provider<'a>(
     id: ProviderId,
     credential: Option<&Credential>,
 ) -> Result<Caller<'a>, Rejection> {
-    let provider = state.identity_providers.get(&id).filter(|provider| {
-        let secret = provider.scim_secret_hash.map(Credential::ScimSecret);
-        secret.is_some() && secret.as_ref() == credential
-    });
-    let provider = provider.ok_or(Rejection::CallerUnknown(()))?;
+    let provider = state.identity_providers.get(&id).ok_or(Rejection::CallerUnknown(()))?;
+    let secret_hash = provider.scim_secret_hash.ok_or(Rejection::CallerUnknown(()))?;
+    if credential != Some(&Credential::ScimSecret(secret_hash)) {
+        return Err(Rejection::CallerUnknown(()));
+    }
+
     if state.organizations.status(provider.org) == OrganizationStatus::Deleted {
         return Err(Rejection::CallerUnknown(()));
     }
@@ -386,11 +401,12 @@ pub(crate) fn permit<'a>(
     name: &str,
 ) -> Result<Caller<'a>, Rejection> {
     let needs = callers.iter().find_map(|allowed| allowed.needs());
-    let (needed, takes_live) = needs.ok_or_else(|| cannot(name))?;
+    let (needed, requires_live_key) = needs.ok_or_else(|| cannot(name))?;
+
     if !caller.holds(needed) {
         needed.iter().try_for_each(|permission| caller.check_has(permission))?;
     }
-    if takes_live && caller.is_of_test() {
+    if requires_live_key && caller.is_in_test_environment() {
         return Err(Rejection::forbidden(
             "this affects the whole organization, so it requires a live key",
         ));

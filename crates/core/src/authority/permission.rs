@@ -97,8 +97,10 @@ impl std::str::FromStr for Permission {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|known| known.as_str() == text);
-        found.ok_or_else(|| format!("unknown permission {text:?}"))
+        Self::ALL
+            .into_iter()
+            .find(|permission| permission.as_str() == text)
+            .ok_or_else(|| format!("unknown permission {text:?}"))
     }
 }
 
@@ -112,8 +114,8 @@ impl Permissions {
         Permission::ALL.into_iter().collect()
     }
 
-    /// Returns the permissions that make a caller an administrator: all but `billing:*`, which gives
-    /// access to nothing but the plan.
+    /// Returns the permissions that make a caller an administrator: all but `billing:*`, which
+    /// gives access to nothing but the plan.
     pub fn administrative() -> Self {
         Self(Self::all().0 & !Permission::BillingRead.bit() & !Permission::BillingWrite.bit())
     }

@@ -1,4 +1,4 @@
-//! Works out where a caller's access came from, for the credentials that it makes to record.
+//! Traces where a caller's access came from, so that the credentials it creates can record it.
 
 use super::{
     caller::Caller,
@@ -16,14 +16,16 @@ impl State {
 
     /// Returns the session's person, and everyone through whom they have their access.
     pub fn holders_of_session(&self, session: &Session) -> SecretHolders {
-        let holders = session.link_issuers.clone().with(Party::Person(session.person));
-        holders
+        session
+            .link_issuers
+            .clone()
+            .with(Party::Person(session.person))
             .and_provenance_of(&self.provenance_of_access(session.person))
             .and_provenance_of(&self.provenance_of_issuing_key(&session.sponsors))
     }
 
-    /// Returns the current provenance of the key that sponsors a link, session or grant. Whoever turned
-    /// that key back on also revived them. A sponsoring person's return revives none of them.
+    /// Returns the current provenance of the key that sponsors a link, session or grant.
+    /// Re-enabling that key revives them, whereas reactivating a sponsoring person does not.
     pub fn provenance_of_issuing_key(&self, sponsors: &[Sponsor]) -> SecretHolders {
         let key = sponsors.iter().find_map(|sponsor| match sponsor.party {
             Party::ApiKey(id) => self.api_keys.get(&id),
@@ -41,7 +43,7 @@ impl State {
         holders.and_provenance_of(&self.provenance_of_sponsors(key))
     }
 
-    /// Returns who gave their current access to the people that `key` depends on.
+    /// Returns the parties who granted the key's sponsors their current access.
     pub(crate) fn provenance_of_sponsors(&self, key: &ApiKey) -> SecretHolders {
         let mut holders = SecretHolders::default();
         for person in self.api_keys.sponsors(key.id).iter().filter_map(Sponsor::person) {
@@ -63,10 +65,10 @@ impl State {
     /// Returns who gave a person their current access. A session does not store this, because a new
     /// role or role mapping also applies to older sessions and keys.
     pub(crate) fn provenance_of_access(&self, id: PersonId) -> SecretHolders {
-        let own = self.provenance_of_person(id);
+        let holders = self.provenance_of_person(id);
         match self.people.get(&id).and_then(|person| self.provider_of(person)) {
-            Some(provider) => own.and_provenance_of(&provider.keys_set_by),
-            None => own,
+            Some(provider) => holders.and_provenance_of(&provider.keys_set_by),
+            None => holders,
         }
     }
 
@@ -86,8 +88,8 @@ impl State {
 }
 
 impl Caller<'_> {
-    /// Returns the caller and its secret holders. They do not depend on the current time, so a caller's
-    /// tokens can share one copy.
+    /// Returns the caller and its secret holders. They do not depend on the current time, so a
+    /// caller's tokens can share one copy.
     pub(crate) fn secret_holders(self, state: &State) -> SecretHolders {
         match self {
             Self::ApiKey(key, _) => state.holders_of_key(key),
@@ -108,15 +110,16 @@ impl Caller<'_> {
         holders.exposed_until(at)
     }
 
-    /// Returns the holders of a secret that the caller receives at `at`. Whoever steals the caller's
-    /// credential can read that secret for as long as the response can be replayed.
+    /// Returns the holders of a secret that the caller receives at `at`. Whoever steals the
+    /// caller's credential can read that secret for as long as the response can be replayed.
     pub(crate) fn holders_of_new_secret(self, state: &State, at: Millis) -> SecretHolders {
         let replay_ms = if self.can_replay() { limits::IDEMPOTENCY_MEMORY_S * 1000 } else { 0 };
         self.holders_of_change(state, at.saturating_add(replay_ms))
     }
 
-    /// Returns a credential's holders after the caller turns it back on at `at`. It may have been off
-    /// because it leaked, so containing the caller must turn it off again. Its expiry is unchanged.
+    /// Returns a credential's holders after the caller turns it back on at `at`. It may have been
+    /// off because it leaked, so containing the caller must turn it off again. Its expiry is
+    /// unchanged.
     pub(crate) fn holders_of_revived(
         self,
         state: &State,
@@ -128,13 +131,13 @@ impl Caller<'_> {
         holders.and_provenance_of(&reviver).bounded()
     }
 
-    /// Rejects a key or person that a running containment is about to cut off. Otherwise a thief could
-    /// replace credentials as fast as they are found.
+    /// Rejects a key or person that a running containment is about to cut off. Otherwise a thief
+    /// could replace credentials as fast as they are found.
     pub(crate) fn check_quarantine(self, state: &State, at: Millis) -> Result<(), Rejection> {
-        let tenant = self.party().and_then(|_| self.tenant().ok());
-        let Some(org) = tenant.and_then(|tenant| state.organizations.get(&tenant.org)) else {
+        if self.party().is_none() {
             return Ok(());
-        };
+        }
+        let Some(org) = state.organizations.get(&self.tenant()?.org) else { return Ok(()) };
 
         for (leak, ends_at) in &org.quarantines {
             if at < *ends_at && leak.reaches(&self.secret_holders(state)) {

@@ -18,24 +18,24 @@ impl Credential {
         caller: Caller<'_>,
         rotation: Option<&RotateApiKey>,
     ) -> Result<(), Rejection> {
-        let unknown = || Rejection::CallerUnknown(());
-        let agent = || caller.agent().and_then(|id| state.agents.get(&id)).ok_or_else(unknown);
         match self {
-            Self::ApiKeySecret(hash) => {
-                let works = |key: &ApiKey| key.has_secret(hash, at) || has_rotated(rotation, key);
-                caller.api_key().filter(|key| works(key)).map(drop).ok_or_else(unknown)
-            }
+            Self::ApiKeySecret(hash) => match caller.api_key() {
+                Some(key) if key.has_secret(hash, at) || has_rotated(rotation, key) => Ok(()),
+                Some(_) | None => Err(Rejection::CallerUnknown(())),
+            },
             Self::AgentSecret(epoch) => {
-                check_epoch(agent()?, *epoch)?;
-                check_need_not_sign(agent()?)
+                let agent = calling_agent(state, caller)?;
+                check_epoch(agent, *epoch)?;
+                check_need_not_sign(agent)
             }
             // Already checked when the person or provider was admitted.
-            Self::Session(_) => caller.session().map(drop).ok_or_else(unknown),
+            Self::Session(_) => caller.session().map(drop).ok_or(Rejection::CallerUnknown(())),
             Self::ScimSecret(_) => caller.provider().map(drop),
-            Self::AgentSignature(epoch) => check_epoch(agent()?, *epoch),
+            Self::AgentSignature(epoch) => check_epoch(calling_agent(state, caller)?, *epoch),
             Self::Workload(proof) => {
-                proof.check(state, at, agent()?)?;
-                check_need_not_sign(agent()?)
+                let agent = calling_agent(state, caller)?;
+                proof.check(state, at, agent)?;
+                check_need_not_sign(agent)
             }
         }
     }
@@ -47,10 +47,12 @@ impl Credential {
         caller: Caller<'_>,
         rotation: Option<&RotateApiKey>,
     ) -> Result<(), Rejection> {
-        let (Self::ApiKeySecret(hash), Some(key)) = (self, caller.api_key()) else { return Ok(()) };
+        let Self::ApiKeySecret(hash) = self else { return Ok(()) };
+        let Some(key) = caller.api_key() else { return Ok(()) };
         if key.secret_hash == *hash || has_rotated(rotation, key) {
             return Ok(());
         }
+
         Err(Rejection::forbidden(
             "this key has been rotated. The old secret is valid until its grace period ends, but \
              cannot create or rotate API keys, issue sign-in links or set up identity providers or \
@@ -59,10 +61,16 @@ impl Credential {
     }
 }
 
+fn calling_agent<'a>(state: &'a State, caller: Caller<'_>) -> Result<&'a Agent, Rejection> {
+    let agent = caller.agent().and_then(|id| state.agents.get(&id));
+    agent.map(AsRef::as_ref).ok_or(Rejection::CallerUnknown(()))
+}
+
 /// Whether `rotation` produced `key`'s current secret. A node retries a command if the reply is
 /// lost, and a key that rotated itself must still receive its new secret.
 fn has_rotated(rotation: Option<&RotateApiKey>, key: &ApiKey) -> bool {
-    rotation.is_some_and(|it| it.id == key.id && it.secret_hash == key.secret_hash)
+    rotation
+        .is_some_and(|rotation| rotation.id == key.id && rotation.secret_hash == key.secret_hash)
 }
 
 fn check_epoch(agent: &Agent, epoch: u32) -> Result<(), Rejection> {

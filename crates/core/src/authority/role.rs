@@ -28,6 +28,7 @@ pub type Roles = BTreeSet<Role>;
 impl Role {
     fn gives(self, permission: Permission, environment: Environment) -> bool {
         use Permission::{AgentsRead, ApprovalsRead, ApprovalsWrite};
+
         let reads = permission.as_str().ends_with(":read");
         match self {
             Self::Member => false,
@@ -44,7 +45,9 @@ impl Role {
 impl Permissions {
     /// Returns the permissions these roles grant in an environment.
     pub fn of_roles(roles: &Roles, environment: Environment) -> Self {
-        let is_given = |it: &Permission| roles.iter().any(|role| role.gives(*it, environment));
-        Permission::ALL.into_iter().filter(is_given).collect()
+        Permission::ALL
+            .into_iter()
+            .filter(|permission| roles.iter().any(|role| role.gives(*permission, environment)))
+            .collect()
     }
 }

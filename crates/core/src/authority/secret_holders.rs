@@ -1,14 +1,14 @@
 //! Secret holders: everyone who may know the secret of a caller or credential.
 //!
-//! Each credential copies its maker's holders when it is made, so they are transitive, and deleting
-//! a key, person or provider erases no history. They answer three questions:
+//! Each credential copies its creator's holders, so they are transitive, and deleting a key, person
+//! or provider erases no history. They determine three things:
 //!
 //! - **Who may review a request?** Only a caller who shares none of its [`SecretHolders::parties`].
 //!   These leave out root keys and whoever set up a provider or assigned a role, or no two callers in
 //!   an organization would be independent.
-//! - **What does a [`Leak`] reach?** Whatever has the leaked party in its provenance, which leaves out
-//!   nobody.
-//! - **When must a new API key expire?** With the first expiring key behind its maker.
+//! - **What does a [`Leak`] reach?** Every credential with the leaked party in its provenance.
+//!   Unlike the parties, the provenance is complete.
+//! - **When must a new API key expire?** No later than any key that its creator's access came from.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -165,8 +165,8 @@ impl SecretHolders {
 
     /// Returns the parties. The issuers of sign-in links are left out if `allow_local` is true.
     pub fn parties(&self, allow_local: bool) -> impl Iterator<Item = Party> {
-        let issuers = self.link_issuers.iter().filter(move |_| !allow_local);
-        self.direct.iter().chain(issuers).copied()
+        let issuers = if allow_local { None } else { Some(&self.link_issuers) };
+        self.direct.iter().chain(issuers.into_iter().flatten()).copied()
     }
 
     /// Returns the people in the set, including link issuers.

@@ -26,24 +26,31 @@ pub(crate) fn decide_once(
     decide: impl FnOnce() -> Decided<Outcome>,
 ) -> Decided<Outcome> {
     let org = caller.tenant().map_or(OrgId::SYSTEM, |tenant| tenant.org);
-    if let Some(known) = state.replies.get(&claim.record).filter(|known| at < known.expires_at) {
-        let replayed = match known.request == claim.request && known.org == org {
-            true => Ok(Decision::unchanged(Outcome::Replayed(known.reply.clone()))),
-            false => Err(Rejection::IdempotencyKeyReused(())),
+    if let Some(record) = state.replies.get(&claim.record)
+        && at < record.expires_at
+    {
+        let replayed = if record.request == claim.request && record.org == org {
+            Ok(Decision::unchanged(Outcome::Replayed(record.reply.clone())))
+        } else {
+            Err(Rejection::IdempotencyKeyReused(()))
         };
         // The command does not run, but a signed request still consumes its nonce.
         let nonce = decide().ok().and_then(Decision::into_nonce);
         return Decision::with_nonce(nonce, replayed);
     }
+
     let mut decision = decide()?;
-    let Some(outcome) = decision.reply.as_ref().ok().filter(|outcome| outcome.is_kept()) else {
-        return Ok(decision);
+    let outcome = match &decision.reply {
+        Ok(outcome) if outcome.is_kept() => outcome,
+        Ok(_) | Err(_) => return Ok(decision),
     };
+
     let reply = StoredReply { outcome: codec::encode(outcome), sealed: claim.sealed.clone() };
     let writer = decision.events.iter().find_map(|event| event.fact.requester());
     if let Err(rejection) = check_room(state, org, writer, reply.bytes()) {
         return decision.reject(rejection);
     }
+
     let record = IdempotencyRecord {
         org,
         request: claim.request,
@@ -62,41 +69,43 @@ fn check_room(
     writer: Option<Writer>,
     more: u64,
 ) -> Result<(), Rejection> {
-    let most = limits::IDEMPOTENCY_REPLY_MAX_BYTES;
-    if more > most {
+    let max = limits::IDEMPOTENCY_REPLY_MAX_BYTES;
+    if more > max {
         let message = format!(
-            "cannot be used here: the response would be {more} bytes, but at most {most} can be \
+            "cannot be used here: the response would be {more} bytes, but at most {max} can be \
              stored"
         );
         return Err(invalid("Idempotency-Key", message));
     }
+
     let replies = &state.replies;
-    let own_records = Bound {
+    let org_records = Bound {
         used: replies.counts.get(&org),
         max: limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
         what: "idempotency keys in this organization in 24 hours",
     };
-    let own_bytes = Bound {
+    let org_bytes = Bound {
         used: replies.bytes.get(&org),
         max: limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
         what: "bytes of responses stored for idempotency keys in this organization",
     };
-    let all_records = Bound {
+    let cluster_records = Bound {
         used: replies.records.len() as u64,
         max: limits::IDEMPOTENCY_KEYS_MAX,
         what: "idempotency keys in the cluster in 24 hours",
     };
-    let all_bytes = Bound {
+    let cluster_bytes = Bound {
         used: replies.bytes.total(),
         max: limits::IDEMPOTENCY_BYTES_MAX,
         what: "bytes of responses stored for idempotency keys in the cluster",
     };
-    shares::check(1, &own_records, &all_records)?;
-    shares::check(more, &own_bytes, &all_bytes)?;
 
-    // A record's memory is about twice its size.
+    shares::check(1, &org_records, &cluster_records)?;
+    shares::check(more, &org_bytes, &cluster_bytes)?;
+
     let Some(writer) = writer else { return Ok(()) };
-    shares::check_writer(writer, own_bytes.used, own_bytes.max, u64::MAX, |writer| {
+    shares::check_writer(writer, org_bytes.used, org_bytes.max, u64::MAX, |writer| {
+        // A record's memory is about twice its size.
         replies.writer_memory.get(writer) / 2
     })
     .map_err(|excess| excess.too_many("bytes of responses stored under idempotency keys"))

@@ -90,6 +90,7 @@ impl IdempotencyRecords {
 
     pub(crate) fn insert(&mut self, id: Hash, record: Arc<IdempotencyRecord>) {
         self.remove(&id);
+
         self.counts.add(record.org, 1);
         self.bytes.add(record.org, record.reply.bytes());
         self.memory.add(record.org, record.memory_bytes());
@@ -101,6 +102,7 @@ impl IdempotencyRecords {
 
     pub(super) fn remove(&mut self, id: &Hash) {
         let Some(old) = self.records.remove(id) else { return };
+
         self.counts.subtract(old.org, 1);
         self.bytes.subtract(old.org, old.reply.bytes());
         self.memory.subtract(old.org, old.memory_bytes());
