@@ -36,11 +36,12 @@ impl Decide for Tick {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        let most = limits::PRUNE_BATCH_MAX;
-        let mut events: Vec<Event> = state.expired(at).take(most).collect();
+        let max = limits::PRUNE_BATCH_MAX;
+        let mut events: Vec<Event> = state.expired(at).take(max).collect();
+
         // A signing key must outlive the tokens it signed, so skip keys if this tick leaves tokens
         // behind.
-        let room = most - events.len();
+        let room = max - events.len();
         events.extend(state.removable_keys(at).take(room));
         Ok(Decision::of(events, ()))
     }
@@ -58,41 +59,57 @@ impl State {
 
     /// Returns events that remove expired records. Large records are limited to a few per kind.
     fn expired(&self, at: Millis) -> impl Iterator<Item = Event> {
-        let most_large = limits::PRUNE_BATCH_LARGE_MAX;
-        let orphaned = self.policies.windows.orphans();
-        let windows = self.policies.windows.open.expired(at).chain(orphaned);
-        let tokens = self.tokens.expired(at).map(TokenEvent::Expired);
-        let tokens = tokens.chain(self.tokens.removable(at).map(TokenEvent::Forgotten));
+        let max_large = limits::PRUNE_BATCH_LARGE_MAX;
+
+        let tokens = self
+            .tokens
+            .expired(at)
+            .map(TokenEvent::Expired)
+            .chain(self.tokens.removable(at).map(TokenEvent::Forgotten));
         let keys = self.api_keys.due(at).map(|key| ApiKeyEvent::PreviousSecretForgotten(key.id));
-        let secrets = self.retired_secrets.secrets.expired(at);
-        let secrets = secrets.map(|secret| ApiKeyEvent::RetiredSecretForgotten(*secret));
-        let nonces = self.nonces.used.expired(at);
-        let nonces = nonces.map(|(agent, nonce)| TokenEvent::NonceForgotten(*agent, *nonce));
-        let denials = self.denials.reasons.expired(at);
-        let denials = denials.map(|request| TokenEvent::DenialForgotten(*request));
+        let secrets = self
+            .retired_secrets
+            .secrets
+            .expired(at)
+            .copied()
+            .map(ApiKeyEvent::RetiredSecretForgotten);
+
+        let windows = self.policies.windows.open.expired(at).chain(self.policies.windows.orphans());
+        let nonces = self
+            .nonces
+            .used
+            .expired(at)
+            .map(|&(agent, nonce)| TokenEvent::NonceForgotten(agent, nonce));
+        let denials = self.denials.reasons.expired(at).copied().map(TokenEvent::DenialForgotten);
         let attempts = self.attempts.admitted.expired(at).copied().map(CallEvent::AttemptForgotten);
-        let webhooks = self.webhooks.due(at).take(most_large);
-        let webhooks = webhooks.map(|webhook| WebhookEvent::PreviousSecretForgotten(webhook.id));
-        let sessions = self.sessions.due(at).map(|it| SessionEvent::Forgotten(it.id));
+
+        let webhooks = self
+            .webhooks
+            .due(at)
+            .take(max_large)
+            .map(|webhook| WebhookEvent::PreviousSecretForgotten(webhook.id));
+        let sessions = self.sessions.due(at).map(|session| SessionEvent::Forgotten(session.id));
         let grants =
-            self.grants.due(at).take(most_large).map(move |grant| self.sweep_grant(grant, at));
-        let users = self.scim_users.orphans().take(most_large).map(ScimUserEvent::Forgotten);
+            self.grants.due(at).take(max_large).map(move |grant| self.sweep_grant(grant, at));
+        let users = self.scim_users.orphans().take(max_large).map(ScimUserEvent::Forgotten);
+
         let budgets = self.budgets.expired(at).copied().map(BillingEvent::BudgetForgotten);
         let targets = self.revoked_targets.all.expired(at).map(|(tenant, key)| {
             ProtectedResourceEvent::RevocationForgotten(*tenant, Arc::clone(key))
         });
-        let replies = self.replies.records.expired(at);
-        let replies = replies.map(|id| IdempotencyEvent::ReplyForgotten(*id));
-        let approvals = self.approvals.due(at).take(most_large).map(expire_approval);
+        let replies =
+            self.replies.records.expired(at).copied().map(IdempotencyEvent::ReplyForgotten);
+        let approvals = self.approvals.due(at).take(max_large).map(expire_approval);
         // Agents come after tokens, so a tick never leaves a token without its agent.
-        let agents = self.removable_agents(at).take(most_large).map(AgentEvent::Forgotten);
+        let agents = self.removable_agents(at).take(max_large).map(AgentEvent::Forgotten);
+
         tokens
             .map(system)
             .chain(keys.chain(secrets).map(system))
             .chain(windows.map(|key| system(PolicyEvent::ThrottleForgotten(key.clone()))))
             .chain(nonces.chain(denials).map(system))
             .chain(attempts.map(system))
-            .chain(self.due_denial_series(at).take(most_large))
+            .chain(self.due_denial_series(at).take(max_large))
             .chain(webhooks.map(system))
             .chain(replies.map(system))
             .chain(sessions.map(system))
@@ -100,12 +117,12 @@ impl State {
             .chain(users.map(system))
             .chain(budgets.map(system))
             .chain(targets.map(system))
-            .chain(self.orphaned_key_removals(at).take(most_large).map(system))
+            .chain(self.orphaned_key_removals(at).take(max_large).map(system))
             .chain(approvals)
             .chain(agents.map(system))
             // The purge must come after approvals and grants, because expiring or sweeping one
             // writes it back to the state.
-            .chain(self.purge_steps(at).take(most_large).map(system))
+            .chain(self.purge_steps(at).take(max_large).map(system))
     }
 
     fn removable_keys(&self, at: Millis) -> impl Iterator<Item = Event> {

@@ -22,8 +22,9 @@ pub struct SetPlans(pub Vec<Plan>);
 impl SetPlans {
     /// Offers `plans`, and makes the one named `default` the plan for new organizations.
     pub fn with_default(plans: &[Plan], default: &str) -> Self {
-        let marked = |plan: &Plan| Plan { is_default: plan.name == default, ..plan.clone() };
-        Self(plans.iter().map(marked).collect())
+        let plans =
+            plans.iter().map(|plan| Plan { is_default: plan.name == default, ..plan.clone() });
+        Self(plans.collect())
     }
 }
 
@@ -35,6 +36,7 @@ impl Decide for SetPlans {
         if matches!(caller, Caller::Setup) && state.is_set_up() {
             return Ok(Decision::unchanged(()));
         }
+
         let mut plans: BTreeMap<String, Arc<Plan>> = BTreeMap::new();
         for plan in &self.0 {
             check(plan)?;
@@ -43,6 +45,7 @@ impl Decide for SetPlans {
                 return Err(invalid("plans", "contains a duplicate plan name"));
             }
         }
+
         for (name, old) in &state.plans.by_name {
             if !plans.contains_key(name) && state.organizations.on_plan.get(name) > 0 {
                 let kept = Plan { is_offered: false, is_default: false, ..Plan::clone(old) };
@@ -52,10 +55,12 @@ impl Decide for SetPlans {
         if !(1..=limits::PLANS_MAX).contains(&plans.len()) {
             return Err(Rejection::too_many("plans", limits::PLANS_MAX as u64));
         }
+
         let plans: OrdMap<String, Arc<Plan>> = plans.into_iter().collect();
         if plans == state.plans.by_name {
             return Ok(Decision::unchanged(()));
         }
+
         let event = BillingEvent::PlansSet(plans, state.plans.by_name.clone());
         Ok(Decision::one(Tenant::SYSTEM, event, ()))
     }
@@ -64,11 +69,14 @@ impl Decide for SetPlans {
 fn check(plan: &Plan) -> Result<(), Rejection> {
     check_plan_name(&plan.name)?;
     text::name("plans", &plan.price)?;
-    let is_too_large =
-        |quota: &Quota| plan.limits.of(*quota).is_some_and(|limit| limit > limits::PLAN_LIMIT_MAX);
-    if let Some(quota) = Quota::ALL.into_iter().find(is_too_large) {
-        return Err(invalid("plans", format!("{} of {} is too large", quota.as_str(), plan.name)));
+
+    for quota in Quota::ALL {
+        if plan.limits.of(quota).is_some_and(|limit| limit > limits::PLAN_LIMIT_MAX) {
+            let message = format!("{} of {} is too large", quota.as_str(), plan.name);
+            return Err(invalid("plans", message));
+        }
     }
+
     if !(1..=limits::REQUESTS_PER_SECOND_MAX).contains(&plan.limits.requests_per_second) {
         let message = format!("requests_per_second of {} is out of bounds", plan.name);
         return Err(invalid("plans", message));
@@ -77,15 +85,16 @@ fn check(plan: &Plan) -> Result<(), Rejection> {
 }
 
 fn check_plan_name(text: &str) -> Result<(), Rejection> {
-    let most = limits::PLAN_NAME_MAX_BYTES;
-    let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
-    if (1..=most).contains(&text.len()) && text.chars().all(fits) {
+    let max = limits::PLAN_NAME_MAX_BYTES;
+    let has_valid_chars = text.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '_'));
+    if (1..=max).contains(&text.len()) && has_valid_chars {
         return Ok(());
     }
+
     Err(invalid(
         "plans",
         format!(
-            "{text:?} is not a valid plan name: use 1 to {most} lowercase letters, digits, - \
+            "{text:?} is not a valid plan name: use 1 to {max} lowercase letters, digits, - \
                  and _"
         ),
     ))
@@ -107,6 +116,7 @@ impl Decide for ChangePlan {
         if !caller.sees(self.org) {
             return Err(Rejection::NotFound(ResourceKind::Organization(())));
         }
+
         let mut org = Arc::clone(state.organizations.open(self.org)?);
         let event = change_plan(state, at, caller, &mut org, &self.plan)?;
         Ok(Decision::of(event.into_iter().collect(), org))
@@ -124,17 +134,20 @@ pub(crate) fn change_plan(
     if org.plan == plan {
         return Ok(None);
     }
+
     let to = state.plans.offered(plan).ok_or_else(|| unknown_plan(state))?;
     if caller.party().is_some() && !to.self_service {
         return Err(Rejection::PlanNotSelfService(to.name.clone()));
     }
     check_usage(state, at, org.id, to)?;
+
     let from = org.plan.clone();
     *org = Arc::new(Organization {
         plan: to.name.clone(),
         updated_at: at,
         ..Organization::clone(org)
     });
+
     let is_upgrade = state.plans.get(&from).is_none_or(|from| to.rank >= from.rank);
     let event = if is_upgrade { BillingEvent::PlanUpgraded } else { BillingEvent::PlanDowngraded };
     Ok(Some(Event::new(Tenant::live(org.id), event(Arc::clone(org), from, Arc::clone(to)))))
@@ -142,14 +155,18 @@ pub(crate) fn change_plan(
 
 fn check_usage(state: &State, at: Millis, org: OrgId, to: &Plan) -> Result<(), Rejection> {
     let usage = state.usage_of(org, at);
-    let excess = Quota::ALL.into_iter().filter_map(|quota| {
-        let (limit, usage) = (to.limits.of(quota)?, usage.of(quota));
-        (usage > limit).then_some(Excess { quota, limit, usage })
-    });
-    let excess: Vec<Excess> = excess.collect();
+    let mut excess = Vec::new();
+    for quota in Quota::ALL {
+        if let Some(limit) = to.limits.of(quota)
+            && usage.of(quota) > limit
+        {
+            excess.push(Excess { quota, limit, usage: usage.of(quota) });
+        }
+    }
     if excess.is_empty() {
         return Ok(());
     }
+
     let period_ends_at = Period::of(at).ends_at();
     Err(Rejection::PlanTooSmall(PlanTooSmall { plan: to.name.clone(), excess, period_ends_at }))
 }

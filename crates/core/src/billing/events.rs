@@ -35,7 +35,8 @@ events! {
 fn catalog(plans: &OrdMap<String, Arc<Plan>>) -> Data {
     let mut plans: Vec<_> = plans.values().collect();
     plans.sort_by_key(|plan| plan.rank);
-    let plan = |plan: &Arc<Plan>| {
+
+    let plans = plans.into_iter().map(|plan| {
         json!({
             "name": plan.name,
             "price": plan.price,
@@ -44,8 +45,8 @@ fn catalog(plans: &OrdMap<String, Arc<Plan>>) -> Data {
             "is_default": plan.is_default,
             "limits": limits(&plan.limits),
         })
-    };
-    object(json!({ "plans": plans.into_iter().map(plan).collect::<Vec<_>>() }))
+    });
+    object(json!({ "plans": plans.collect::<Vec<_>>() }))
 }
 
 fn change_data(from: &str, to: &Plan) -> Data {

@@ -13,20 +13,23 @@ impl Period {
     /// Returns the month containing `at`, clamped to December 9999.
     pub fn of(at: Millis) -> Self {
         let nanos = i128::from(at.min(rfc3339::LAST_MS)) * 1_000_000;
-        OffsetDateTime::from_unix_timestamp_nanos(nanos).map_or(Self(0), |at| {
-            let (year, month) = (at.year().unsigned_abs(), u32::from(u8::from(at.month())));
-            Self(year * 12 + month - 1)
-        })
+        let Ok(time) = OffsetDateTime::from_unix_timestamp_nanos(nanos) else { return Self(0) };
+
+        let year = time.year().unsigned_abs();
+        let month = u32::from(u8::from(time.month()));
+        Self(year * 12 + month - 1)
     }
 
     /// Returns the first millisecond.
     pub fn starts_at(self) -> Millis {
         let month = Month::try_from((self.0 % 12) as u8 + 1).unwrap_or(Month::January);
         let year = i32::try_from(self.0 / 12).unwrap_or(i32::MAX);
-        Date::from_calendar_date(year, month, 1).map_or(rfc3339::LAST_MS, |first| {
-            let seconds = first.midnight().assume_utc().unix_timestamp();
-            u64::try_from(seconds).map_or(0, |seconds| seconds * 1000)
-        })
+        let Ok(first_day) = Date::from_calendar_date(year, month, 1) else {
+            return rfc3339::LAST_MS;
+        };
+
+        let seconds = first_day.midnight().assume_utc().unix_timestamp();
+        u64::try_from(seconds).map_or(0, |seconds| seconds * 1000)
     }
 
     /// Returns the first millisecond of the next month.

@@ -47,10 +47,12 @@ impl PlanLimits {
 
     /// Returns the storage quota in bytes, derived from the other limits.
     pub fn state_bytes(&self) -> u64 {
-        let (Some(agents), Some(tokens)) = (self.agents, self.tokens_per_month) else {
+        let Some(agents) = self.agents else { return limits::STATE_BYTES_PER_ORGANIZATION_MAX };
+        let Some(tokens) = self.tokens_per_month else {
             return limits::STATE_BYTES_PER_ORGANIZATION_MAX;
         };
         let webhooks = self.webhooks.unwrap_or(limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64);
+
         limits::STATE_BYTES_BASE
             .saturating_add(agents.saturating_mul(limits::STATE_BYTES_PER_AGENT))
             .saturating_add(tokens.saturating_mul(limits::STATE_BYTES_PER_TOKEN))

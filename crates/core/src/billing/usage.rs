@@ -6,12 +6,7 @@
 use std::sync::Arc;
 
 use super::{Period, Plan, PlanLimitReached, Quota};
-use crate::{
-    Millis, Rejection, State,
-    agent::AgentStatus,
-    id::{OrgId, Tenant},
-    limits,
-};
+use crate::{Millis, Rejection, State, agent::AgentStatus, id::OrgId, limits};
 
 /// An organization's usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,12 +43,14 @@ impl State {
 
     /// Returns the usage of `org` at `at`, in both environments.
     pub fn usage_of(&self, org: OrgId, at: Millis) -> Usage {
-        let unrevoked = |tenant: Tenant| {
-            [AgentStatus::Active, AgentStatus::Paused].map(|status| (tenant, status))
-        };
-        let lists = org.tenants().into_iter().flat_map(unrevoked);
+        let mut agents = 0;
+        for tenant in org.tenants() {
+            agents += self.agents.count(&(tenant, AgentStatus::Active));
+            agents += self.agents.count(&(tenant, AgentStatus::Paused));
+        }
+
         Usage {
-            agents: lists.map(|list| self.agents.count(&list) as u64).sum(),
+            agents: agents as u64,
             tokens_this_month: self.usage.tokens_in(org, Period::of(at)),
             webhooks: self.webhooks.count_of(org) as u64,
             state_bytes: self.state_bytes(org),
@@ -64,7 +61,7 @@ impl State {
     /// Returns the size of `org`'s records across both environments. Revoked agents have a separate
     /// allowance equal to the quota, and only the excess counts.
     pub fn state_bytes(&self, org: OrgId) -> u64 {
-        let of_tenant = |tenant| {
+        let of_tenants = org.tenants().into_iter().flat_map(|tenant| {
             let windows = self.policies.windows.of_tenant.get(&tenant);
             [
                 self.tokens.lists.bytes_of_tenant(tenant),
@@ -72,7 +69,7 @@ impl State {
                 self.nonces.of_tenant.get(&tenant).saturating_mul(limits::NONCE_BYTES),
                 windows.saturating_mul(limits::THROTTLE_WINDOW_BYTES),
             ]
-        };
+        });
         let of_org = [
             self.api_keys.bytes_of(org),
             self.agents.bytes_of(org),
@@ -90,10 +87,10 @@ impl State {
             self.scim_users.bytes_of(org),
             self.replies.bytes_of(org),
         ];
-        let all = org.tenants().into_iter().flat_map(of_tenant).chain(of_org);
-        let all = all.fold(0, u64::saturating_add);
+
+        let total = of_tenants.chain(of_org).fold(0, u64::saturating_add);
         let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
-        all.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
+        total.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
     }
 }
 
@@ -109,13 +106,13 @@ pub(crate) struct Allowance {
 impl Allowance {
     pub(crate) const WHOLE: Self = Self { divisor: 1, factor: 1 };
 
-    pub(crate) fn limit(self, of_plan: u64) -> u64 {
-        of_plan / self.divisor.max(1)
+    pub(crate) fn limit(self, plan_limit: u64) -> u64 {
+        plan_limit / self.divisor.max(1)
     }
 
     /// Returns the usage at which the caller is rejected.
-    pub(crate) fn max(self, of_plan: u64) -> u64 {
-        self.limit(of_plan).saturating_mul(self.factor)
+    pub(crate) fn max(self, plan_limit: u64) -> u64 {
+        self.limit(plan_limit).saturating_mul(self.factor)
     }
 }
 
@@ -132,21 +129,21 @@ pub(crate) fn check(
     allowance: Allowance,
 ) -> Result<(), Rejection> {
     let Some(plan) = state.plan_of(org) else { return Ok(()) };
-    let Some(of_plan) = plan.limits.of(quota) else { return Ok(()) };
+    let Some(plan_limit) = plan.limits.of(quota) else { return Ok(()) };
     let usage = state.usage_of(org, at).of(quota);
-    if usage < allowance.max(of_plan) {
+    if usage < allowance.max(plan_limit) {
         return Ok(());
     }
-    let is_enough = |other: &&&Arc<Plan>| {
-        let most = other.limits.of(quota).map(|of_plan| allowance.max(of_plan));
-        other.rank > plan.rank && most.is_none_or(|most| usage < most)
-    };
-    let offered = state.plans.all_offered();
+
+    let upgrade = state.plans.all_offered().into_iter().find(|other| {
+        let max = other.limits.of(quota).map(|plan_limit| allowance.max(plan_limit));
+        other.rank > plan.rank && max.is_none_or(|max| usage < max)
+    });
     Err(Rejection::PlanLimitReached(PlanLimitReached {
         quota,
-        limit: allowance.limit(of_plan),
+        limit: allowance.limit(plan_limit),
         usage,
         plan: plan.name.clone(),
-        upgrade_to: offered.iter().find(is_enough).map(|other| other.name.clone()),
+        upgrade_to: upgrade.map(|other| other.name.clone()),
     }))
 }

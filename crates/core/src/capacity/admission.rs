@@ -69,7 +69,11 @@ impl Write {
             }
         }
 
-        let Some(plan) = state.plan_of(self.org).filter(|_| self.is_request) else { return Ok(()) };
+        if !self.is_request {
+            return Ok(());
+        }
+        let Some(plan) = state.plan_of(self.org) else { return Ok(()) };
+
         let limit = self.allowance.limit(plan.limits.state_bytes());
         // Calls and denials do not count toward this quota, so they continue when others fill it.
         let used = if self.grows { state.state_bytes(self.org) } else { 0 };
@@ -120,11 +124,11 @@ impl Write {
 
     fn check_writer(&self, org: Pool, held: impl Fn(Writer) -> u64) -> Result<(), Rejection> {
         let Some(writer) = self.writer else { return Ok(()) };
-        let most = match org.kind {
+        let max = match org.kind {
             CapacityKind::StateQuota => limits::WRITER_MEMORY_MAX_BYTES,
             CapacityKind::Memory | CapacityKind::DiskPerDay | CapacityKind::EventQuota => u64::MAX,
         };
-        shares::check_writer(writer, org.used, org.limit, most, held)
+        shares::check_writer(writer, org.used, org.limit, max, held)
             .map_err(|Excess { owner, used, limit }| Pool { used, limit, ..org }.exceeded(owner))
     }
 }

@@ -25,14 +25,11 @@ pub type Budgets = Expiring<Budget, Millis>;
 impl Budget {
     /// Returns the budget's share of a daily event quota, in bytes.
     pub(super) fn share(self, quota: u64) -> u64 {
-        let of = |base: u64, requester| match requester {
-            Requester::Agent(_) | Requester::Person(_) => base / 32,
-            Requester::Delegate(_) => base / 8,
-            Requester::Tenant(_) => base / 4,
-        };
         match self {
-            Self::Denials(by) => of(quota.min(limits::DENIAL_BUDGET_BASE_MAX_BYTES) / 2, by),
-            Self::Approvals(by) => of(quota, by),
+            Self::Denials(by) => {
+                requester_share(quota.min(limits::DENIAL_BUDGET_BASE_MAX_BYTES) / 2, by)
+            }
+            Self::Approvals(by) => requester_share(quota, by),
             Self::SignIns(_) | Self::Consents(_) => quota / 64,
             // Calls are what agents are for, so they get most of the quota. The rest is left for
             // tokens and administration.
@@ -50,5 +47,14 @@ impl Budget {
             Self::SignIns(_) => "sign-ins by this person".into(),
             Self::Consents(_) => "consents by this person".into(),
         }
+    }
+}
+
+/// Returns the part of `total` that one requester may use.
+const fn requester_share(total: u64, requester: Requester) -> u64 {
+    match requester {
+        Requester::Agent(_) | Requester::Person(_) => total / 32,
+        Requester::Delegate(_) => total / 8,
+        Requester::Tenant(_) => total / 4,
     }
 }

@@ -35,7 +35,11 @@ impl Budget {
         let Some(plan) = state.plan_of(org) else { return };
         let refill_per_day = self.share(plan.limits.event_bytes_per_day()) / 2;
         // Rounding up would cap even an unlimited plan at 1,000 events per second.
-        let cost_ms @ 1.. = bytes.saturating_mul(DAY_MS) / refill_per_day.max(1) else { return };
+        let cost_ms = bytes.saturating_mul(DAY_MS) / refill_per_day.max(1);
+        if cost_ms == 0 {
+            return;
+        }
+
         let drained_at = state.budgets.get(&self).copied().unwrap_or(0).max(state.clock);
         state.budgets.insert(self, drained_at.saturating_add(cost_ms));
     }
@@ -54,6 +58,7 @@ fn charge_for(fact: &Fact) -> Option<(Vec<Budget>, usize)> {
     if let Fact::Call(CallEvent::Allowed(call)) = fact {
         return Some((call.budgets(), call.estimated_bytes()));
     }
+
     let budgets = if let Fact::Approval(ApprovalEvent::Requested(approval, _)) = fact {
         approval.charged_to().into_iter().map(Budget::Approvals).collect()
     } else if let Fact::Session(SessionEvent::Started(session)) = fact {
@@ -73,8 +78,13 @@ pub(crate) fn check(state: &State, at: Millis, events: &[Event]) -> Result<(), R
     if events.iter().any(|event| matches!(event.fact, Fact::Person(PersonEvent::Updated(..)))) {
         return Ok(());
     }
-    let charges = events.iter().filter_map(|event| charge_for(&event.fact));
-    charges.flat_map(|(budgets, _)| budgets).try_for_each(|budget| budget.check(state, at))
+
+    for (budgets, _) in events.iter().filter_map(|event| charge_for(&event.fact)) {
+        for budget in budgets {
+            budget.check(state, at)?;
+        }
+    }
+    Ok(())
 }
 
 impl Fact {
@@ -125,6 +135,7 @@ impl State {
         self.usage.forget_past_day(self.clock);
         event.fact.apply(self);
         self.extend_retention(event);
+
         let Some((budgets, bytes)) = charge_for(&event.fact) else { return };
         for budget in budgets {
             budget.charge(self, event.chain.org, bytes as u64 + limits::EVENT_ENVELOPE_BYTES);
@@ -141,8 +152,10 @@ impl State {
 
     /// Whether `agent` holds no token and was recently denied one, or held for approval.
     pub fn is_unprivileged_requester(&self, agent: AgentId) -> bool {
-        let budgets = [Budget::Denials, Budget::Approvals].map(|of| of(Requester::Agent(agent)));
-        budgets.iter().any(|it| self.budgets.get(it).is_some_and(|until| *until > self.clock))
-            && self.tokens.lists.live_of_agent(agent) == 0
+        let requester = Requester::Agent(agent);
+        let was_recently_charged = [Budget::Denials(requester), Budget::Approvals(requester)]
+            .iter()
+            .any(|budget| self.budgets.get(budget).is_some_and(|until| *until > self.clock));
+        was_recently_charged && self.tokens.lists.live_of_agent(agent) == 0
     }
 }

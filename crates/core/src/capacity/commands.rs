@@ -38,7 +38,8 @@ impl Decide for ReportHardware {
     }
 }
 
-/// Overrides the derived capacity. `None` keeps a limit as it is, and `Some(None)` derives it again.
+/// Overrides the derived capacity. `None` keeps a limit as it is, and `Some(None)` derives it
+/// again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetCapacity {
     pub memory_bytes: Option<Option<u64>>,

@@ -81,7 +81,8 @@ impl State {
             + within.orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
     }
 
-    /// Returns the memory that `writer`'s requests hold. Approvals have a smaller share of their own.
+    /// Returns the memory that `writer`'s requests hold. Approvals have a smaller share of their
+    /// own.
     pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
         let nonces = match writer {
             Writer::Agent(agent) => self.nonces.of_agent.get(&agent),

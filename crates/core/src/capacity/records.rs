@@ -51,7 +51,8 @@ impl Capacity {
             .or_else(|| self.voters.values().map(Hardware::record_bytes).min())
     }
 
-    /// Returns the disk space that audit events may take per day, or `None` before the first report.
+    /// Returns the disk space that audit events may take per day, or `None` before the first
+    /// report.
     pub fn disk_bytes_per_day(&self, retention_s: Option<Seconds>) -> Option<u64> {
         // With a short retention, the events that are kept may fill half of the disk.
         let half_days = retention_s.map_or(u64::MAX, |seconds| seconds.div_ceil(43_200));

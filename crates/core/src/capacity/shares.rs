@@ -25,29 +25,28 @@ impl Bound<'_> {
     }
 }
 
-/// Checks that a tenant may add `more` records. `own` is its own limit, and `all` the cluster-wide
-/// one.
+/// Checks that a tenant may add `more` records, given its own limit and the cluster-wide one.
 ///
 /// # Errors
 ///
 /// [`Rejection::TooMany`] if a limit would be exceeded, or the tenant already holds as much as
 /// remains free.
-pub(crate) fn check(more: u64, own: &Bound<'_>, all: &Bound<'_>) -> Result<(), Rejection> {
-    if more > own.free() {
-        return Err(own.reached());
+pub(crate) fn check(more: u64, tenant: &Bound<'_>, cluster: &Bound<'_>) -> Result<(), Rejection> {
+    if more > tenant.free() {
+        return Err(tenant.reached());
     }
-    if more > all.free() {
-        return Err(all.reached());
+    if more > cluster.free() {
+        return Err(cluster.reached());
     }
-    if own.used >= all.free() {
-        let what = format!("{}, because others are using the rest", own.what);
-        return Err(Rejection::too_many(&what, own.used));
+    if tenant.used >= cluster.free() {
+        let what = format!("{}, because others are using the rest", tenant.what);
+        return Err(Rejection::too_many(&what, tenant.used));
     }
     Ok(())
 }
 
-/// Returns how much of `total` one party may use while the others use `others`: this many
-/// `quarters` of the rest.
+/// Returns one party's share of `total`: `quarters` / 4 of what remains after `others`, the amount
+/// that everyone else uses.
 ///
 /// A few parties could still take nearly everything, one after another. So the last sixteenth is
 /// handed out only in small pieces.
@@ -77,18 +76,18 @@ impl Excess {
     }
 }
 
-/// Checks that `writer` is within its share of `total`, of which everyone together has `used` this
-/// much. No share exceeds `most`. `held` returns a writer's usage.
+/// Checks that `writer` is within its share of `total`. `used` is the combined usage of all
+/// writers, `held` returns one writer's usage, and `max` caps every share.
 pub(crate) fn check_writer(
     writer: Writer,
     used: u64,
     total: u64,
-    most: u64,
+    max: u64,
     held: impl Fn(Writer) -> u64,
 ) -> Result<(), Excess> {
     let check = |writer, owner, all: u64, total| {
         let used = held(writer);
-        let limit = share(total, all.saturating_sub(used), 2).min(most);
+        let limit = share(total, all.saturating_sub(used), 2).min(max);
         if used > limit { Err(Excess { owner, used, limit }) } else { Ok((used, limit)) }
     };
 
@@ -117,12 +116,12 @@ impl SecretHolders {
         self.at_most(limits::SHARED_SECRET_HOLDERS_MAX)
     }
 
-    fn at_most(self, most: usize) -> Result<Self, Rejection> {
-        if self.count() <= most {
+    fn at_most(self, max: usize) -> Result<Self, Rejection> {
+        if self.count() <= max {
             return Ok(self);
         }
         let what = "keys and people linked to one credential or request";
-        Err(Rejection::too_many(what, most as u64))
+        Err(Rejection::too_many(what, max as u64))
     }
 }
 
@@ -131,8 +130,8 @@ mod tests {
     use super::*;
 
     /// Adds one record for a tenant if the limits allow it.
-    fn take(held: &mut [u64], tenant: usize, most: u64) -> bool {
-        let own = Bound { used: held[tenant], max: most, what: "own" };
+    fn take(held: &mut [u64], tenant: usize, max: u64) -> bool {
+        let own = Bound { used: held[tenant], max, what: "own" };
         let all = Bound { used: held.iter().sum(), max: 1_000, what: "all" };
         let is_taken = check(1, &own, &all).is_ok();
         held[tenant] += u64::from(is_taken);
@@ -153,7 +152,7 @@ mod tests {
 
     #[test]
     fn error_names_the_limit_or_the_share() {
-        let bound = |used, most, what| Bound { used, max: most, what };
+        let bound = |used, max, what| Bound { used, max, what };
         let check_usage =
             |more, own, all| check(more, &bound(own, 10, "own"), &bound(all, 100, "all"));
         assert_eq!(check_usage(1, 9, 9), Ok(()));

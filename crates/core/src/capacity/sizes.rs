@@ -33,11 +33,13 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Rejection> {
     if size.bytes > limits::ITEM_MAX_BYTES {
         return Err(too_large(size, size.bytes, limits::ITEM_MAX_BYTES));
     }
+
     let at_most = ESCAPED_MAX_BYTES * size.bytes + FRAME_MAX_BYTES;
     // The other half is reserved for the old record in update events.
     if at_most <= limits::EVENT_MAX_BYTES / 2 || event.fact.name().is_none() {
         return Ok(());
     }
+
     // The event might be too large, so measure its serialized form.
     match event.fact.data().get().len().saturating_add(FRAME_MAX_BYTES) {
         0..=limits::EVENT_MAX_BYTES => Ok(()),
@@ -45,7 +47,7 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Rejection> {
     }
 }
 
-fn too_large(size: &Size, bytes: usize, most: usize) -> Rejection {
-    let message = format!("would be {bytes} bytes when stored, but the limit is {most}");
+fn too_large(size: &Size, bytes: usize, max: usize) -> Rejection {
+    let message = format!("would be {bytes} bytes when stored, but the limit is {max}");
     invalid(size.field, message)
 }

@@ -1,10 +1,10 @@
-//! The cluster's capacity, and estimates of what records and events take.
+//! Cluster capacity limits, and size estimates for records and events.
 
 use std::ops::RangeInclusive;
 
 /// The memory that a busy node needs besides its records: code, caches and buffers.
 pub const NODE_BASE_MEMORY_BYTES: u64 = 192 * 1024 * 1024;
-/// The fewest days in which audit events that are not pruned can fill a disk.
+/// Minimum number of days it may take unpruned audit events to fill a disk.
 pub const DISK_FILL_MIN_DAYS: u64 = 8;
 /// The capacities that an operator can set.
 pub const CAPACITY_OVERRIDE_BYTES: RangeInclusive<u64> = (1 << 20)..=(1 << 50);

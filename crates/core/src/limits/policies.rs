@@ -4,8 +4,8 @@ use authrai_token::json::JSON_INTEGER_MAX;
 
 /// Maximum policies per environment.
 pub const POLICIES_PER_TENANT_MAX: usize = 1_000;
-/// Policies beyond [`POLICIES_PER_TENANT_MAX`] that an environment can create in an emergency: those
-/// that only deny, without conditions.
+/// Policies beyond [`POLICIES_PER_TENANT_MAX`] that an environment can create in an emergency:
+/// those that only deny, without conditions.
 pub const EMERGENCY_POLICIES_MAX: usize = 100;
 /// Steps beyond [`POLICY_STEPS_PER_TENANT_MAX`] that such policies can take.
 pub const EMERGENCY_POLICY_STEPS_MAX: u64 = 50_000;
@@ -70,7 +70,8 @@ pub const FINDINGS_MAX: usize = 1_000;
 /// Maximum work spent looking for errors in one change or configuration, in steps of about ten
 /// nanoseconds.
 pub const CHECK_STEPS_MAX: usize = 300_000_000;
-/// Maximum work per request for each part of a check that can only find warnings, in the same steps.
+/// Maximum work per request for each part of a check that can only find warnings, in the same
+/// steps.
 pub const CHECK_ADVICE_STEPS_MAX: usize = 30_000_000;
 /// Base cost of a rule, excluding its patterns and condition.
 pub const RULE_STEPS: u64 = 1;

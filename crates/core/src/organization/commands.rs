@@ -37,9 +37,10 @@ impl Decide for CreateOrganization {
         text::name("name", &self.name)?;
         if let Some(org) = state.organizations.get(&self.id) {
             let changed_since = org.updated_at != org.created_at;
-            let same = org.name == self.name && org.plan == self.plan;
-            return Decision::repeated(org, changed_since || same, KIND);
+            let is_same = org.name == self.name && org.plan == self.plan;
+            return Decision::repeated(org, changed_since || is_same, KIND);
         }
+
         // A delayed retry must not bring back a removed organization, or restart its audit chain.
         if self.id == OrgId::SYSTEM || state.organizations.is_removed(self.id) {
             return Err(Rejection::IdTaken(KIND));
@@ -49,6 +50,7 @@ impl Decide for CreateOrganization {
             limits::ORGANIZATIONS_MAX,
             "organizations",
         )?;
+
         let plan = state.plans.offered(&self.plan).ok_or_else(|| billing::unknown_plan(state))?;
         let org = Organization {
             id: self.id,
@@ -80,23 +82,36 @@ impl Decide for UpdateOrganization {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let mut org = Arc::clone(state.organizations.open(self.id)?);
         let mut events = Vec::new();
-        let system = |event: OrganizationEvent| Event::new(Tenant::SYSTEM, event);
-        let changed = |org: &Organization| Organization { updated_at: at, ..org.clone() };
-        if let Some(name) = self.name.clone().filter(|name| *name != org.name) {
-            text::name("name", &name)?;
-            let old = Arc::clone(&org);
-            org = Arc::new(Organization { name, ..changed(&old) });
-            events.push(system(OrganizationEvent::Updated(Arc::clone(&org), old, vec!["name"])));
+
+        if let Some(name) = &self.name
+            && *name != org.name
+        {
+            text::name("name", name)?;
+            let old = org;
+            org = Arc::new(Organization {
+                name: name.clone(),
+                updated_at: at,
+                ..Organization::clone(&old)
+            });
+            let event = OrganizationEvent::Updated(Arc::clone(&org), old, vec!["name"]);
+            events.push(Event::new(Tenant::SYSTEM, event));
         }
+
         let is_suspended = org.status == OrganizationStatus::Suspended;
-        if let Some(suspended) = self.suspended.filter(|suspended| *suspended != is_suspended) {
-            let (status, event): (_, fn(_) -> _) = match suspended {
-                true => (OrganizationStatus::Suspended, OrganizationEvent::Suspended),
-                false => (OrganizationStatus::Active, OrganizationEvent::Activated),
+        if let Some(suspended) = self.suspended
+            && suspended != is_suspended
+        {
+            let status =
+                if suspended { OrganizationStatus::Suspended } else { OrganizationStatus::Active };
+            org = Arc::new(Organization { status, updated_at: at, ..Organization::clone(&org) });
+            let event = if suspended {
+                OrganizationEvent::Suspended(Arc::clone(&org))
+            } else {
+                OrganizationEvent::Activated(Arc::clone(&org))
             };
-            org = Arc::new(Organization { status, ..changed(&org) });
-            events.push(system(event(Arc::clone(&org))));
+            events.push(Event::new(Tenant::SYSTEM, event));
         }
+
         if let Some(plan) = &self.plan {
             events.extend(billing::change_plan(state, at, caller, &mut org, plan)?);
         }
@@ -147,6 +162,7 @@ impl Decide for UpdateSettings {
         let old = state.organizations.settings(tenant);
         let mut new = old.clone();
         let mut changed = Vec::new();
+
         set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
         let target = &mut new.verify_requires_target;
         set(target, &self.verify_requires_target, "verify_requires_target", &mut changed);
@@ -154,6 +170,7 @@ impl Decide for UpdateSettings {
         set(resources, &self.registered_resources_only, "registered_resources_only", &mut changed);
         let address = &mut new.record_client_address;
         set(address, &self.record_client_address, "record_client_address", &mut changed);
+
         let clients = &mut new.clients;
         set(&mut clients.documents, &self.documents, "clients", &mut changed);
         set(&mut clients.dynamic_registration, &self.dynamic_registration, "clients", &mut changed);
@@ -161,6 +178,7 @@ impl Decide for UpdateSettings {
         for list in clients.documents.iter().chain(&clients.redirects) {
             text::list("clients", list, limits::CLIENT_RULES_MAX, limits::CLIENT_URL_MAX_CHARS)?;
         }
+
         if changed.is_empty() {
             return Ok(Decision::unchanged(new));
         }
@@ -194,20 +212,24 @@ impl Decide for DeleteOrganization {
             Err(Rejection::OrganizationDeleted(())) => return Ok(Decision::unchanged(Deleted)),
             org => org?,
         };
-        let tenants = org.id.tenants();
-        let webhooks = tenants.iter().flat_map(|tenant| state.webhooks.list(tenant)).cloned();
-        let webhooks = webhooks.map(|it| Event::new(it.tenant, WebhookEvent::Deleted(it, at)));
-        let domains = state.domains.list(&org.id).cloned();
-        let domains = domains.map(|it| Event::new(it.chain(), DomainEvent::Deleted(it)));
-        let providers = state.identity_providers.list(&org.id).cloned();
-        let providers = providers
-            .map(|it| Event::new(Tenant::live(org.id), IdentityProviderEvent::Deleted(it)));
+
+        let mut events = Vec::new();
+        for tenant in org.id.tenants() {
+            for webhook in state.webhooks.list(&tenant) {
+                events.push(Event::new(tenant, WebhookEvent::Deleted(Arc::clone(webhook), at)));
+            }
+        }
+        for domain in state.domains.list(&org.id) {
+            events.push(Event::new(domain.chain(), DomainEvent::Deleted(Arc::clone(domain))));
+        }
+        for provider in state.identity_providers.list(&org.id) {
+            let event = IdentityProviderEvent::Deleted(Arc::clone(provider));
+            events.push(Event::new(Tenant::live(org.id), event));
+        }
+
         let status = OrganizationStatus::Deleted;
         let deleted = Organization { status, updated_at: at, ..Organization::clone(org) };
-        let deleted = Event::new(Tenant::SYSTEM, OrganizationEvent::Deleted(Arc::new(deleted)));
-        Ok(Decision::of(
-            webhooks.chain(domains).chain(providers).chain([deleted]).collect(),
-            Deleted,
-        ))
+        events.push(Event::new(Tenant::SYSTEM, OrganizationEvent::Deleted(Arc::new(deleted))));
+        Ok(Decision::of(events, Deleted))
     }
 }

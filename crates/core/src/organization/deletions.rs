@@ -60,14 +60,14 @@ impl Deletions {
     /// Returns all deletions, ordered by id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (OrgId, Deletion)> {
         let scheduled = self.scheduled.iter().map(|(org, _)| *org);
-        let mut all: Vec<_> = scheduled.chain(self.retained.iter().map(|(org, _)| *org)).collect();
-        all.sort_unstable();
-        all.into_iter().filter_map(|org| Some((org, self.get(org)?)))
+        let mut orgs: Vec<_> = scheduled.chain(self.retained.iter().map(|(org, _)| *org)).collect();
+        orgs.sort_unstable();
+        orgs.into_iter().filter_map(|org| Some((org, self.get(org)?)))
     }
 
     /// Returns the organizations that are due at `at`, given the cluster's retention.
     pub(super) fn due(&self, at: Millis, retention: Retention) -> impl Iterator<Item = OrgId> {
-        let cutoff = retention.seconds().and_then(|kept| at.checked_sub(kept * 1000));
+        let cutoff = retention.seconds().and_then(|period| at.checked_sub(period * 1000));
         let retained = cutoff.into_iter().flat_map(|cutoff| self.retained.expired(cutoff));
         self.scheduled.expired(at).chain(retained).copied()
     }
@@ -96,8 +96,12 @@ impl Deletions {
     pub(super) fn remove(&mut self, org: OrgId) {
         self.scheduled.remove(&org);
         self.retained.remove(&org);
+
         let old = self.removed.unwrap_or(Removed { count: 0, oldest: org, newest: org });
-        let (oldest, newest) = (old.oldest.min(org), old.newest.max(org));
-        self.removed = Some(Removed { count: old.count.saturating_add(1), oldest, newest });
+        self.removed = Some(Removed {
+            count: old.count.saturating_add(1),
+            oldest: old.oldest.min(org),
+            newest: old.newest.max(org),
+        });
     }
 }

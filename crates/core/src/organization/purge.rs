@@ -42,29 +42,45 @@ impl State {
     /// Returns the events that remove records of `org`, dependents first.
     fn removals(&self, org: OrgId) -> impl Iterator<Item = Fact> {
         let people = self.people.ids_of(org).flat_map(|person| {
-            let sessions = self.sessions.list(&person);
-            let sessions = sessions.map(|it| Fact::from(SessionEvent::Forgotten(it.id)));
-            sessions.chain([PersonEvent::Forgotten(person).into()])
+            self.sessions
+                .list(&person)
+                .map(|session| Fact::from(SessionEvent::Forgotten(session.id)))
+                .chain([PersonEvent::Forgotten(person).into()])
         });
         people.chain(org.tenants().into_iter().flat_map(|tenant| self.tenant_removals(tenant)))
     }
 
     fn tenant_removals(&self, tenant: Tenant) -> impl Iterator<Item = Fact> {
-        let keys = self.api_keys.list(&tenant).map(|it| ApiKeyEvent::Forgotten(it.id).into());
-        let grants = self.grants.list(&tenant).map(|it| GrantEvent::Forgotten(it.id).into());
-        let policies = self.policies.list(&tenant).map(|it| PolicyEvent::Forgotten(it.id).into());
-        let resources = self.resources.list(&tenant);
-        let resources = resources.map(|it| ProtectedResourceEvent::Forgotten(it.id).into());
-        let issuers = self.trusted_issuers.list(&tenant);
-        let issuers = issuers.map(|it| TrustEvent::Forgotten(it.id).into());
-        let approvals = ApprovalStatus::ALL.into_iter();
-        let approvals = approvals.flat_map(move |status| self.approvals.list(&(tenant, status)));
-        let approvals = approvals.map(|it| ApprovalEvent::Forgotten(it.id).into());
-        let agents = AgentStatus::ALL.into_iter().filter(move |_| !self.needs_agents(tenant));
-        let agents = agents.flat_map(move |status| self.agents.list(&(tenant, status)));
-        let agents = agents.map(|it| AgentEvent::Forgotten(it.id).into());
-        let others = keys.chain(grants).chain(policies).chain(resources).chain(issuers);
-        others.chain(approvals).chain(agents)
+        let keys = self.api_keys.list(&tenant).map(|key| ApiKeyEvent::Forgotten(key.id).into());
+        let grants = self.grants.list(&tenant).map(|grant| GrantEvent::Forgotten(grant.id).into());
+        let policies =
+            self.policies.list(&tenant).map(|policy| PolicyEvent::Forgotten(policy.id).into());
+        let resources = self
+            .resources
+            .list(&tenant)
+            .map(|resource| ProtectedResourceEvent::Forgotten(resource.id).into());
+        let issuers = self
+            .trusted_issuers
+            .list(&tenant)
+            .map(|issuer| TrustEvent::Forgotten(issuer.id).into());
+        let approvals = ApprovalStatus::ALL
+            .into_iter()
+            .flat_map(move |status| self.approvals.list(&(tenant, status)))
+            .map(|approval| ApprovalEvent::Forgotten(approval.id).into());
+
+        let removable: &[AgentStatus] =
+            if self.needs_agents(tenant) { &[] } else { &AgentStatus::ALL };
+        let agents = removable
+            .iter()
+            .flat_map(move |status| self.agents.list(&(tenant, *status)))
+            .map(|agent| AgentEvent::Forgotten(agent.id).into());
+
+        keys.chain(grants)
+            .chain(policies)
+            .chain(resources)
+            .chain(issuers)
+            .chain(approvals)
+            .chain(agents)
     }
 
     fn needs_agents(&self, tenant: Tenant) -> bool {
@@ -75,8 +91,9 @@ impl State {
     /// denial series can still write an audit event, and an erased person can leave sessions
     /// behind.
     fn has_expiring_records(&self, org: OrgId) -> bool {
-        let is_busy = |tenant| self.needs_agents(tenant) || self.denials.has_series(tenant);
-        org.tenants().into_iter().any(is_busy)
+        org.tenants()
+            .into_iter()
+            .any(|tenant| self.needs_agents(tenant) || self.denials.has_series(tenant))
             || self.sessions.bytes_of(org) > 0
             || self.scim_users.bytes_of(org) > 0
     }
@@ -95,8 +112,9 @@ impl State {
         if self.has_expiring_records(org) {
             return Some(retry);
         }
-        let kept = self.retention(org).seconds();
-        let end = kept.map_or(Millis::MAX, |kept| last_event_at.saturating_add(kept * 1000));
+
+        let period = self.retention(org).seconds();
+        let end = period.map_or(Millis::MAX, |period| last_event_at.saturating_add(period * 1000));
         if at < end {
             let has_own_retention = self.audit.retention_of.contains_key(&org);
             return Some(OrganizationEvent::Purged(org, has_own_retention.then_some(end)));
@@ -104,6 +122,7 @@ impl State {
         if self.has_unarchived_events(org) {
             return Some(retry);
         }
+
         let heads = Arc::new(org.tenants().map(|tenant| self.chain(tenant).head.clone()));
         Some(OrganizationEvent::Removed(Arc::clone(self.organizations.get(&org)?), heads))
     }

@@ -62,7 +62,7 @@ pub struct Organization {
     pub created_at: Millis,
     /// When the organization was last updated.
     pub updated_at: Millis,
-    /// The leaks that are being contained. Callers that one reaches cannot write until its time.
+    /// The leaks being contained, with each quarantine's end. Affected callers cannot write.
     pub quarantines: BTreeMap<Leak, Millis>,
 }
 
@@ -79,7 +79,8 @@ pub struct Settings {
     pub clients: Clients,
     /// Whether events include the client's IP address.
     pub record_client_address: bool,
-    /// The parties who added to the lists in `clients`, and so chose who can get people's codes.
+    /// The parties who added to the lists in `clients`. They control which clients can receive
+    /// authorization codes.
     pub clients_set_by: Arc<SecretHolders>,
 }
 
@@ -154,7 +155,8 @@ impl Organizations {
     /// Returns the cluster's only organization, not counting deleted ones.
     pub fn only(&self) -> Option<OrgId> {
         let mut open = self.values().map(|org| org.id).filter(|id| self.is_open(*id));
-        open.next().filter(|_| open.next().is_none())
+        let first = open.next()?;
+        open.next().is_none().then_some(first)
     }
 
     pub fn status(&self, id: OrgId) -> OrganizationStatus {
@@ -171,8 +173,12 @@ impl Organizations {
     /// the ids that count as removed.
     pub fn new_id(&self, ulid: u128) -> OrgId {
         let spent = u128::from_be_bytes(self.deletions.highest_spent_id().0);
-        let above_spent = || spent.saturating_add(1 + (ulid & u128::from(u64::MAX)));
-        OrgId::from_ulid(if ulid > spent { ulid } else { above_spent() })
+        if ulid > spent {
+            return OrgId::from_ulid(ulid);
+        }
+
+        let random_bits = ulid & u128::from(u64::MAX);
+        OrgId::from_ulid(spent.saturating_add(1 + random_bits))
     }
 
     /// Returns the id of the oldest organization, even if it was removed.
@@ -215,6 +221,7 @@ impl Organizations {
                 self.inactive.insert(org.id, org.status)
             }
         };
+
         self.on_plan.add(org.plan.clone(), 1);
         if let Some(old) = self.table.insert(org) {
             self.on_plan.subtract(old.plan.clone(), 1);
