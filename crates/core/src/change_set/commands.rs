@@ -17,8 +17,8 @@ use crate::{
 };
 
 stored_enum! {
-    /// A command that can be part of a change set. This is not an `Action`, because a recursive type
-    /// would let a peer overflow the decoder's stack.
+    /// A command that can be part of a change set. This is not an `Action`, because a recursive
+    /// type would let a peer overflow the decoder's stack.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum Change {
         1 => UpdateSettings(UpdateSettings),

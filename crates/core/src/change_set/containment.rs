@@ -52,8 +52,8 @@ pub struct Contain {
 }
 
 impl Contain {
-    /// Returns a containment's first entry. Once it is applied, no key or person that derives from the
-    /// leak can write, so none can interfere with the rest.
+    /// Returns a containment's first entry. Once it is applied, no key or person that derives from
+    /// the leak can write, so none can interfere with the rest.
     pub fn begin(org: OrgId, leak: Leak) -> Self {
         let steps = [Suspension::Quarantine(leak), Suspension::CutOff(leak.party)];
         Self { org, steps: steps.map(|step| (step, Environment::Live)).into() }

@@ -17,7 +17,7 @@ use crate::{
 /// A private copy of the state, with the changes made so far.
 pub struct Draft {
     pub state: State,
-    /// What the changes of an apply undo.
+    /// The withdrawals that the changes would undo. Collected only for an apply.
     pub conflicts: Vec<Conflict>,
     at: Millis,
     is_apply: bool,
@@ -49,24 +49,27 @@ impl Draft {
     /// Returns the permissions that `action` needs and `held` lacks. Some changes need more than
     /// their row in the command table says, so this tries them out.
     pub fn missing(&self, tenant: Tenant, action: &Action, held: Permissions) -> Vec<Permission> {
-        let is_forbidden = |permissions| {
-            let key = ApiKey { permissions, ..administrator(tenant) };
-            let decided = permit(
-                Caller::ApiKey(&key, Response::ShownOnce),
-                action.rules().callers,
-                "this caller",
-            )
-            .and_then(|caller| action.decide(&self.state, self.at, caller));
-            matches!(decided, Err(Rejection::Forbidden(_)))
-        };
-        let without = |one| Permission::ALL.into_iter().filter(|it| *it != one).collect();
-        match is_forbidden(held) {
-            true => Permission::ALL
-                .into_iter()
-                .filter(|it| !held.contains(*it) && is_forbidden(without(*it)))
-                .collect(),
-            false => Vec::new(),
+        if !self.is_forbidden(tenant, action, held) {
+            return Vec::new();
         }
+
+        Permission::ALL
+            .into_iter()
+            .filter(|permission| !held.contains(*permission))
+            .filter(|permission| {
+                let others = Permission::ALL.into_iter().filter(|other| other != permission);
+                self.is_forbidden(tenant, action, others.collect())
+            })
+            .collect()
+    }
+
+    /// Whether `action` is forbidden for a key with these permissions.
+    fn is_forbidden(&self, tenant: Tenant, action: &Action, permissions: Permissions) -> bool {
+        let key = ApiKey { permissions, ..administrator(tenant) };
+        let caller = Caller::ApiKey(&key, Response::ShownOnce);
+        let decided = permit(caller, action.rules().callers, "this caller")
+            .and_then(|caller| action.decide(&self.state, self.at, caller));
+        matches!(decided, Err(Rejection::Forbidden(_)))
     }
 
     pub(super) fn run(
@@ -78,6 +81,7 @@ impl Draft {
         let Decision { mut events, reply, .. } = action.decide(&self.state, self.at, caller)?;
         reply?;
         sizes::check(&self.state, &events)?;
+
         events.extend(approval::canceled_by(&self.state, self.at, action.revoked_agent(), &[]));
         for event in &mut events {
             if self.is_apply {
@@ -126,23 +130,28 @@ fn audit_bytes(events: &[Event]) -> usize {
     audited.map(|event| event.fact.data().get().len()).sum()
 }
 
-pub(super) fn check_count(count: usize, most: usize) -> Result<(), Rejection> {
-    if count <= most { Ok(()) } else { Err(invalid("changes", format!("must be at most {most}"))) }
+pub(super) fn check_count(count: usize, max: usize) -> Result<(), Rejection> {
+    if count <= max { Ok(()) } else { Err(invalid("changes", format!("must be at most {max}"))) }
 }
 
 impl Precondition {
     /// Returns the current precondition for `changes` to `tenant`.
     pub fn of(state: &State, tenant: Tenant, changes: &[Change]) -> Self {
         let lists = [AgentStatus::Active, AgentStatus::Paused].map(|status| (tenant, status));
-        let newest =
-            lists.iter().filter_map(|it| state.agents.list(it).next_back()).map(|it| it.id).max();
-        let agents = (lists.iter().map(|it| state.agents.count(it) as u64).sum(), newest);
-        let newest = state.webhooks.list(&tenant).next_back().map(|it| it.id);
+        let agent_count = lists.iter().map(|list| state.agents.count(list) as u64).sum();
+        let newest_agent = lists
+            .iter()
+            .filter_map(|list| state.agents.list(list).next_back())
+            .map(|agent| agent.id)
+            .max();
+        let creates_agent = changes.iter().any(|change| matches!(change, Change::CreateAgent(_)));
+
+        let newest_webhook = state.webhooks.list(&tenant).next_back().map(|webhook| webhook.id);
         let issuers = state.trusted_issuers.list(&tenant);
         Self {
-            agents: changes.iter().any(|it| matches!(it, Change::CreateAgent(_))).then_some(agents),
-            webhooks: (state.webhooks.count(&tenant) as u64, newest),
-            identities: issuers.map(|it| state.identities.at_issuer.get(&it.id)).sum(),
+            agents: creates_agent.then_some((agent_count, newest_agent)),
+            webhooks: (state.webhooks.count(&tenant) as u64, newest_webhook),
+            identities: issuers.map(|issuer| state.identities.at_issuer.get(&issuer.id)).sum(),
             policy_epoch: state.policies.epoch(tenant),
         }
     }
@@ -158,7 +167,7 @@ impl Decide for ApplyChanges {
         }
 
         let mut draft = Draft::for_apply(state, at);
-        let mut all = Vec::new();
+        let mut all_events = Vec::new();
         let mut bytes = 0;
         for change in &self.changes {
             let events = draft.run(&change.to_action(), caller)?;
@@ -167,18 +176,19 @@ impl Decide for ApplyChanges {
             if events.is_empty() {
                 return Err(Rejection::ConfigurationChanged(()));
             }
+
             bytes += audit_bytes(&events);
             if bytes > limits::CHANGES_MAX_BYTES {
                 return Err(invalid("changes", "are too large for one log entry"));
             }
-            all.extend(events);
+            all_events.extend(events);
         }
 
-        // A plan reports its conflicts, so this access was withdrawn since then.
+        // The plan reported every conflict, so any other one arose after it was made.
         if draft.conflicts.iter().any(|conflict| !self.overwrite.contains(&conflict.object)) {
             return Err(Rejection::ConfigurationChanged(()));
         }
-        Ok(Decision::of(all, ()))
+        Ok(Decision::of(all_events, ()))
     }
 }
 
@@ -186,22 +196,22 @@ impl Change {
     /// Returns the command that makes this change on its own.
     pub fn to_action(&self) -> Action {
         match self.clone() {
-            Self::UpdateSettings(it) => it.into(),
-            Self::ApplyPolicies(it) => it.into(),
-            Self::CreateAgent(it) => it.into(),
-            Self::UpdateAgent(it) => it.into(),
-            Self::RevokeAgent(it) => it.into(),
-            Self::CreateResource(it) => it.into(),
-            Self::UpdateResource(it) => it.into(),
-            Self::DeleteResource(it) => it.into(),
-            Self::CreateWebhook(it) => it.into(),
-            Self::UpdateWebhook(it) => it.into(),
-            Self::DeleteWebhook(it) => it.into(),
-            Self::CreateTrustedIssuer(it) => it.into(),
-            Self::UpdateTrustedIssuer(it) => it.into(),
-            Self::DeleteTrustedIssuer(it) => it.into(),
-            Self::AddIdentity(it) => it.into(),
-            Self::RemoveIdentity(it) => it.into(),
+            Self::UpdateSettings(command) => command.into(),
+            Self::ApplyPolicies(command) => command.into(),
+            Self::CreateAgent(command) => command.into(),
+            Self::UpdateAgent(command) => command.into(),
+            Self::RevokeAgent(command) => command.into(),
+            Self::CreateResource(command) => command.into(),
+            Self::UpdateResource(command) => command.into(),
+            Self::DeleteResource(command) => command.into(),
+            Self::CreateWebhook(command) => command.into(),
+            Self::UpdateWebhook(command) => command.into(),
+            Self::DeleteWebhook(command) => command.into(),
+            Self::CreateTrustedIssuer(command) => command.into(),
+            Self::UpdateTrustedIssuer(command) => command.into(),
+            Self::DeleteTrustedIssuer(command) => command.into(),
+            Self::AddIdentity(command) => command.into(),
+            Self::RemoveIdentity(command) => command.into(),
         }
     }
 }

@@ -4,11 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{AgentId, WebhookId};
 
-/// What a plan assumed about a tenant. It differs once a policy changes or an object is added, so two
-/// concurrent applies cannot both create the same agent.
+/// What a plan assumed about a tenant. It differs once a policy changes or an object is added, so
+/// two concurrent applies cannot both create the same agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Precondition {
-    /// The number of agents that are not revoked, and the newest. `None` if the changes create no agent.
+    /// The number of agents that are not revoked, and the newest. `None` if the changes create no
+    /// agent.
     pub agents: Option<(u64, Option<AgentId>)>,
     /// The number of webhooks, and the newest.
     pub webhooks: (u64, Option<WebhookId>),

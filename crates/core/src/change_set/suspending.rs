@@ -43,37 +43,38 @@ impl Decide for Contain {
         state.organizations.open(org)?;
 
         let mut draft = Draft::new(state, at);
-        let mut all = Vec::new();
+        let mut all_events = Vec::new();
         for &(suspension, environment) in &self.steps {
             let tenant = Tenant { org, environment };
             if let Some(event) = keep_off(&draft.state, tenant, suspension) {
                 draft.record(&event);
-                all.push(event);
+                all_events.push(event);
             }
 
             match effect(&draft.state, at, tenant, suspension) {
                 Some(Effect::Command(action)) => {
-                    // An administrator acts only in the live environment, and an operator in neither.
+                    // An administrator acts only in the live environment, and an operator in
+                    // neither.
                     let key = administrator(tenant);
                     match draft.run(&action, Caller::ApiKey(&key, Response::ShownOnce)) {
-                        Ok(events) => all.extend(events),
+                        Ok(events) => all_events.extend(events),
                         Err(Rejection::NotFound(_) | Rejection::AgentNotActive(_)) => {}
                         Err(rejection) => return Err(rejection),
                     }
                 }
                 Some(Effect::Event(event)) => {
                     draft.record(&event);
-                    all.push(*event);
+                    all_events.push(*event);
                 }
                 None => {}
             }
         }
-        Ok(Decision::of(all, ()))
+        Ok(Decision::of(all_events, ()))
     }
 }
 
-/// Stops an apply from turning on an object that is already off. A thief may have turned it off, so
-/// that suspending it would change nothing.
+/// Stops an apply from re-enabling an object that is already disabled. Otherwise an attacker could
+/// disable it first, making the suspension a no-op that records no withdrawal.
 fn keep_off(state: &State, tenant: Tenant, suspension: Suspension) -> Option<Event> {
     if let Suspension::RevokeAgentTokens(id) = suspension {
         state.keep_agent_off(tenant, id)
@@ -157,7 +158,8 @@ fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> 
             Effect::command(UpdateResource { id, upstream: Some(None), ..Default::default() })
         }
         Suspension::CancelApproval(id) => {
-            let open = state.approvals.find(tenant, id).filter(|found| found.status.is_open())?;
+            let open =
+                state.approvals.find(tenant, id).filter(|approval| approval.status.is_open())?;
             Effect::event(approval::cancel(open))
         }
         Suspension::RevokeAgentTokens(id) => Effect::command(RevokeAgentTokens(id)),

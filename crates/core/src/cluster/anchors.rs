@@ -24,54 +24,63 @@ impl State {
     ///
     /// [`Rejection::NotFound`] if there is no such anchor.
     pub fn find_anchor(&self, anchor: TrustAnchor) -> Result<(Tenant, String), Rejection> {
-        let (found, kind) = match anchor {
+        let (description, kind) = match anchor {
             TrustAnchor::Issuer(id) => (
-                self.trusted_issuers.get(&id).map(|it| (it.tenant, it.issuer.clone())),
+                self.trusted_issuers.get(&id).map(|issuer| (issuer.tenant, issuer.issuer.clone())),
                 ResourceKind::TrustedIssuer(()),
             ),
             TrustAnchor::Identity(id) => (
-                self.identities
-                    .get(&id)
-                    .map(|it| (it.tenant, format!("{} at {}", it.agent, it.issuer))),
+                self.identities.get(&id).map(|identity| {
+                    (identity.tenant, format!("{} at {}", identity.agent, identity.issuer))
+                }),
                 ResourceKind::Identity(()),
             ),
             TrustAnchor::Resource(id) => (
-                self.resources.get(&id).map(|it| (it.tenant, it.identifier.to_string())),
+                self.resources
+                    .get(&id)
+                    .map(|resource| (resource.tenant, resource.identifier.to_string())),
                 ResourceKind::ProtectedResource(()),
             ),
             TrustAnchor::Domain(id) => (
-                self.domains.get(&id).map(|it| (it.chain(), it.name.to_string())),
+                self.domains.get(&id).map(|domain| (domain.chain(), domain.name.to_string())),
                 ResourceKind::Domain(()),
             ),
             TrustAnchor::Provider(id) => (
                 self.identity_providers
                     .get(&id)
-                    .map(|it| (Tenant::live(it.org), it.issuer.clone())),
+                    .map(|provider| (Tenant::live(provider.org), provider.issuer.clone())),
                 ResourceKind::IdentityProvider(()),
             ),
             TrustAnchor::Person(id) => (
-                self.people.get(&id).map(|it| (it.chain(), it.name.clone().unwrap_or_default())),
+                self.people
+                    .get(&id)
+                    .map(|person| (person.chain(), person.name.clone().unwrap_or_default())),
                 ResourceKind::Person(()),
             ),
             // The URL's path and query may contain a secret.
             TrustAnchor::Webhook(id) => (
-                self.webhooks.get(&id).map(|it| (it.tenant, host_of(&it.url).to_owned())),
+                self.webhooks
+                    .get(&id)
+                    .map(|webhook| (webhook.tenant, host_of(&webhook.url).to_owned())),
                 ResourceKind::Webhook(()),
             ),
         };
-        found.ok_or(Rejection::NotFound(kind))
+
+        description.ok_or(Rejection::NotFound(kind))
     }
 
     /// Whether `agent` is the agent of the resource with this identifier.
     pub fn is_service_at(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
-        self.resources.with_identifier(tenant, identifier).is_some_and(|it| self.serves(agent, it))
+        self.resources
+            .with_identifier(tenant, identifier)
+            .is_some_and(|resource| self.serves(agent, resource))
     }
 
     /// Whether `agent` is the agent of any of `tenant`'s resources.
     pub fn is_service(&self, tenant: Tenant, agent: AgentId) -> bool {
         self.resources.of_agent.get(&agent) > 0
             && (self.suspended_anchors.is_empty()
-                || self.resources.list(&tenant).any(|it| self.serves(agent, it)))
+                || self.resources.list(&tenant).any(|resource| self.serves(agent, resource)))
     }
 
     /// Rejects a resource that a restore suspended: its upstream or gateway secret may have been
@@ -92,13 +101,18 @@ impl State {
 
     /// Returns the sorted domain names that verdicts show for `org`.
     pub fn shown_domains(&self, org: OrgId) -> impl Iterator<Item = &str> {
-        let is_shown = |name: &&Arc<str>| {
-            let is_trusted = |id: &_| !self.is_suspended(TrustAnchor::Domain(*id));
-            self.suspended_anchors.is_empty()
-                || self.domains.holders.get(*name).is_some_and(is_trusted)
-        };
         let verified = self.domains.verified(org).into_iter().flat_map(|names| names.iter());
-        verified.filter(is_shown).map(AsRef::as_ref)
+        verified.map(AsRef::as_ref).filter(|name| self.is_domain_shown(name))
+    }
+
+    fn is_domain_shown(&self, name: &str) -> bool {
+        if self.suspended_anchors.is_empty() {
+            return true;
+        }
+        self.domains
+            .holders
+            .get(name)
+            .is_some_and(|id| !self.is_suspended(TrustAnchor::Domain(*id)))
     }
 
     /// Returns every anchor that a restore suspends. A webhook that was disabled for another reason
@@ -112,28 +126,29 @@ impl State {
         let webhooks = self.webhooks.values().filter(|webhook| {
             webhook.disabled.is_none_or(|(reason, _)| reason == DisabledReason::Restored)
         });
-        (self.trusted_issuers.values().map(|it| TrustAnchor::Issuer(it.id)))
-            .chain(self.identities.values().map(|it| TrustAnchor::Identity(it.id)))
-            .chain(services.map(|it| TrustAnchor::Resource(it.id)))
-            .chain(self.domains.values().map(|it| TrustAnchor::Domain(it.id)))
-            .chain(webhooks.map(|it| TrustAnchor::Webhook(it.id)))
-            .chain(self.identity_providers.values().map(|it| TrustAnchor::Provider(it.id)))
+        let local_people = self.people.values().filter(|person| person.link.is_none());
+
+        self.trusted_issuers
+            .values()
+            .map(|issuer| TrustAnchor::Issuer(issuer.id))
+            .chain(self.identities.values().map(|identity| TrustAnchor::Identity(identity.id)))
+            .chain(services.map(|resource| TrustAnchor::Resource(resource.id)))
+            .chain(self.domains.values().map(|domain| TrustAnchor::Domain(domain.id)))
+            .chain(webhooks.map(|webhook| TrustAnchor::Webhook(webhook.id)))
             .chain(
-                self.people
-                    .values()
-                    .filter(|it| it.link.is_none())
-                    .map(|it| TrustAnchor::Person(it.id)),
+                self.identity_providers.values().map(|provider| TrustAnchor::Provider(provider.id)),
             )
+            .chain(local_people.map(|person| TrustAnchor::Person(person.id)))
     }
 
     /// Lifts `anchor`'s suspension.
     pub(super) fn reinstate(&mut self, anchor: TrustAnchor) {
         self.suspended_anchors.remove(&anchor);
+
         let TrustAnchor::Webhook(id) = anchor else { return };
-        let (Some(webhook), Some(outbox)) = (self.webhooks.get(&id), self.webhooks.outbox(&id))
-        else {
-            return;
-        };
+        let Some(webhook) = self.webhooks.get(&id) else { return };
+        let Some(outbox) = self.webhooks.outbox(&id) else { return };
+
         let chain = self.chain(webhook.tenant);
         let (webhook, outbox) =
             webhook.enabled(outbox, self.clock, chain.head.seq, chain.pruned.seq);

@@ -93,7 +93,8 @@ fn chain_restored(Continuation { restoration, chain, from }: &Continuation) -> D
 }
 
 fn restored(continuation: &Continuation, summary: &RestoreSummary) -> Data {
-    let (restoration, mut data) = (&continuation.restoration, chain_restored(continuation));
+    let restoration = &continuation.restoration;
+    let mut data = chain_restored(continuation);
     data.extend(object(json!({
         "cluster_id": hex::encode(restoration.cluster),
         "backup_cluster_id": hex::encode(restoration.backup.cluster),
@@ -124,7 +125,9 @@ impl ClusterEvent {
             Self::SuspensionsLifted(..) => {
                 state.api_keys.suspended.clear();
                 state.agents.suspended.clear();
-                state.suspended_anchors.clone().into_iter().for_each(|it| state.reinstate(it));
+                for anchor in state.suspended_anchors.clone() {
+                    state.reinstate(anchor);
+                }
             }
             Self::AnchorReinstated(anchor) => state.reinstate(*anchor),
             // These are informational, or their changes are already in the Raft log.

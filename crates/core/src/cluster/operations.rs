@@ -57,6 +57,7 @@ impl Decide for RecordClusterOperation {
         if state.recent_operations.contains(&self.id) {
             return Ok(Decision::unchanged(()));
         }
+
         let id = self.id;
         let event = match self.operation {
             ClusterOperation::LeaderChangeOrdered(node) => {

@@ -97,7 +97,8 @@ impl FromStr for TrustAnchor {
     type Err = ();
 
     fn from_str(id: &str) -> Result<Self, ()> {
-        (id.parse().map(Self::Issuer))
+        id.parse()
+            .map(Self::Issuer)
             .or_else(|_| id.parse().map(Self::Identity))
             .or_else(|_| id.parse().map(Self::Resource))
             .or_else(|_| id.parse().map(Self::Domain))

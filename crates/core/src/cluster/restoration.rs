@@ -40,11 +40,14 @@ impl Decide for Restore {
     type Reply = Arc<Restoration>;
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
-        if let Some(known) = state.restored.as_ref().filter(|known| known.cluster == self.cluster) {
-            return Ok(Decision::unchanged(Arc::clone(known)));
+        if let Some(restoration) = &state.restored
+            && restoration.cluster == self.cluster
+        {
+            return Ok(Decision::unchanged(Arc::clone(restoration)));
         }
         self.operator_key.check_texts()?;
         self.operator_key.check_secret(state)?;
+
         let restoration =
             Arc::new(Restoration { cluster: self.cluster, backup: self.backup.clone(), at });
         let summary = state.restore_summary();
@@ -53,23 +56,23 @@ impl Decide for Restore {
             chain,
             from: state.chain(chain).head.clone(),
         };
+
         let mut facts: Vec<Fact> =
             vec![ClusterEvent::Restored(continuation(Tenant::SYSTEM), summary).into()];
-        let signing = state.signing_keys.values().filter(|key| key.revoked_at.is_none());
-        facts.extend(signing.map(|key| {
+        for key in state.signing_keys.values().filter(|key| key.revoked_at.is_none()) {
             let revoked = SigningKey { revoked_at: Some(at), ..SigningKey::clone(key) };
-            Fact::from(SigningKeyEvent::Revoked(Arc::new(revoked)))
-        }));
-        let operators = state.operator_keys.values();
-        facts.extend(
-            operators.map(|key| Fact::from(OperatorKeyEvent::Deleted(Arc::clone(key), at))),
-        );
+            facts.push(SigningKeyEvent::Revoked(Arc::new(revoked)).into());
+        }
+        for key in state.operator_keys.values() {
+            facts.push(OperatorKeyEvent::Deleted(Arc::clone(key), at).into());
+        }
         facts.push(OperatorKeyEvent::Created(self.operator_key.key(at)).into());
-        let system = facts.into_iter().map(|fact| Event::new(Tenant::SYSTEM, fact));
-        let others = state.chains.keys().filter(|chain| **chain != Tenant::SYSTEM);
-        let others =
-            others.map(|it| Event::new(*it, ClusterEvent::ChainRestored(continuation(*it))));
-        let events = system.chain(others).collect();
+
+        let mut events: Vec<_> =
+            facts.into_iter().map(|fact| Event::new(Tenant::SYSTEM, fact)).collect();
+        for &chain in state.chains.keys().filter(|chain| **chain != Tenant::SYSTEM) {
+            events.push(Event::new(chain, ClusterEvent::ChainRestored(continuation(chain))));
+        }
         Ok(Decision::of(events, restoration))
     }
 }
@@ -98,6 +101,7 @@ impl Decide for LiftSuspension {
     fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<Self::Reply> {
         let (api_keys, agents) = state.suspended();
         let anchors = state.suspended_anchors.len() as u64;
+
         // The event, and how many API keys, agents and anchors it reinstates.
         let (chain, fact, lifted): (_, Fact, _) = match self.0 {
             Suspension::All(()) => {
@@ -124,6 +128,7 @@ impl Decide for LiftSuspension {
                 (agent.tenant, event.into(), [0, count, 0])
             }
         };
+
         let [lifted_keys, lifted_agents, lifted_anchors] = lifted;
         let reply = SuspensionsLifted {
             api_keys: lifted_keys,
@@ -147,6 +152,7 @@ impl State {
         let active = self.agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
         let enabled = self.webhooks.values().filter(|webhook| webhook.disabled.is_none());
         let open = self.approvals.values().filter(|approval| approval.status.is_open());
+
         RestoreSummary {
             api_keys: self.api_keys.len() as u64,
             agents: active.count() as u64,
@@ -205,14 +211,18 @@ impl State {
             scim_users: _,
             recent_operations: _,
         } = self;
+
         api_keys.suspended = api_keys.values().map(|key| key.id).collect();
         let active = agents.values().filter(|agent| agent.status != AgentStatus::Revoked);
         agents.suspended = active.map(|agent| agent.id).collect();
+
         *replies = IdempotencyRecords::default();
-        (*sessions, *grants) = Default::default();
-        for person in people.clone().values().filter(|it| it.sign_in_link.is_some()) {
+        *sessions = Default::default();
+        *grants = Default::default();
+        for person in people.clone().values().filter(|person| person.sign_in_link.is_some()) {
             people.insert(Arc::new(Person { sign_in_link: None, ..Person::clone(person) }));
         }
+
         *restored = Some(Arc::clone(restoration));
         self.suspended_anchors = self.anchors().collect();
         self.expire_approvals();
@@ -222,7 +232,7 @@ impl State {
     }
 
     fn expire_approvals(&mut self) {
-        for open in self.approvals.clone().values().filter(|it| it.status.is_open()) {
+        for open in self.approvals.clone().values().filter(|approval| approval.status.is_open()) {
             let expired = Approval { status: ApprovalStatus::Expired, ..Approval::clone(open) };
             self.approvals.insert(Arc::new(expired));
         }
@@ -230,17 +240,20 @@ impl State {
 
     /// Disables all webhooks, so that one deleted after the backup receives nothing.
     fn disable_webhooks(&mut self, at: Millis) {
-        for known in self.webhooks.clone().values().filter(|it| it.disabled.is_none()) {
-            let position = self.webhooks.outbox(&known.id).map_or(0, |it| it.progress.position);
-            let mut webhook = Webhook::clone(known);
-            webhook.disable(DisabledReason::Restored, at, self.chain_end(known.tenant), position);
+        for old in self.webhooks.clone().values().filter(|webhook| webhook.disabled.is_none()) {
+            let position =
+                self.webhooks.outbox(&old.id).map_or(0, |outbox| outbox.progress.position);
+            let mut webhook = Webhook::clone(old);
+            webhook.disable(DisabledReason::Restored, at, self.chain_end(old.tenant), position);
             self.webhooks.insert(Arc::new(webhook));
         }
     }
 
     /// Schedules a lookup for every domain, to detect any lost since the backup.
     fn recheck_domains(&mut self) {
-        for checked in self.domains.clone().values().filter(|it| it.last_checked_at.is_some()) {
+        for checked in
+            self.domains.clone().values().filter(|domain| domain.last_checked_at.is_some())
+        {
             let due = DnsDomain { last_checked_at: None, ..DnsDomain::clone(checked) };
             self.domains.insert(Arc::new(due));
         }

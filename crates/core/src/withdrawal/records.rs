@@ -112,8 +112,8 @@ impl TenantWithdrawals {
         let room =
             if pool.kind == ObjectKind::Agent { AGENT_POOL_MAX_BYTES } else { POOL_MAX_BYTES };
         while self.bytes.get(&pool) + record.bytes() > room
-            && let Some(&(found, _, name)) = self.by_age.range((pool, 0, [0; 8])..).next()
-            && found == pool
+            && let Some(&(oldest_pool, _, name)) = self.by_age.range((pool, 0, [0; 8])..).next()
+            && oldest_pool == pool
         {
             self.remove(ObjectKey { kind: pool.kind, name });
         }
@@ -139,29 +139,29 @@ impl Withdrawals {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Tenant, Arc<Withdrawal>)> {
-        self.tenants.iter().flat_map(|(tenant, own)| {
-            own.records.values().map(move |record| (*tenant, Arc::clone(record)))
+        self.tenants.iter().flat_map(|(tenant, withdrawals)| {
+            withdrawals.records.values().map(move |record| (*tenant, Arc::clone(record)))
         })
     }
 
     /// Replaces an object's record. One without terms is not stored.
     pub(crate) fn insert(&mut self, tenant: Tenant, record: Arc<Withdrawal>) {
-        let own = self.tenants.entry(tenant).or_default();
-        self.bytes.subtract(tenant, own.bytes.total());
-        own.remove(record.object);
+        let withdrawals = self.tenants.entry(tenant).or_default();
+        self.bytes.subtract(tenant, withdrawals.bytes.total());
+        withdrawals.remove(record.object);
         if !record.terms.is_empty() {
-            own.add(record);
+            withdrawals.add(record);
         }
 
-        self.bytes.add(tenant, own.bytes.total());
-        if own.records.is_empty() {
+        self.bytes.add(tenant, withdrawals.bytes.total());
+        if withdrawals.records.is_empty() {
             self.tenants.remove(&tenant);
         }
     }
 
     pub(crate) fn remove_tenant(&mut self, tenant: Tenant) {
-        if let Some(own) = self.tenants.remove(&tenant) {
-            self.bytes.subtract(tenant, own.bytes.total());
+        if let Some(withdrawals) = self.tenants.remove(&tenant) {
+            self.bytes.subtract(tenant, withdrawals.bytes.total());
         }
     }
 }

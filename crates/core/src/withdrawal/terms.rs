@@ -58,8 +58,8 @@ impl Terms {
         self.permit(field, is_permissive.then_some(()));
     }
 
-    /// Returns the permit to be neither paused nor disabled. Namesakes share a record, so it includes
-    /// the ID.
+    /// Returns the permit that an object has unless it is paused or disabled. It includes the ID,
+    /// because objects with the same name share a record.
     pub(super) fn permit_to_be_on(&self) -> Fingerprint {
         fingerprint(&("on", &self.id))
     }
@@ -71,11 +71,13 @@ impl Terms {
     }
 
     fn permit_if_changed<T: Serialize + Eq>(&mut self, field: &'static str, value: &T, other: &T) {
-        self.permit(field, (value != other).then_some(value));
+        if value != other {
+            self.permit(field, [value]);
+        }
     }
 
-    /// Adds the fields that policies can read. Any value may be what a rule allows, and any metadata
-    /// key what it denies.
+    /// Adds the fields that policies can read. A rule could allow any value or deny any metadata
+    /// key, so values count as permits and keys as restrictions.
     fn add_attributes(&mut self, agent: &Agent, other: Option<&Agent>) {
         let Agent {
             name,
@@ -127,7 +129,9 @@ impl Terms {
     fn add_tool(&mut self, tool: &Tool, other: Option<&Tool>) {
         let Tool { name, scope, hidden, signature, units, summary, audit_arguments, title: _ } =
             tool;
-        self.permit("tools", (!hidden).then_some((name, scope)));
+        if !hidden {
+            self.permit("tools", [(name, scope)]);
+        }
 
         let Some(other) = other else { return };
         if other.signature.is_some() {
@@ -160,7 +164,9 @@ impl Terms {
     }
 
     fn no_wider_if(&mut self, field: &'static str, condition: bool) {
-        self.no_wider.extend(condition.then_some(field));
+        if condition {
+            self.no_wider.push(field);
+        }
     }
 
     pub(super) fn permit_identity(&mut self, state: &State, identity: &Identity) {
@@ -180,10 +186,9 @@ pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Term
     terms.add_attributes(agent, other);
     terms.permit_if_on("status", agent.status == AgentStatus::Active);
     terms.permit_if("require_signature", !agent.require_signature);
-    terms.permit(
-        "jwks",
-        agent.secret_hash.is_none().then_some(PublicKey::Ed25519(agent.public_key)),
-    );
+    if agent.secret_hash.is_none() {
+        terms.permit("jwks", [PublicKey::Ed25519(agent.public_key)]);
+    }
 
     // Pausing must stay cheap, so skip what both sides have in common.
     let namesake = other.filter(|other| other.name == agent.name);
@@ -226,8 +231,8 @@ pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Term
 
 fn has_scopes_of(agent: &Agent, other: &Agent) -> bool {
     let Some(allowed) = &agent.client.allowed_scope else { return true };
-    let Some(wanted) = &other.client.allowed_scope else { return false };
-    wanted.iter().all(|wanted| allowed.iter().any(|allowed| scope::covers(allowed, wanted)))
+    let Some(others) = &other.client.allowed_scope else { return false };
+    others.iter().all(|name| allowed.iter().any(|allowed| scope::covers(allowed, name)))
 }
 
 pub(super) fn issuer(trusted: &TrustedIssuer, other: Option<&TrustedIssuer>) -> Terms {

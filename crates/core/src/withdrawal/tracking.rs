@@ -170,8 +170,12 @@ fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &
     gained.chain(lost).map(|(term, field)| (*term, *field)).collect()
 }
 
+fn is_restricting_policy(terms: &Terms) -> bool {
+    terms.restrictions.values().any(|field| *field == IS_ACTIVE)
+}
+
 impl State {
-    /// Returns the event that stops an apply from resuming a paused agent, unless none can anyway.
+    /// Returns the event that stops an apply from resuming a paused agent, if one is needed.
     pub(crate) fn keep_agent_off(&self, tenant: Tenant, id: AgentId) -> Option<Event> {
         let agent = self.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
         if agent.status != AgentStatus::Paused || agent.is_host {
@@ -219,8 +223,8 @@ impl State {
         }
 
         // A policy is deactivated before it is deleted.
-        let restricts = |side: &Terms| side.restrictions.values().any(|field| *field == IS_ACTIVE);
-        let is_lifted = old.as_ref().is_some_and(restricts) && !new.as_ref().is_some_and(restricts);
+        let is_lifted = old.as_ref().is_some_and(is_restricting_policy)
+            && !new.as_ref().is_some_and(is_restricting_policy);
         let effect = if new.is_none() || is_lifted {
             "remove restrictions that no apply wrote".to_owned()
         } else if old.is_none() && fields.contains(EXISTENCE) {
@@ -229,6 +233,7 @@ impl State {
             let fields: Vec<_> = fields.into_iter().collect();
             format!("undo a change to its {} that was made by hand", fields.join(" and "))
         };
+
         let Terms { object, name, id, .. } = new.or(old)?;
         Some(Conflict { object, name, id, effect })
     }
@@ -242,7 +247,8 @@ impl State {
 
         let Some(Transition { old, new }) = Transition::of(self, &event.fact) else { return };
 
-        if let (Some(old), Some(new)) = (&old, &new)
+        if let Some(old) = &old
+            && let Some(new) = &new
             && old.object != new.object
         {
             // The record follows the object, and files may still have the old name.
@@ -260,20 +266,28 @@ impl State {
 
         if event.is_from_apply {
             // The files contain these restrictions, so they may also remove them.
-            settled.extend(new.into_iter().flat_map(|new| &new.restrictions));
+            if let Some(new) = new {
+                settled.extend(&new.restrictions);
+            }
 
-            // What the files' object has is no longer withdrawn. A pruned one may be a namesake.
-            if let Some(updated) = old.filter(|_| new.is_some()) {
+            // Permits that an updated object already has are no longer withdrawn. Skip a deleted
+            // object, because the record may belong to another one with the same name.
+            if let Some(updated) = old
+                && new.is_some()
+            {
                 settled.extend(&updated.permits);
             }
         } else {
-            // The record may be a namesake's, and only this term is tied to an ID.
+            // The record may belong to another object with the same name, so settle only the term
+            // that includes this object's ID.
             let own_term = new.map(Terms::permit_to_be_on);
             settled.retain(|term, _| Some(*term) == own_term);
 
             withdrawn = loosened(new, old);
-            if let Some(removed) = old.filter(|_| new.is_none()) {
-                // Its ID never returns, so nothing would settle this term.
+            if let Some(removed) = old
+                && new.is_none()
+            {
+                // IDs are never reused, so nothing would settle this term.
                 withdrawn.remove(&removed.permit_to_be_on());
             }
 
