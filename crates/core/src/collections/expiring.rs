@@ -20,7 +20,8 @@ impl Expires for Millis {
 
 impl<T> Expires for (T, Millis) {
     fn expires_at(&self) -> Millis {
-        self.1
+        let (_, expires_at) = self;
+        *expires_at
     }
 }
 
@@ -79,6 +80,7 @@ impl<K: Ord + Clone, V: Expires + Clone> Expiring<K, V> {
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let expires_at = value.expires_at();
         let old = self.values.insert(key.clone(), value);
+
         let old_expiry = old.as_ref().map(V::expires_at);
         if old_expiry != Some(expires_at) {
             if let Some(old_expiry) = old_expiry {

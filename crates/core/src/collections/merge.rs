@@ -10,13 +10,21 @@ where
     L: Iterator<Item = (K, V)>,
 {
     let mut lists: Vec<_> = lists.map(Iterator::peekable).collect();
+
     // Each list's next key, paired with the list's index.
-    let firsts = lists.iter_mut().enumerate().filter_map(|(at, list)| Some((list.peek()?.0, at)));
-    let mut next: BinaryHeap<(K, usize)> = firsts.collect();
+    let mut next = BinaryHeap::new();
+    for (index, list) in lists.iter_mut().enumerate() {
+        if let Some((key, _)) = list.peek() {
+            next.push((*key, index));
+        }
+    }
+
     std::iter::from_fn(move || {
-        let (_, from) = next.pop()?;
-        let item = lists[from].next();
-        next.extend(lists[from].peek().map(|(key, _)| (*key, from)));
+        let (_, index) = next.pop()?;
+        let item = lists[index].next();
+        if let Some((key, _)) = lists[index].peek() {
+            next.push((*key, index));
+        }
         item
     })
 }

@@ -38,7 +38,8 @@ impl<Id: Clone> Span<Id> {
     pub fn cut<T>(&self, rest: impl Iterator<Item = (Id, T)>, total: u64) -> Found<Id, T> {
         let mut rest = rest.skip(self.offset);
         let page: Vec<_> = rest.by_ref().take(self.limit).collect();
-        let next = rest.next().and(page.last()).map(|(id, _)| id.clone());
+        let has_more = rest.next().is_some();
+        let next = if has_more { page.last().map(|(id, _)| id.clone()) } else { None };
         Found { page, next, total, searched: None }
     }
 
@@ -48,49 +49,58 @@ impl<Id: Clone> Span<Id> {
         Id: Ord,
     {
         let mut items: Vec<_> = items.collect();
-        items.sort_unstable_by(|(one, _), (other, _)| other.cmp(one));
+        items.sort_unstable_by(|(left, _), (right, _)| right.cmp(left));
         let total = items.len() as u64;
-        let follows = |id: &Id| self.after.as_ref().is_none_or(|after| id < after);
-        self.cut(items.into_iter().filter(|(id, _)| follows(id)), total)
+
+        let rest =
+            items.into_iter().filter(|(id, _)| self.after.as_ref().is_none_or(|after| id < after));
+        self.cut(rest, total)
     }
 
     /// Takes a page of the `total` items for which `find` succeeds. `rest` yields the candidates
-    /// after [`Span::after`]. To bound the cost, the page ends after `most` candidates and the next
+    /// after [`Span::after`]. To bound the cost, the page ends after `max` candidates and the next
     /// page resumes there.
     pub fn scan<T>(
         &self,
         mut rest: impl Iterator<Item = Id>,
-        most: usize,
+        max: usize,
         find: impl Fn(&Id) -> Option<T>,
         total: u64,
     ) -> Found<Id, T> {
-        let (mut last, mut matches) = (None, 0);
-        let examined = rest.by_ref().take(most).inspect(|id| last = Some(id.clone()));
-        let items = examined.filter_map(|id| find(&id).map(|item| (id, item)));
-        let mut found = self.cut(items.inspect(|_| matches += 1), total);
-        if found.next.is_none() && rest.next().is_some() {
+        let mut last_examined = None;
+        let mut matches = 0;
+        let items = rest.by_ref().take(max).filter_map(|id| {
+            last_examined = Some(id.clone());
+            let item = find(&id)?;
+            matches += 1;
+            Some((id, item))
+        });
+        let mut page = self.cut(items, total);
+
+        if page.next.is_none() && rest.next().is_some() {
             // Return a cursor only if the offset has been fully skipped. Otherwise the next page
             // would include items that should be skipped.
-            match matches >= self.offset {
-                true => found.next = last,
-                false => found.searched = Some(most as u64),
+            if matches >= self.offset {
+                page.next = last_examined;
+            } else {
+                page.searched = Some(max as u64);
             }
         }
-        found
+        page
     }
 
-    /// Like [`Span::scan`], but also counts the matches among the first `most` candidates.
+    /// Like [`Span::scan`], but also counts the matches among the first `max` candidates.
     /// `candidates` yields those after a given id, or all of them.
     pub fn search<T, I: Iterator<Item = Id>>(
         &self,
         candidates: impl Fn(Option<Id>) -> I,
-        most: usize,
+        max: usize,
         find: impl Fn(&Id) -> Option<T>,
     ) -> Found<Id, T> {
         let mut all = candidates(None);
-        let total = all.by_ref().take(most).filter_map(|id| find(&id)).count() as u64;
-        let searched = all.next().map(|_| most as u64);
-        Found { searched, ..self.scan(candidates(self.after.clone()), most, find, total) }
+        let total = all.by_ref().take(max).filter_map(|id| find(&id)).count() as u64;
+        let searched = all.next().map(|_| max as u64);
+        Found { searched, ..self.scan(candidates(self.after.clone()), max, find, total) }
     }
 }
 
@@ -104,15 +114,15 @@ mod tests {
         #[test]
         fn paging_finds_every_match_however_small_the_scan_limit(
             wanted in prop::collection::btree_set(0u8..60, 0..20),
-            most in 1usize..70,
+            max in 1usize..70,
             limit in 1usize..8,
         ) {
             let candidates = |after: Option<u8>| (0..after.unwrap_or(60)).rev();
             let (mut span, mut seen) = (Span::new(0, limit), Vec::new());
             loop {
-                let found = span.search(candidates, most, |id| wanted.get(id));
+                let found = span.search(candidates, max, |id| wanted.get(id));
                 seen.extend(found.ids().0);
-                prop_assert_eq!(found.searched.is_some(), most < 60);
+                prop_assert_eq!(found.searched.is_some(), max < 60);
                 let Some(next) = found.next else { break };
                 span.after = Some(next);
             }

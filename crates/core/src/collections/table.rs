@@ -83,7 +83,9 @@ impl<R: Record> Table<R> {
 
     /// Looks up a record by id within `list`.
     pub fn find(&self, list: R::List, id: R::Id) -> Option<&Arc<R>> {
-        self.get(&id).filter(|record| record.place().0 == list)
+        let record = self.get(&id)?;
+        let (record_list, _) = record.place();
+        (record_list == list).then_some(record)
     }
 
     /// Looks up a record by secret hash.
@@ -158,43 +160,53 @@ impl<R: Record> Table<R> {
     }
 
     /// Returns a page of matching records from the union of `lists`, newest first. Examines up to
-    /// `most` records for the page, and as many again for the total.
+    /// `max` records for the page, and as many again for the total.
     pub fn search(
         &self,
         lists: &[R::List],
-        most: usize,
+        max: usize,
         span: Span<R::Id>,
-        is_wanted: impl Fn(&R) -> bool,
+        is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
-        let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
-        span.search(|after| self.newest(lists, after), most, find)
+        span.search(
+            |after| self.newest(lists, after),
+            max,
+            |id| self.get(id).filter(|record| is_match(record)).cloned(),
+        )
     }
 
     /// Like [`Table::search`], but oldest first.
     pub fn search_from_oldest(
         &self,
         lists: &[R::List],
-        most: usize,
+        max: usize,
         span: Span<R::Id>,
-        is_wanted: impl Fn(&R) -> bool,
+        is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
-        let find = |id: &R::Id| self.get(id).filter(|record| is_wanted(record)).cloned();
-        span.search(|after| self.oldest(lists, after), most, find)
+        span.search(
+            |after| self.oldest(lists, after),
+            max,
+            |id| self.get(id).filter(|record| is_match(record)).cloned(),
+        )
     }
 
     /// Returns the ids in the union of `lists` that are newer than `after`, oldest first.
     fn oldest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
         let newer = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let lists = lists.iter().filter_map(|list| self.lists.get(list));
-        let lists = lists.map(move |ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
-        merge(lists).map(|(id, ())| id.0)
+        let lists = lists
+            .iter()
+            .filter_map(|list| self.lists.get(list))
+            .map(move |ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
+        merge(lists).map(|(Reverse(id), ())| id)
     }
 
     /// Returns the ids in the union of `lists` that are older than `after`, newest first.
     fn newest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
         let older = (Bound::Unbounded, after.map_or(Bound::Unbounded, Bound::Excluded));
-        let lists = lists.iter().filter_map(|list| self.lists.get(list));
-        let lists = lists.map(move |ids| ids.range::<_, R::Id>(older).rev().map(|id| (*id, ())));
+        let lists = lists
+            .iter()
+            .filter_map(|list| self.lists.get(list))
+            .map(move |ids| ids.range::<_, R::Id>(older).rev().map(|id| (*id, ())));
         merge(lists).map(|(id, ())| id)
     }
 
@@ -208,9 +220,15 @@ impl<R: Record> Table<R> {
     pub(crate) fn insert(&mut self, record: Arc<R>) -> Option<Arc<R>> {
         let (list, id) = record.place();
         let old = self.remove(&id);
+
         self.lists.entry(list).or_default().insert(id);
-        self.due.extend(record.due_at().map(|due_at| (due_at, id)));
-        self.by_secret.extend(record.secrets().into_iter().flatten().map(|secret| (secret, id)));
+        if let Some(due_at) = record.due_at() {
+            self.due.insert((due_at, id));
+        }
+        for secret in record.secrets().into_iter().flatten() {
+            self.by_secret.insert(secret, id);
+        }
+
         let (org, bytes) = record.quota();
         self.bytes.add(org, bytes);
         self.records.insert(id, record);
@@ -230,6 +248,7 @@ impl<R: Record> Table<R> {
     /// Removes and returns the record with this id.
     pub(crate) fn remove(&mut self, id: &R::Id) -> Option<Arc<R>> {
         let old = self.records.remove(id)?;
+
         let (list, _) = old.place();
         if let Some(ids) = self.lists.get_mut(&list) {
             ids.remove(id);
@@ -243,6 +262,7 @@ impl<R: Record> Table<R> {
         for secret in old.secrets().iter().flatten() {
             self.by_secret.remove(secret);
         }
+
         let (org, bytes) = old.quota();
         self.bytes.subtract(org, bytes);
         Some(old)

@@ -40,6 +40,7 @@ impl<K: Copy, V: Clone> Clone for Node<K, V> {
             copy.extend_from_slice(items);
             copy
         }
+
         match self {
             Self::Leaf(entries) => Self::Leaf(with_room(entries)),
             Self::Branch(children) => Self::Branch(with_room(children)),
@@ -73,9 +74,9 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
                 Node::Leaf(entries) => {
                     // Leaves are rarely in the CPU cache. Unlike a binary search, a linear scan
                     // loads all keys in parallel.
-                    let place = entries.iter().filter(|(known, _)| known < key).count();
-                    let (known, value) = entries.get(place)?;
-                    return (known == key).then_some(value);
+                    let index = entries.iter().filter(|(stored, _)| stored < key).count();
+                    let (stored, value) = entries.get(index)?;
+                    return (stored == key).then_some(value);
                 }
             }
         }
@@ -90,16 +91,17 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         // Look up first, since a mutable lookup copies shared nodes.
         self.get(key)?;
+
         let mut node = &mut self.root;
         loop {
             match Arc::make_mut(node) {
                 Node::Branch(children) => {
-                    let place = child_with(children, key);
-                    node = &mut children[place].node;
+                    let index = child_with(children, key);
+                    node = &mut children[index].node;
                 }
                 Node::Leaf(entries) => {
-                    let place = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-                    return entries.get_mut(place).map(|(_, value)| value);
+                    let index = entries.binary_search_by(|(stored, _)| stored.cmp(key)).ok()?;
+                    return entries.get_mut(index).map(|(_, value)| value);
                 }
             }
         }
@@ -117,13 +119,9 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
             match &**node {
                 Node::Leaf(entries) => return entries.get(position..).unwrap_or_default(),
                 Node::Branch(children) => {
-                    let inside = children.iter().find(|child| {
-                        let is_inside = position < child.len;
-                        position -= if is_inside { 0 } else { child.len };
-                        is_inside
-                    });
-                    let Some(child) = inside else { return &[] };
+                    let Some((child, offset)) = child_at(children, position) else { return &[] };
                     node = &child.node;
+                    position = offset;
                 }
             }
         }
@@ -131,16 +129,17 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
 
     /// Returns the number of entries whose keys are less than `key`.
     pub fn rank(&self, key: &K) -> usize {
-        let (mut node, mut before) = (&self.root, 0);
+        let mut node = &self.root;
+        let mut before = 0;
         loop {
             match &**node {
                 Node::Leaf(entries) => {
-                    return before + entries.partition_point(|(known, _)| known < key);
+                    return before + entries.partition_point(|(stored, _)| stored < key);
                 }
                 Node::Branch(children) => {
-                    let place = child_with(children, key);
-                    before += children[..place].iter().map(|child| child.len).sum::<usize>();
-                    node = &children[place].node;
+                    let index = child_with(children, key);
+                    before += children[..index].iter().map(|child| child.len).sum::<usize>();
+                    node = &children[index].node;
                 }
             }
         }
@@ -177,6 +176,7 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.get(key)?;
         let old = Node::remove(&mut self.root, key);
+
         while let Node::Branch(children) = &*self.root {
             let [only] = children.as_slice() else { break };
             self.root = Arc::clone(&only.node);
@@ -190,10 +190,21 @@ fn child_with<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
     children.partition_point(|child| child.first <= *key).saturating_sub(1)
 }
 
+/// Returns the child that holds the entry at `position`, and the entry's position within it.
+fn child_at<K, V>(children: &[Child<K, V>], mut position: usize) -> Option<(&Child<K, V>, usize)> {
+    for child in children {
+        if position < child.len {
+            return Some((child, position));
+        }
+        position -= child.len;
+    }
+    None
+}
+
 impl<K: Copy, V> Child<K, V> {
     fn of(node: Arc<Node<K, V>>) -> Option<Self> {
         let first = match &*node {
-            Node::Leaf(entries) => entries.first()?.0,
+            Node::Leaf(entries) => entries.first().map(|(key, _)| *key)?,
             Node::Branch(children) => children.first()?.first,
         };
         Some(Self { first, len: node.len(), node })
@@ -218,24 +229,28 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
     /// node split.
     fn insert(node: &mut Arc<Self>, key: K, value: V) -> (Option<V>, Option<Arc<Self>>) {
         match Arc::make_mut(node) {
-            Self::Leaf(entries) => match entries.binary_search_by(|(known, _)| known.cmp(&key)) {
-                Ok(place) => (Some(std::mem::replace(&mut entries[place].1, value)), None),
-                Err(place) => {
-                    let right = insert_at(entries, place, (key, value), Self::LEAF_MAX);
+            Self::Leaf(entries) => match entries.binary_search_by(|(stored, _)| stored.cmp(&key)) {
+                Ok(index) => {
+                    let (_, slot) = &mut entries[index];
+                    (Some(std::mem::replace(slot, value)), None)
+                }
+                Err(index) => {
+                    let right = insert_at(entries, index, (key, value), Self::LEAF_MAX);
                     (None, right.map(|right| Arc::new(Self::Leaf(right))))
                 }
             },
             Self::Branch(children) => {
-                let place = child_with(children, &key);
-                let child = &mut children[place];
+                let index = child_with(children, &key);
+                let child = &mut children[index];
                 let (old, split) = Self::insert(&mut child.node, key, value);
                 child.first = child.first.min(key);
                 let Some(right) = split.and_then(Child::of) else {
                     child.len += usize::from(old.is_none());
                     return (old, None);
                 };
+
                 child.len = child.node.len();
-                let right = insert_at(children, place + 1, right, BRANCH_MAX);
+                let right = insert_at(children, index + 1, right, BRANCH_MAX);
                 (old, right.map(|right| Arc::new(Self::Branch(right))))
             }
         }
@@ -245,20 +260,20 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
     fn remove(node: &mut Arc<Self>, key: &K) -> Option<V> {
         match Arc::make_mut(node) {
             Self::Leaf(entries) => {
-                let place = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-                let (_, old) = entries.remove(place);
+                let index = entries.binary_search_by(|(stored, _)| stored.cmp(key)).ok()?;
+                let (_, old) = entries.remove(index);
                 if entries.len() < entries.capacity() / 2 {
                     entries.shrink_to_fit();
                 }
                 Some(old)
             }
             Self::Branch(children) => {
-                let place = child_with(children, key);
-                let child = &mut children[place];
+                let index = child_with(children, key);
+                let child = &mut children[index];
                 let old = Self::remove(&mut child.node, key)?;
                 child.len -= 1;
                 if child.len == 0 {
-                    children.remove(place);
+                    children.remove(index);
                 }
                 Some(old)
             }
@@ -266,23 +281,24 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
     }
 }
 
-/// Inserts `item` at `place`, splitting off and returning the right half if `items` is full.
+/// Inserts `item` at `index`, splitting off and returning the right half if `items` is full.
 /// Appending starts a new node instead, so ascending inserts leave full nodes behind.
-fn insert_at<T>(items: &mut Vec<T>, place: usize, item: T, most: usize) -> Option<Vec<T>> {
-    if items.len() < most {
+fn insert_at<T>(items: &mut Vec<T>, index: usize, item: T, max: usize) -> Option<Vec<T>> {
+    if items.len() < max {
         items.reserve_exact(1);
-        items.insert(place, item);
+        items.insert(index, item);
         return None;
     }
-    if place == items.len() {
+    if index == items.len() {
         return Some(vec![item]);
     }
-    let mut right = items.split_off(most / 2);
+
+    let mut right = items.split_off(max / 2);
     items.shrink_to_fit();
-    let (half, place) =
-        if place <= items.len() { (items, place) } else { (&mut right, place - most / 2) };
+    let (half, index) =
+        if index <= items.len() { (items, index) } else { (&mut right, index - max / 2) };
     half.reserve_exact(1);
-    half.insert(place, item);
+    half.insert(index, item);
     Some(right)
 }
 
@@ -310,6 +326,7 @@ impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
         if self.open.last().is_some_and(|(last, _)| *last >= key) {
             return Err((key, value));
         }
+
         if self.open.len() == Node::<K, V>::LEAF_MAX {
             let leaf =
                 std::mem::replace(&mut self.open, Vec::with_capacity(Node::<K, V>::LEAF_MAX));
@@ -324,10 +341,12 @@ impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
         let Self { full: mut nodes, mut open } = self;
         open.shrink_to_fit();
         nodes.extend(Child::of(Arc::new(Node::Leaf(open))));
+
         while nodes.len() > 1 {
-            let branch =
-                |children: &[Child<K, V>]| Child::of(Arc::new(Node::Branch(children.to_vec())));
-            nodes = nodes.chunks(BRANCH_MAX).filter_map(branch).collect();
+            nodes = nodes
+                .chunks(BRANCH_MAX)
+                .filter_map(|children| Child::of(Arc::new(Node::Branch(children.to_vec()))))
+                .collect();
         }
         nodes.pop().map_or_else(Tree::default, |root| Tree { root: root.node })
     }
@@ -336,8 +355,10 @@ impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
 impl<K: Ord + Copy, V: Clone> FromIterator<(K, V)> for Tree<K, V> {
     /// Fast if the keys are ascending.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
-        let (mut entries, mut builder) = (entries.into_iter(), TreeBuilder::default());
+        let mut entries = entries.into_iter();
+        let mut builder = TreeBuilder::default();
         let unordered = entries.find_map(|(key, value)| builder.push(key, value).err());
+
         let mut tree = builder.finish();
         for (key, value) in unordered.into_iter().chain(entries) {
             tree.insert(key, value);

@@ -141,11 +141,9 @@ contents! { state, no_other;
         key.id.0, state.api_keys.insert(key),
         needs state.organizations.contains(&key.tenant.org),
         "an API key of an unknown organization",
-        unique {
-            let finds = |hash| state.api_keys.by_secret(hash).map(|found| found.id == key.id);
-            no_other(finds(&key.secret_hash))
-                && key.previous.as_ref().is_none_or(|old| no_other(finds(&old.hash)))
-        }, "two API keys with the same secret";
+        unique key.secrets().iter().flatten().all(|secret| {
+            no_other(state.api_keys.by_secret(secret).map(|other| other.id == key.id))
+        }), "two API keys with the same secret";
     4 OperatorKey(key => Arc<OperatorKey>): state.operator_keys.values().cloned(),
         key.id.0, state.operator_keys.insert(key),
         unique no_other(state.operator_keys.by_secret(&key.secret_hash).map(|op| op.id == key.id)),
@@ -161,7 +159,7 @@ contents! { state, no_other;
         key.number.to_be_bytes(), state.signing_keys.insert(key),
         needs key.number < state.signing_keys.next_number,
         "a signing key with a number that was not assigned yet",
-        unique no_other(state.signing_keys.by_id(key.id).map(|found| found.number == key.number)),
+        unique no_other(state.signing_keys.by_id(key.id).map(|other| other.number == key.number)),
         "two signing keys with the same id";
     8 Tokens(block => TokenBlock): state.token_blocks(),
         block.fingerprints().next().map_or([0; 16], |first| first.id.0), {},
@@ -243,7 +241,8 @@ contents! { state, no_other;
         needs state.webhooks.outbox(id).is_some(), "a retry for an unknown webhook";
     33 Delivery((id, place, delivery) => (WebhookId, u32, Arc<Delivery>)):
         state.webhooks.outboxes.iter().flat_map(|(id, outbox)| {
-            (0u32..).zip(outbox.log.iter()).map(move |(place, one)| (*id, place, Arc::clone(one)))
+            (0u32..).zip(outbox.log.iter())
+                .map(move |(place, delivery)| (*id, place, Arc::clone(delivery)))
         }),
         [id.0.as_slice(), &place.to_be_bytes()].concat(),
         change_outbox(state, id, |outbox| outbox.log.push_back(delivery)),
@@ -252,7 +251,7 @@ contents! { state, no_other;
         domain.id.0, state.domains.insert(domain),
         needs state.organizations.contains(&domain.org), "a domain of an unknown organization",
         unique domain.status != DomainStatus::Verified
-            || no_other(state.domains.holders.get(&domain.name).map(|found| *found == domain.id)),
+            || no_other(state.domains.holders.get(&domain.name).map(|other| *other == domain.id)),
         "a domain verified by two organizations";
     45 Plan(plan => Arc<Plan>): state.plans.by_name.values().cloned(),
         plan.name, state.plans.by_name.insert(plan.name.clone(), plan);
@@ -278,7 +277,8 @@ contents! { state, no_other;
         needs state.organizations.contains(&resource.tenant.org),
         "a resource of an unknown organization",
         unique no_other(
-            state.resources.with_identifier(resource.tenant, &resource.key).map(|it| it.id == resource.id)
+            state.resources.with_identifier(resource.tenant, &resource.key)
+                .map(|other| other.id == resource.id)
         ),
         "two resources with the same identifier";
     72 TrustedIssuer(issuer => Arc<TrustedIssuer>): state.trusted_issuers.values().cloned(),
@@ -321,12 +321,14 @@ contents! { state, no_other;
         person.id.0, state.people.insert(person),
         needs state.organizations.contains(&person.org), "a person of an unknown organization",
         unique person.secrets().iter().flatten().all(|secret| {
-            no_other(state.people.by_secret(secret).map(|found| found.id == person.id))
+            no_other(state.people.by_secret(secret).map(|other| other.id == person.id))
         }), "two people with the same link";
     82 Session(session => Arc<Session>): state.sessions.values().cloned(),
         session.id.0, state.sessions.insert(session),
         needs state.organizations.contains(&session.org), "a session of an unknown organization",
-        unique no_other(state.sessions.by_secret(&session.secret_hash).map(|it| it.id == session.id)),
+        unique no_other(
+            state.sessions.by_secret(&session.secret_hash).map(|other| other.id == session.id)
+        ),
         "two sessions with the same secret";
     83 Grant(grant => Arc<Grant>): state.grants.values().cloned(),
         grant.id.0, state.grants.insert(grant),
@@ -342,7 +344,7 @@ contents! { state, no_other;
         needs state.organizations.contains(&user.org), "a SCIM user of an unknown organization",
         unique user.link.iter().map(|link| state.scim_users.by_secret(link))
             .chain(user.keys().map(|key| state.scim_users.with(user.provider, key)))
-            .all(|found| no_other(found.map(|it| it.id == user.id))),
+            .all(|other| no_other(other.map(|other| other.id == user.id))),
         "two SCIM users with the same name or link";
     190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
         crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
@@ -358,7 +360,8 @@ contents! { state, no_other;
         crate::codec::encode(writer), state.usage.writer_events.insert(writer, day),
         needs state.usage.all_events.is_some(), "a writer's event count without the cluster's";
     210 Capacity(capacity => Arc<Capacity>):
-        Some(Arc::clone(&state.capacity)).into_iter().filter(|it| **it != Capacity::default()),
+        Some(Arc::clone(&state.capacity)).into_iter()
+            .filter(|capacity| **capacity != Capacity::default()),
         [], state.capacity = capacity,
         needs **capacity != Capacity::default(), "an unknown capacity";
     220 RecentOperation((place, id) => (u8, [u8; 16])):
@@ -367,12 +370,12 @@ contents! { state, no_other;
         needs usize::from(*place) <= state.recent_operations.len(),
         "a recent operation in the wrong position";
     230 LogKeys(keys => Arc<LogKeys>):
-        Some(Arc::clone(&state.log_keys)).into_iter().filter(|it| !it.keys.is_empty()),
+        Some(Arc::clone(&state.log_keys)).into_iter().filter(|log| !log.keys.is_empty()),
         [], state.log_keys = keys,
         needs !keys.keys.is_empty(), "an empty list of log keys";
     231 AuditSettings(settings => (Option<String>, Retention)):
         Some((state.audit.archive_url.clone(), state.audit.retention))
-            .into_iter().filter(|it| *it != Default::default()),
+            .into_iter().filter(|settings| *settings != Default::default()),
         [], (state.audit.archive_url, state.audit.retention) = settings,
         needs *settings != Default::default(), "the default settings of the audit log";
     232 Retention((org, retention) => (OrgId, Retention)):
@@ -380,7 +383,7 @@ contents! { state, no_other;
         org.0, state.audit.retention_of.insert(org, retention),
         needs state.organizations.contains(org), "the retention of an unknown organization";
     240 KeyVersions(versions => KeyVersions):
-        Some(state.key_versions).into_iter().filter(|it| *it != KeyVersions::default()),
+        Some(state.key_versions).into_iter().filter(|versions| *versions != KeyVersions::default()),
         [], state.key_versions = versions,
         needs *versions != KeyVersions::default(), "the initial key versions";
 }
@@ -422,6 +425,7 @@ impl Record {
 pub(super) fn check_whole(state: &State, revoked: usize) -> Result<(), &'static str> {
     // Otherwise such a token's descendants would become valid again.
     ensure(state.tokens.revoked_at.len() == revoked, "a revoked token without its time")?;
-    let has_plan = |org: &Arc<Organization>| state.plans.get(&org.plan).is_some();
-    ensure(state.organizations.values().all(has_plan), "an organization with an unknown plan")
+
+    let have_plans = state.organizations.values().all(|org| state.plans.get(&org.plan).is_some());
+    ensure(have_plans, "an organization with an unknown plan")
 }

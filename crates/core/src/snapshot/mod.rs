@@ -41,11 +41,13 @@ pub enum SnapshotError {
 pub fn write(state: &State, out: &mut dyn Write) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(BUFFER_BYTES, out);
     out.write_all(MAGIC)?;
+
     let mut written = 0;
     for record in records(state) {
         write_record(&mut out, &record)?;
         written += 1;
     }
+
     write_record(&mut out, &Record::End(written))?;
     out.flush()
 }
@@ -59,6 +61,7 @@ fn write_record(out: &mut impl Write, record: &Record) -> io::Result<()> {
             format!("a record is {length} bytes long, but the limit is {STORED_ITEM_MAX_BYTES}");
         return Err(io::Error::new(ErrorKind::InvalidData, message));
     }
+
     let length = u32::try_from(length).map_err(io::Error::other)?;
     out.write_all(&length.to_be_bytes())?;
     out.write_all(&bytes)
@@ -75,13 +78,18 @@ pub fn read_with<I: Indexer>(from: &mut dyn Read) -> Result<State, SnapshotError
     let mut state = State::default();
     // There can be millions of tokens, so collect them and bulk-load them.
     let mut tokens: Option<RestoredTokens<I>> = None;
-    let (mut last, mut revoked) = (None, 0);
+    let mut last = None;
+    let mut revoked = 0;
+
     for number in 0.. {
         let invalid = |why: &str| SnapshotError::Record(number, why.to_owned());
         let record = read_record(&mut from, number)?;
-        if let Some(tokens) = tokens.take_if(|_| !matches!(record, Record::Tokens(_))) {
+        if !matches!(record, Record::Tokens(_))
+            && let Some(tokens) = tokens.take()
+        {
             tokens.restore(&mut state).map_err(invalid)?;
         }
+
         if let Record::End(count) = record {
             if last.is_none() || !is_end(&mut from, count, number)? {
                 return Err(unexpected_end(number));
@@ -90,10 +98,12 @@ pub fn read_with<I: Indexer>(from: &mut dyn Read) -> Result<State, SnapshotError
             state.count_revoked_agents();
             return Ok(state);
         }
+
         if last.is_none() && !matches!(record, Record::Singles(_)) {
             return Err(invalid("the mandatory first record is missing"));
         }
         check_order(&mut last, record.place(&state)).map_err(invalid)?;
+
         if let Record::Tokens(block) = &record {
             let tokens = match &mut tokens {
                 Some(tokens) => tokens,
@@ -110,7 +120,10 @@ pub fn read_with<I: Indexer>(from: &mut dyn Read) -> Result<State, SnapshotError
 /// Checks that [`read`] would return `state`.
 pub fn check(state: &State, from: &mut dyn Read) -> Result<(), SnapshotError> {
     let mut from = open(from)?;
-    let (mut last, mut number, mut revoked) = (None, 0, 0);
+    let mut last = None;
+    let mut number = 0;
+    let mut revoked = 0;
+
     for expected in records(state) {
         let invalid = |why: &str| SnapshotError::Record(number, why.to_owned());
         let record = read_record(&mut from, number)?;
@@ -119,11 +132,13 @@ pub fn check(state: &State, from: &mut dyn Read) -> Result<(), SnapshotError> {
         }
         check_order(&mut last, record.place(state)).map_err(invalid)?;
         record.check(state).map_err(invalid)?;
+
         if let Record::Tokens(block) = &record {
             revoked += block.count_revoked();
         }
         number += 1;
     }
+
     match read_record(&mut from, number)? {
         Record::End(count) if is_end(&mut from, count, number)? => {}
         _ => return Err(unexpected_end(number)),
@@ -154,12 +169,14 @@ fn fill(
 fn read_record(from: &mut impl Read, number: u64) -> Result<Record, SnapshotError> {
     let invalid = |why: String| SnapshotError::Record(number, why);
     let truncated = || invalid("the snapshot is truncated".into());
+
     let mut length = [0; 4];
     fill(&mut length, from, truncated)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > STORED_ITEM_MAX_BYTES {
         return Err(invalid(format!("it is too long ({length} bytes)")));
     }
+
     let mut bytes = vec![0; length];
     fill(&mut bytes, from, truncated)?;
     codec::decode(&bytes).map_err(|error| invalid(error.to_string()))
