@@ -52,12 +52,12 @@ pub struct Consent {
     pub code_hash: Hash,
     /// The redirect URIs in the client's metadata document, if the node has fetched one.
     pub document_redirects: Vec<String>,
-    /// Must be set exactly if the resource has an upstream.
+    /// Must be set if and only if the resource has an upstream.
     pub account: Option<NewAccount>,
 }
 
 impl State {
-    /// Returns the parties who let this client's codes go to its redirect URI.
+    /// Returns the parties who allowed this client's redirect URI.
     pub fn redirect_allowed_by<'a>(
         &'a self,
         client: &GrantClient,
@@ -80,8 +80,11 @@ impl Decide for Consent {
         if state.grants.contains(&self.id) {
             return Err(Rejection::IdTaken(KIND));
         }
-        let resource = state.resources.find(tenant, self.resource);
-        let resource = resource.ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
+
+        let resource = state
+            .resources
+            .find(tenant, self.resource)
+            .ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
         self.check(state, caller, resource)?;
         let (agent, created) = self.agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
@@ -116,12 +119,14 @@ impl Decide for Consent {
             account: self.account(state, at, session.id, resource)?.map(Arc::new),
         });
 
-        let is_linked = grant.account.is_some() && !grant.is_pending();
-        let facts = created
-            .into_iter()
-            .chain(self.note_redirects(&agent))
-            .chain([GrantEvent::Created(Arc::clone(&grant)).into()])
-            .chain(is_linked.then(|| Fact::from(GrantEvent::AccountLinked(Arc::clone(&grant)))));
+        let mut facts = Vec::new();
+        facts.extend(created);
+        facts.extend(self.note_redirects(&agent));
+        facts.push(GrantEvent::Created(Arc::clone(&grant)).into());
+        if grant.account.is_some() && !grant.is_pending() {
+            facts.push(GrantEvent::AccountLinked(Arc::clone(&grant)).into());
+        }
+
         let mut decision = Decision::all(tenant, facts, grant);
         decision.events.extend(make_room(state, at, session.person));
         Ok(decision)
@@ -136,31 +141,36 @@ impl Consent {
         resource: &ProtectedResource,
     ) -> Result<(), Rejection> {
         let person = caller.session().and_then(|session| state.people.get(&session.person));
-        if person.is_none_or(|it| resource.allowed_people.excludes(&state.facts_of(it)).is_some()) {
+        let is_allowed = person.is_some_and(|person| {
+            resource.allowed_people.excludes(&state.facts_of(person)).is_none()
+        });
+        if !is_allowed {
             return Err(Rejection::forbidden("the resource's allowed_people does not include you"));
         }
-        let is_offered = |name: &String| resource.scopes.iter().any(|it| it.name == *name);
-        let mut all = self.scope.iter().chain(&self.on_approval);
-        let most = limits::SCOPES_MAX;
-        if self.scope.is_empty() || all.clone().count() > most || !all.all(is_offered) {
-            return Err(invalid(
-                "scope",
-                format!("must have 1 to {most} of the resource's scopes"),
-            ));
+
+        let mut scopes = self.scope.iter().chain(&self.on_approval);
+        let max = limits::SCOPES_MAX;
+        if self.scope.is_empty()
+            || self.scope.len() + self.on_approval.len() > max
+            || !scopes.all(|name| resource.scopes.iter().any(|offered| offered.name == *name))
+        {
+            return Err(invalid("scope", format!("must have 1 to {max} of the resource's scopes")));
         }
         if !(limits::CODE_TTL_S..=limits::GRANT_TTL_MAX_S).contains(&self.ttl_s) {
             return Err(invalid("ttl", "must be between a minute and a year"));
         }
+
         text::filled("client_id", &self.client.id, limits::CLIENT_ID_MAX_BYTES)?;
         text::name("client_name", &self.client.name)?;
-        let most_chars = limits::CLIENT_URL_MAX_CHARS;
-        text::filled("redirect_uri", &self.client.redirect_uri, most_chars)?;
+        let max_chars = limits::CLIENT_URL_MAX_CHARS;
+        text::filled("redirect_uri", &self.client.redirect_uri, max_chars)?;
         text::list(
             "redirect_uris",
             &self.document_redirects,
             limits::REDIRECT_URIS_MAX,
-            most_chars,
+            max_chars,
         )?;
+
         match &self.client.proof {
             ClientProof::None(()) | ClientProof::Agent(()) => Ok(()),
             ClientProof::Keys(keys) => jwk::check(keys, limits::TRUSTED_KEYS_MAX),
@@ -188,14 +198,20 @@ impl Consent {
 
     /// Returns the event that records new redirect URIs, so that revoking the host blocks them too.
     fn note_redirects(&self, agent: &Agent) -> Option<Fact> {
-        let (new, old) = (&self.document_redirects, &agent.document_redirects);
-        new.iter().find(|uri| !old.contains(uri))?;
-        let all = new.iter().chain(old.iter().filter(|uri| !new.contains(uri)));
-        let document_redirects = all.take(limits::REDIRECT_URIS_MAX).cloned().collect();
-        Some(
-            AgentEvent::RedirectsNoted(Arc::new(Agent { document_redirects, ..agent.clone() }))
-                .into(),
-        )
+        let new = &self.document_redirects;
+        let old = &agent.document_redirects;
+        if new.iter().all(|uri| old.contains(uri)) {
+            return None;
+        }
+
+        let document_redirects = new
+            .iter()
+            .chain(old.iter().filter(|uri| !new.contains(uri)))
+            .take(limits::REDIRECT_URIS_MAX)
+            .cloned()
+            .collect();
+        let agent = Arc::new(Agent { document_redirects, ..agent.clone() });
+        Some(AgentEvent::RedirectsNoted(agent).into())
     }
 
     /// Returns the client's agent, plus its creation event if it is new.
@@ -208,10 +224,12 @@ impl Consent {
         let Some(NewHost { metadata_url, name, public_key }) = self.host.clone() else {
             return Ok((Arc::clone(agent::find(state, caller, self.agent)?), None));
         };
+
         let tenant = caller.tenant()?;
-        if let Some(known) = state.agents.of_host(tenant, metadata_url.as_deref()) {
-            return Ok((Arc::clone(known), None));
+        if let Some(existing) = state.agents.of_host(tenant, metadata_url.as_deref()) {
+            return Ok((Arc::clone(existing), None));
         }
+
         let new = Arc::new(Agent::host(self.agent, tenant, metadata_url, name, public_key, at));
         agent::check_new(state, at, &new)?;
         Ok((Arc::clone(&new), Some(AgentEvent::Created(new).into())))
@@ -220,12 +238,18 @@ impl Consent {
 
 /// Evicts the least recently used grant if the person is at the limit.
 fn make_room(state: &State, at: Millis, person: PersonId) -> Option<Event> {
-    let grants = || state.grants.of_person(person);
-    grants().nth(limits::GRANTS_PER_PERSON_MAX - 1)?;
-    let oldest = grants().min_by_key(|it| (state.is_live(it, at), it.last_used_at))?;
-    let event = match state.is_live(oldest, at) {
-        true => GrantEvent::Revoked(Arc::clone(oldest)),
-        false => GrantEvent::Forgotten(oldest.id),
+    if state.grants.of_person(person).count() < limits::GRANTS_PER_PERSON_MAX {
+        return None;
+    }
+
+    let oldest = state
+        .grants
+        .of_person(person)
+        .min_by_key(|grant| (state.is_live(grant, at), grant.last_used_at))?;
+    let event = if state.is_live(oldest, at) {
+        GrantEvent::Revoked(Arc::clone(oldest))
+    } else {
+        GrantEvent::Forgotten(oldest.id)
     };
     Some(Event::new(oldest.tenant, event))
 }
@@ -245,11 +269,11 @@ impl Decide for EndGrant {
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
         let tenant = caller.tenant()?;
-        let can_end = |grant: &&Arc<Grant>| {
-            caller.session().is_some_and(|session| session.person == grant.person)
-                || grant.tenant == tenant && caller.has(Permission::GrantsWrite)
-        };
-        end(state.grants.get(&self.0).filter(can_end), GrantEvent::Revoked)
+        let grant = state.grants.get(&self.0).filter(|grant| {
+            let is_own = caller.session().is_some_and(|session| session.person == grant.person);
+            is_own || (grant.tenant == tenant && caller.has(Permission::GrantsWrite))
+        });
+        end(grant, GrantEvent::Revoked)
     }
 }
 
@@ -262,8 +286,11 @@ impl Decide for RevokeRefreshToken {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let grant = state.grants.find(caller.tenant()?, self.0).filter(|it| it.has_secret(self.1));
-        grant.map_or(Ok(()), |grant| caller.check_acts_for(grant.agent))?;
+        let Self(id, hash) = *self;
+        let grant = state.grants.find(caller.tenant()?, id).filter(|grant| grant.has_secret(hash));
+        if let Some(grant) = grant {
+            caller.check_acts_for(grant.agent)?;
+        }
         end(grant, GrantEvent::Revoked)
     }
 }
@@ -277,10 +304,11 @@ impl Decide for ReportReuse {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let grant = state.grants.get(&self.0.grant).filter(|it| caller.agent() == Some(it.agent));
-        let is_reused = |it: &&Arc<Grant>| {
-            it.used(&self.0, at, state.key_versions.active) == Err(GrantRejection::Reused)
-        };
-        end(grant.filter(is_reused), GrantEvent::ReuseDetected)
+        let Self(attempt) = self;
+        let reused = state.grants.get(&attempt.grant).filter(|grant| {
+            caller.agent() == Some(grant.agent)
+                && grant.used(attempt, at, state.key_versions.active) == Err(GrantRejection::Reused)
+        });
+        end(reused, GrantEvent::ReuseDetected)
     }
 }

@@ -128,13 +128,13 @@ impl State {
         }
     }
 
-    /// Whether the grant has not been revoked along with its person, its agent, the agent's tokens or
-    /// its resource.
+    /// Whether the grant has not been revoked along with its person, its agent, the agent's tokens
+    /// or its resource.
     pub(crate) fn grant_holds(&self, grant: &Grant) -> bool {
         self.holds(&grant.on_behalf_of())
             && self.resource_of(grant).is_some()
-            && self.agents.get(&grant.agent).is_some_and(|it| {
-                it.status != AgentStatus::Revoked && it.token_epoch == grant.agent_epoch
+            && self.agents.get(&grant.agent).is_some_and(|agent| {
+                agent.status != AgentStatus::Revoked && agent.token_epoch == grant.agent_epoch
             })
     }
 }

@@ -81,8 +81,8 @@ pub struct Grant {
     /// The person's epoch at consent time.
     pub epoch: u64,
     /// The parties who saw the sign-in link for the session in which the person consented. Its
-    /// provenance also has whoever readmitted the person, assigned their roles or chose the client's
-    /// redirect URIs.
+    /// provenance also has whoever readmitted the person, assigned their roles or chose the
+    /// client's redirect URIs.
     pub link_issuers: SecretHolders,
     /// That link's sponsors. Revoking any of them revokes the grant.
     pub sponsors: Vec<Sponsor>,
@@ -162,10 +162,11 @@ impl Grant {
         match used.presented {
             Presented::Code(()) => !self.is_pending() && used.presented_hash == self.code_hash,
             Presented::RefreshToken(generation) => {
+                let [previous_key, current_key] = self.key_versions;
                 let oldest_key = match self.generation.checked_sub(generation) {
                     None => return false,
-                    Some(0) => self.key_versions[1],
-                    Some(1) => self.key_versions[0],
+                    Some(0) => current_key,
+                    Some(1) => previous_key,
                     // Presenting an older generation can only revoke the grant, so accept any key
                     // version.
                     Some(_) => 0,
@@ -192,22 +193,35 @@ impl Grant {
         at: Millis,
         active_key: u32,
     ) -> Result<Self, GrantRejection> {
+        if !self.has_issued(used) {
+            return Err(GrantRejection::Ended);
+        }
+        if at >= self.ends_at() {
+            return Err(GrantRejection::Expired);
+        }
+
         let is_young =
             at < self.generation_since.saturating_add(limits::REFRESH_GENERATION_S * 1000);
         let advances = match used.presented {
-            _ if !self.has_issued(used) => return Err(GrantRejection::Ended),
-            _ if at >= self.ends_at() => return Err(GrantRejection::Expired),
             Presented::Code(()) if self.generation == 0 => true,
-            Presented::RefreshToken(it) if it == self.generation => !is_young,
-            Presented::RefreshToken(it) if it + 1 == self.generation && is_young => false,
+            Presented::RefreshToken(generation) if generation == self.generation => !is_young,
+            Presented::RefreshToken(generation)
+                if generation + 1 == self.generation && is_young =>
+            {
+                false
+            }
             Presented::Code(()) | Presented::RefreshToken(_) => return Err(GrantRejection::Reused),
         };
+
         // Leave the versions unchanged when redeeming the code: the node chose the first refresh
         // token's key before proposing the command.
-        let key_versions = match advances && self.generation > 0 {
-            true => [self.key_versions[1], active_key],
-            false => self.key_versions,
+        let [_, current_key] = self.key_versions;
+        let key_versions = if advances && self.generation > 0 {
+            [current_key, active_key]
+        } else {
+            self.key_versions
         };
+
         Ok(Self {
             refresh_hash: self.refresh_hash.or(Some(used.refresh_hash)),
             key_versions,
@@ -250,7 +264,8 @@ deref_to_table!(Grants, Grant);
 impl Grants {
     /// Returns a person's grants in both environments, oldest first.
     pub fn of_person(&self, person: PersonId) -> impl DoubleEndedIterator<Item = &Arc<Grant>> {
-        let [first, last] = [0, u8::MAX].map(|byte| (person, GrantId([byte; 16])));
+        let first = (person, GrantId([0; 16]));
+        let last = (person, GrantId([u8::MAX; 16]));
         self.by_person.range(first..=last).filter_map(|(_, id)| self.get(id))
     }
 
@@ -263,7 +278,8 @@ impl Grants {
 
     /// Returns whether an agent has a grant from this token epoch.
     pub(crate) fn any_of_agent(&self, agent: AgentId, epoch: u32) -> bool {
-        let [first, last] = [0, u8::MAX].map(|byte| (agent, epoch, GrantId([byte; 16])));
+        let first = (agent, epoch, GrantId([0; 16]));
+        let last = (agent, epoch, GrantId([u8::MAX; 16]));
         self.by_agent.range(first..=last).next().is_some()
     }
 

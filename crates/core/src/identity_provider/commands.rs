@@ -51,6 +51,7 @@ impl ProviderChanges {
         let secret = &mut to.sealed_client_secret;
         set(secret, &self.sealed_client_secret, "client_secret", &mut changed);
         set(&mut to.scopes, &self.scopes, "scopes", &mut changed);
+
         set(&mut to.groups_claim, &self.groups_claim, "groups_claim", &mut changed);
         set(&mut to.groups, &self.groups, "groups", &mut changed);
         let omits_empty = &mut to.absent_groups_are_empty;
@@ -61,6 +62,7 @@ impl ProviderChanges {
             "groups_can_approve",
             &mut changed,
         );
+
         set(&mut to.required_claims, &self.required_claims, "required_claims", &mut changed);
         set(&mut to.role_mappings, &self.role_mappings, "role_mappings", &mut changed);
         set(&mut to.default_role, &self.default_role, "default_role", &mut changed);
@@ -94,23 +96,25 @@ impl ProviderChanges {
 }
 
 fn check(settings: &ProviderSettings) -> Result<(), Rejection> {
-    let most = limits::CLAIM_MAX_CHARS;
+    let max = limits::CLAIM_MAX_CHARS;
     text::name("name", &settings.name)?;
-    settings.client_id.iter().try_for_each(|id| text::filled("client_id", id, most))?;
-    if settings
-        .sealed_client_secret
-        .iter()
-        .any(|it| it.len() > limits::CLIENT_SECRET_SEALED_MAX_BYTES)
+    if let Some(id) = &settings.client_id {
+        text::filled("client_id", id, max)?;
+    }
+    if let Some(secret) = &settings.sealed_client_secret
+        && secret.len() > limits::CLIENT_SECRET_SEALED_MAX_BYTES
     {
         return Err(invalid("client_secret", "is too long"));
     }
     text::list("scopes", &settings.scopes, limits::SCOPES_MAX, limits::SCOPE_MAX_BYTES)?;
-    text::filled("groups_claim", &settings.groups_claim, most)?;
+
+    text::filled("groups_claim", &settings.groups_claim, max)?;
     text::groups("groups", &settings.groups)?;
     text::groups("role_mappings", settings.role_mappings.keys())?;
     if settings.role_mappings.values().any(Roles::is_empty) {
         return Err(invalid("role_mappings", "must map each group to a role"));
     }
+
     if !settings.required_claims.is_empty() {
         check_claims("required_claims", &settings.required_claims)?;
     }
@@ -142,28 +146,28 @@ impl Decide for CreateIdentityProvider {
     type Reply = Arc<IdentityProvider>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let (org, providers) = (caller.tenant()?.org, &state.identity_providers);
-        if let Some(known) = providers.get(&self.id) {
-            return Decision::repeated(
-                known,
-                known.org == org && known.issuer == self.issuer,
-                KIND,
-            );
+        let org = caller.tenant()?.org;
+        let providers = &state.identity_providers;
+        if let Some(existing) = providers.get(&self.id) {
+            let is_same = existing.org == org && existing.issuer == self.issuer;
+            return Decision::repeated(existing, is_same, KIND);
         }
         // Ticks are still removing the users of a deleted provider with this id.
         if state.scim_users.count_all(self.id) > 0 {
             return Err(Rejection::IdTaken(KIND));
         }
+
         text::filled("issuer", &self.issuer, limits::ISSUER_MAX_CHARS)?;
         text::filled("subject_claim", &self.subject_claim, limits::CLAIM_MAX_CHARS)?;
         check(&self.settings)?;
+
         if providers.list(&org).any(|other| other.issuer == self.issuer) {
             return Err(Rejection::Exists(KIND));
         }
-        let most = limits::PROVIDERS_PER_ORGANIZATION_MAX;
+        let max = limits::PROVIDERS_PER_ORGANIZATION_MAX;
         Rejection::check_room(
             providers.count(&org),
-            most,
+            max,
             "identity providers in this organization",
         )?;
 
@@ -210,6 +214,7 @@ impl Decide for UpdateIdentityProvider {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         check(&new.settings)?;
+
         if new.settings.admit_more_than(&old.settings) {
             let author = caller.holders_of_change(state, at);
             new.keys_set_by = new.keys_set_by.and(&author).bounded_for_sharing()?;
@@ -221,11 +226,13 @@ impl Decide for UpdateIdentityProvider {
         if changed.contains(&"client_secret") {
             new.client_secret_set_by = caller.holders_of_change(state, at).bounded()?;
         }
+
         new.revision = old.revision.saturating_add(1);
         new.since = old.since.after(&new.settings, new.revision);
         new.updated_at = at;
-        let event = |it| IdentityProviderEvent::Updated(it, Arc::clone(old), changed);
-        Ok(Decision::storing(Tenant::live(old.org), new, event))
+        Ok(Decision::storing(Tenant::live(old.org), new, |new| {
+            IdentityProviderEvent::Updated(new, Arc::clone(old), changed)
+        }))
     }
 }
 
@@ -245,6 +252,7 @@ impl Decide for SetScimSecret {
         if old.scim_secret_hash == self.secret_hash {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         let scim_secret_set_by = match self.secret_hash {
             Some(_) => caller.holders_of_new_secret(state, at).bounded_for_sharing()?,
             None => SecretHolders::default(),
@@ -255,8 +263,9 @@ impl Decide for SetScimSecret {
             updated_at: at,
             ..IdentityProvider::clone(old)
         };
-        let event = |it| IdentityProviderEvent::Updated(it, Arc::clone(old), vec!["scim_secret"]);
-        Ok(Decision::storing(Tenant::live(old.org), new, event))
+        Ok(Decision::storing(Tenant::live(old.org), new, |new| {
+            IdentityProviderEvent::Updated(new, Arc::clone(old), vec!["scim_secret"])
+        }))
     }
 }
 

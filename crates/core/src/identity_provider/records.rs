@@ -76,12 +76,13 @@ impl ProviderSettings {
         !self.groups.is_empty() || !self.role_mappings.is_empty()
     }
 
-    /// Returns whether these settings could admit an account, or give it a role, that `old` would not.
+    /// Returns whether these settings could admit an account, or give it a role, that `old` would
+    /// not.
     pub(super) fn admit_more_than(&self, old: &Self) -> bool {
         let adds_key = self.keys.iter().any(|key| !old.keys.contains(key));
         let starts_fetching = self.keys.is_empty() && !old.keys.is_empty();
         let adds_mapping = self.role_mappings.iter().any(|(group, roles)| {
-            old.role_mappings.get(group).is_none_or(|known| !roles.is_subset(known))
+            old.role_mappings.get(group).is_none_or(|old_roles| !roles.is_subset(old_roles))
         });
         let relaxes_claim = old
             .required_claims
@@ -154,12 +155,15 @@ pub(crate) struct GrantedSince {
 impl GrantedSince {
     /// Returns the updated revisions after the settings become `settings` at `revision`.
     pub(super) fn after(&self, settings: &ProviderSettings, revision: u64) -> Self {
-        let of_group =
-            |group: &String| (group.clone(), *self.groups.get(group).unwrap_or(&revision));
+        let groups = settings.role_mappings.keys().map(|group| {
+            let since = self.groups.get(group).copied().unwrap_or(revision);
+            (group.clone(), since)
+        });
+
         Self {
             enabled: settings.enabled.then(|| self.enabled.unwrap_or(revision)),
             default_role: settings.default_role.map(|_| self.default_role.unwrap_or(revision)),
-            groups: settings.role_mappings.keys().map(of_group).collect(),
+            groups: groups.collect(),
         }
     }
 }
@@ -173,13 +177,17 @@ impl IdentityProvider {
     /// Whether the default role or one of these groups has continuously granted a role since
     /// `revision`.
     pub(crate) fn gives_role_since(&self, revision: u64, groups: &BTreeSet<String>) -> bool {
-        let (mapped, holds) = (&self.since.groups, |since: &u64| *since <= revision);
+        if self.since.default_role.is_some_and(|since| since <= revision) {
+            return true;
+        }
+
         // This is on the verification path, so iterate over the shorter list.
-        self.since.default_role.iter().any(holds)
-            || match groups.len() <= mapped.len() {
-                true => groups.iter().filter_map(|group| mapped.get(group)).any(holds),
-                false => mapped.iter().any(|(group, since)| holds(since) && groups.contains(group)),
-            }
+        let mapped = &self.since.groups;
+        if groups.len() <= mapped.len() {
+            groups.iter().filter_map(|group| mapped.get(group)).any(|since| *since <= revision)
+        } else {
+            mapped.iter().any(|(group, since)| *since <= revision && groups.contains(group))
+        }
     }
 }
 

@@ -33,8 +33,9 @@ pub(crate) const fn rejected(why: PersonRejection) -> Rejection {
 /// Returns the person who had this account at a since-deleted provider. If they were suspended or
 /// erased, the account stays blocked.
 fn former<'a>(state: &'a State, mac: &Hash) -> Option<&'a Arc<Person>> {
-    let is_former = |link: &ProviderLink| !state.identity_providers.contains(&link.provider);
-    state.people.by_secret(mac).filter(|person| person.link.as_ref().is_some_and(is_former))
+    let person = state.people.by_secret(mac)?;
+    let provider = person.link.as_ref()?.provider;
+    (!state.identity_providers.contains(&provider)).then_some(person)
 }
 
 /// Returns the event that unlinks the account from its former person. It must come before the new
@@ -62,21 +63,28 @@ pub(crate) fn admit<'a>(
     account: &Account,
 ) -> Result<(Option<&'a Arc<Person>>, Person), Rejection> {
     let Account { provider, revision, subject, mac, name, email } = account;
-    let provider = state.working_provider(*provider).filter(|it| it.revision == *revision);
-    let provider = provider.ok_or(rejected(PersonRejection::ProviderChanged))?;
+    let provider = state
+        .working_provider(*provider)
+        .filter(|provider| provider.revision == *revision)
+        .ok_or(rejected(PersonRejection::ProviderChanged))?;
     text::filled("subject", subject, limits::SUBJECT_MAX_BYTES)?;
     text::person(name.as_deref(), email.as_deref())?;
-    let (known, former) = (state.people.linked(provider.id, mac), former(state, mac));
-    match known.or(former).map(|person| person.status) {
+
+    let existing = state.people.linked(provider.id, mac);
+    let former = former(state, mac);
+    match existing.or(former).map(|person| person.status) {
         Some(PersonStatus::Suspended) => return Err(rejected(PersonRejection::Suspended)),
         Some(PersonStatus::Erased) => return Err(rejected(PersonRejection::Erased)),
         Some(PersonStatus::Active) | None => {}
     }
-    match known {
-        Some(known) if known.id == id => return Ok((Some(known), state.renewed(known))),
+    match existing {
+        Some(existing) if existing.id == id => {
+            return Ok((Some(existing), state.renewed(existing)));
+        }
         Some(_) => return Err(Rejection::Stale(())),
         None => {}
     }
+
     if state.people.contains(&id) || former.is_none() && state.people.by_secret(mac).is_some() {
         return Err(Rejection::IdTaken(ResourceKind::Person(())));
     }
@@ -84,30 +92,28 @@ pub(crate) fn admit<'a>(
         return Err(rejected(PersonRejection::Deprovisioned));
     }
     check_room(state, provider.org)?;
+
     let link = ProviderLink {
         provider: provider.id,
         subject: subject.clone(),
         mac: *mac,
         revision: *revision,
     };
-    let (name, email) = (name.clone(), email.clone());
-    let (link, unknown_groups) = (Some(link), Some(UnknownGroups::NeverSignedIn));
 
     let mut readmitted_by = provider.unblocked_by.clone();
     if let Some(former) = former {
         readmitted_by = readmitted_by.and(&former.readmitted_by).bounded()?;
     }
-    Ok((
-        None,
-        Person {
-            link,
-            name,
-            email,
-            unknown_groups,
-            readmitted_by,
-            ..Person::new(id, provider.org, at)
-        },
-    ))
+
+    let person = Person {
+        link: Some(link),
+        name: name.clone(),
+        email: email.clone(),
+        unknown_groups: Some(UnknownGroups::NeverSignedIn),
+        readmitted_by,
+        ..Person::new(id, provider.org, at)
+    };
+    Ok((None, person))
 }
 
 /// Resolves the person in an assertion (ID-JAG) presented by an agent, creating them if the
@@ -129,11 +135,13 @@ impl Decide for AdmitPerson {
         if !provider.is_some_and(|provider| provider.settings.accept_id_jag) {
             return Err(rejected(PersonRejection::ProviderChanged));
         }
+
         let (old, new) = admit(state, at, self.id, &self.account)?;
         let roles = state.roles_of(&new);
         if roles.is_empty() {
             return Err(rejected(PersonRejection::NoRole));
         }
+
         Ok(match old {
             Some(old) if old.epoch == new.epoch => Decision::unchanged(Arc::clone(old)),
             Some(_) => Decision::storing(new.chain(), new, PersonEvent::Renewed),

@@ -26,13 +26,16 @@ fn find<'a>(
     caller: Caller<'_>,
     id: PersonId,
 ) -> Result<&'a Arc<Person>, Rejection> {
-    let person = state.people.get(&id).filter(|person| caller.sees(person.org));
-    person.filter(|person| person.status != PersonStatus::Erased).ok_or(Rejection::NotFound(KIND))
+    state
+        .people
+        .get(&id)
+        .filter(|person| caller.sees(person.org) && person.status != PersonStatus::Erased)
+        .ok_or(Rejection::NotFound(KIND))
 }
 
 pub(super) fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let most = limits::PEOPLE_PER_ORGANIZATION_MAX;
-    Rejection::check_room(state.people.count_all(org), most, "people in this organization")
+    let max = limits::PEOPLE_PER_ORGANIZATION_MAX;
+    Rejection::check_room(state.people.count_all(org), max, "people in this organization")
 }
 
 /// Rejects assigning roles with permissions the caller does not hold. An administrator can assign
@@ -70,25 +73,27 @@ impl Decide for CreatePerson {
             return Err(Rejection::NotFound(ResourceKind::Organization(())));
         }
         state.organizations.open(self.org)?;
-        if let Some(known) = state.people.get(&self.id) {
-            return Decision::repeated(known, known.org == self.org && known.link.is_none(), KIND);
+        if let Some(existing) = state.people.get(&self.id) {
+            let is_same = existing.org == self.org && existing.link.is_none();
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         text::person(Some(&self.name), self.email.as_deref())?;
         if self.roles.is_empty() {
             return Err(text::invalid("roles", "must have at least one role"));
         }
         check_room(state, self.org)?;
-        let (link, renewals) = new_link(state, at, caller, self.id, self.link_hash)?;
-        let person = Person {
+
+        let (link, mut facts) = new_link(state, at, caller, self.id, self.link_hash)?;
+        let person = Arc::new(Person {
             name: Some(self.name.clone()),
             email: self.email.clone(),
             roles: self.roles.clone(),
             sign_in_link: Some(link),
             ..Person::new(self.id, self.org, at)
-        };
-        let person = Arc::new(person);
-        let created = PersonEvent::Created(Arc::clone(&person), self.roles.clone()).into();
-        Ok(Decision::all(person.chain(), renewals.into_iter().chain([created]), person))
+        });
+        facts.push(PersonEvent::Created(Arc::clone(&person), self.roles.clone()).into());
+        Ok(Decision::all(person.chain(), facts, person))
     }
 }
 
@@ -104,17 +109,23 @@ fn new_link(
     if state.people.by_secret(&secret_hash).is_some() {
         return Err(Rejection::IdTaken(KIND));
     }
+
     let issuers = caller.holders_of_new_secret(state, at).into_link_issuers().bounded()?;
-    let (mut sponsors, mut renewals) = (Vec::from_iter(issuing_key(caller)), Vec::new());
-    let others =
-        issuers.people().filter(|id| *id != recipient).filter_map(|id| state.people.get(&id));
-    for old in others.filter(|it| state.can_act(it) && !state.roles_of(it).is_empty()) {
+    let mut sponsors: Vec<_> = issuing_key(caller).into_iter().collect();
+    let mut renewals = Vec::new();
+    for id in issuers.people().filter(|id| *id != recipient) {
+        let Some(old) = state.people.get(&id) else { continue };
+        if !state.can_act(old) || state.roles_of(old).is_empty() {
+            continue;
+        }
+
         let new = state.renewed(old);
         sponsors.push(Sponsor { party: Party::Person(new.id), epoch: new.epoch });
         if new.epoch != old.epoch {
             renewals.push(PersonEvent::Renewed(Arc::new(new)).into());
         }
     }
+
     let expires_at = at.saturating_add(limits::SIGN_IN_LINK_TTL_S * 1000);
     let link =
         SignInLink { secret_hash, created_by: caller.party(), issuers, sponsors, expires_at };
@@ -124,8 +135,10 @@ fn new_link(
 /// Returns the API key that issues a link, directly or through the link behind the caller's
 /// session.
 fn issuing_key(caller: Caller<'_>) -> Option<Sponsor> {
-    let own = caller.api_key().map(|key| Sponsor { party: Party::ApiKey(key.id), epoch: 0 });
-    own.or_else(|| caller.session()?.sponsors.iter().copied().find(|it| it.person().is_none()))
+    if let Some(key) = caller.api_key() {
+        return Some(Sponsor { party: Party::ApiKey(key.id), epoch: 0 });
+    }
+    caller.session()?.sponsors.iter().copied().find(|sponsor| sponsor.person().is_none())
 }
 
 /// Issues a new sign-in link for a local person, replacing any unused one.
@@ -153,10 +166,11 @@ impl Decide for CreateSignInLink {
         if old.roles.is_empty() {
             return Err(Rejection::PersonRejected(PersonRejection::NoRole));
         }
-        let (link, renewals) = new_link(state, at, caller, self.id, self.link_hash)?;
+
+        let (link, mut facts) = new_link(state, at, caller, self.id, self.link_hash)?;
         let new = Arc::new(Person { sign_in_link: Some(link), ..state.renewed(old) });
-        let created = PersonEvent::LinkCreated(Arc::clone(&new)).into();
-        Ok(Decision::all(old.chain(), renewals.into_iter().chain([created]), new))
+        facts.push(PersonEvent::LinkCreated(Arc::clone(&new)).into());
+        Ok(Decision::all(old.chain(), facts, new))
     }
 }
 
@@ -189,6 +203,7 @@ impl Decide for UpdatePerson {
             person = Arc::new(Person { roles, updated_at: at, ..new });
             facts.push(PersonEvent::updated(state, &person).into());
         }
+
         if let Some(suspended) = self.suspended {
             if !suspended && person.status == PersonStatus::Suspended {
                 check_can_assign(caller, &state.roles_of(&person))?;
@@ -210,21 +225,23 @@ pub(crate) fn set_suspended(
     suspended: bool,
     by_scim: bool,
 ) -> Option<Fact> {
-    let of_scim = person.is_suspended_by_scim;
+    let was_by_scim = person.is_suspended_by_scim;
     let (status, event): (_, fn(_) -> _) = match (person.status, suspended) {
         (PersonStatus::Active, true) => (PersonStatus::Suspended, PersonEvent::Suspended),
-        (PersonStatus::Suspended, true) if of_scim && !by_scim => {
+        (PersonStatus::Suspended, true) if was_by_scim && !by_scim => {
             (PersonStatus::Suspended, PersonEvent::Suspended)
         }
-        (PersonStatus::Suspended, false) if of_scim || !by_scim => {
+        (PersonStatus::Suspended, false) if was_by_scim || !by_scim => {
             (PersonStatus::Active, PersonEvent::Reactivated)
         }
         (PersonStatus::Active | PersonStatus::Suspended | PersonStatus::Erased, _) => return None,
     };
+
     let is_suspended_by_scim = suspended && by_scim;
     let mut new = Person { status, is_suspended_by_scim, updated_at: at, ..state.renewed(person) };
     new.awaits_sign_in = by_scim && !suspended;
     new.revoke_all_access();
+
     *person = Arc::new(new);
     Some(event(Arc::clone(person)).into())
 }
@@ -237,7 +254,8 @@ impl Decide for RevokePersonTokens {
     type Reply = Arc<Person>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let mut person = Person { updated_at: at, ..state.renewed(find(state, caller, self.0)?) };
+        let old = find(state, caller, self.0)?;
+        let mut person = Person { updated_at: at, ..state.renewed(old) };
         person.revoke_all_access();
         Ok(Decision::storing(person.chain(), person, PersonEvent::TokensRevoked))
     }
@@ -253,7 +271,9 @@ impl Decide for OffboardPerson {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let mut person = Arc::clone(find(state, caller, self.0)?);
-        let mut facts = Vec::from_iter(set_suspended(state, at, &mut person, true, false));
+        let mut facts = Vec::new();
+        facts.extend(set_suspended(state, at, &mut person, true, false));
+
         if person.offboarded_epoch != person.epoch {
             let offboarded_epoch = person.epoch;
             person =
@@ -273,6 +293,7 @@ impl Decide for ErasePerson {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let old = find(state, caller, self.0)?;
         let mut person = Person {
             name: None,
             email: None,
@@ -284,16 +305,20 @@ impl Decide for ErasePerson {
             is_suspended_by_scim: false,
             last_sign_in_at: None,
             updated_at: at,
-            ..Person::clone(find(state, caller, self.0)?)
+            ..Person::clone(old)
         };
         person.revoke_all_access();
-        let user = person.link.as_mut().and_then(|link| {
+
+        let mut facts = Vec::new();
+        if let Some(link) = &mut person.link {
             link.subject = String::new();
-            state.scim_users.by_secret(&link.mac)
-        });
-        let user = user.map(|user| ScimUserEvent::Forgotten(user.id).into());
-        let (chain, erased) = (person.chain(), PersonEvent::Erased(Arc::new(person)).into());
-        Ok(Decision::all(chain, user.into_iter().chain([erased]), Deleted))
+            if let Some(user) = state.scim_users.by_secret(&link.mac) {
+                facts.push(ScimUserEvent::Forgotten(user.id).into());
+            }
+        }
+
+        facts.push(PersonEvent::Erased(Arc::new(person)).into());
+        Ok(Decision::all(old.chain(), facts, Deleted))
     }
 }
 
@@ -305,14 +330,14 @@ impl Decide for UnblockPerson {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let person = state.people.find((caller.tenant()?.org, PersonStatus::Erased), self.0);
-        let person = person.ok_or(Rejection::NotFound(KIND))?;
+        let erased = (caller.tenant()?.org, PersonStatus::Erased);
+        let person = state.people.find(erased, self.0).ok_or(Rejection::NotFound(KIND))?;
 
         let author = caller.holders_of_change(state, at);
         let mut facts: Vec<Fact> = vec![PersonEvent::Unblocked(person.id).into()];
         for provider in state.identity_providers.list(&person.org) {
             // If the person's provider was deleted, any other may be its successor.
-            if state.provider_of(person).is_none_or(|own| own.id == provider.id) {
+            if state.provider_of(person).is_none_or(|linked| linked.id == provider.id) {
                 facts.push(provider.note_unblocking(&author)?.into());
             }
         }

@@ -23,8 +23,9 @@ use crate::{
 impl State {
     /// Returns the provider if it is enabled and not suspended by a restore.
     pub fn working_provider(&self, id: ProviderId) -> Option<&Arc<IdentityProvider>> {
-        let provider = self.identity_providers.get(&id).filter(|it| it.settings.enabled);
-        provider.filter(|_| !self.is_suspended(TrustAnchor::Provider(id)))
+        let provider = self.identity_providers.get(&id)?;
+        let works = provider.settings.enabled && !self.is_suspended(TrustAnchor::Provider(id));
+        works.then_some(provider)
     }
 
     /// Returns a person's provider, or `None` if they are local or it was deleted.
@@ -34,17 +35,23 @@ impl State {
 
     /// Returns whether neither the person nor their provider is suspended, disabled or gone.
     pub fn can_act(&self, person: &Person) -> bool {
-        person.status == PersonStatus::Active
-            && match &person.link {
-                Some(link) => self.working_provider(link.provider).is_some(),
-                None => !self.is_suspended(TrustAnchor::Person(person.id)),
-            }
+        if person.status != PersonStatus::Active {
+            return false;
+        }
+
+        match &person.link {
+            Some(link) => self.working_provider(link.provider).is_some(),
+            None => !self.is_suspended(TrustAnchor::Person(person.id)),
+        }
     }
 
     /// Returns a person's assigned roles plus those granted by their provider.
     pub fn roles_of(&self, person: &Person) -> Roles {
-        let given = self.provider_of(person).map(|it| it.settings.roles_of(&person.groups));
-        given.into_iter().flatten().chain(person.roles.iter().copied()).collect()
+        let Some(provider) = self.provider_of(person) else { return person.roles.clone() };
+
+        let mut roles = provider.settings.roles_of(&person.groups);
+        roles.extend(&person.roles);
+        roles
     }
 
     /// Returns the permissions a person's roles grant in an environment.
@@ -64,11 +71,13 @@ impl State {
     ///
     /// If the groups are unknown.
     pub fn groups_of<'a>(&self, person: &'a Person) -> Result<&'a BTreeSet<String>, UnknownGroups> {
-        let omits_empty =
-            || self.provider_of(person).is_some_and(|it| it.settings.absent_groups_are_empty);
-        let unknown =
-            person.unknown_groups.filter(|why| *why != UnknownGroups::Absent || !omits_empty());
-        unknown.map_or(Ok(&person.groups), Err)
+        let Some(reason) = person.unknown_groups else { return Ok(&person.groups) };
+
+        let means_empty = reason == UnknownGroups::Absent
+            && self
+                .provider_of(person)
+                .is_some_and(|provider| provider.settings.absent_groups_are_empty);
+        if means_empty { Ok(&person.groups) } else { Err(reason) }
     }
 
     /// Whether the person has continuously had a role and an enabled provider since their record
@@ -93,12 +102,11 @@ impl State {
         let Some(person) = self.person_at(on_behalf_of.person, on_behalf_of.epoch) else {
             return false;
         };
-        on_behalf_of.grant.is_none_or(|id| {
-            // Only local people have sponsors. For everyone else, it is enough that the grant
-            // exists.
-            let grant = self.grants.get(&id);
-            grant.is_some_and(|it| person.link.is_some() || self.sponsors_hold(&it.sponsors))
-        })
+        let Some(id) = on_behalf_of.grant else { return true };
+        let Some(grant) = self.grants.get(&id) else { return false };
+
+        // Only local people have sponsors. For everyone else, it is enough that the grant exists.
+        person.link.is_some() || self.sponsors_hold(&grant.sponsors)
     }
 
     /// Returns whether all these sponsors still have the access they had when they were recorded.
@@ -108,8 +116,8 @@ impl State {
 
     /// Like [`Self::sponsors_hold`], but notices a key that expired after the newest log entry.
     pub(crate) fn sponsors_hold_at(&self, sponsors: &[Sponsor], at: Millis) -> bool {
-        sponsors.iter().all(|it| match it.party {
-            Party::Person(id) => self.person_at(id, it.epoch).is_some(),
+        sponsors.iter().all(|sponsor| match sponsor.party {
+            Party::Person(id) => self.person_at(id, sponsor.epoch).is_some(),
             Party::ApiKey(id) => self.api_keys.get(&id).is_some_and(|key| self.key_works(key, at)),
         })
     }
@@ -121,7 +129,9 @@ impl State {
         if !self.has_kept_access(old) {
             new.revoke_all_access();
         }
-        if let (Some(link), Some(provider)) = (&mut new.link, self.provider_of(old)) {
+        if let Some(link) = &mut new.link
+            && let Some(provider) = self.provider_of(old)
+        {
             link.revision = provider.revision;
         }
         new
@@ -142,21 +152,30 @@ impl State {
         target: &str,
         on_behalf_of: Option<OnBehalfOf>,
     ) -> PersonClaims {
-        let person = on_behalf_of.and_then(|on_behalf_of| self.people.get(&on_behalf_of.person));
-        let found =
-            person.and_then(|it| Some((it, self.resources.with_identifier(tenant, target)?)));
-        let Some((person, resource)) = found else { return PersonClaims::default() };
-        let shows = |claim| resource.person_claims.contains(&claim);
-        let link = person.link.as_ref().zip(self.provider_of(person));
-        PersonClaims {
-            email: person.email.clone().filter(|_| shows(PersonClaim::Email)),
-            name: person.name.clone().filter(|_| shows(PersonClaim::Name)),
-            groups: shows(PersonClaim::Groups).then(|| self.groups_claim(person)).flatten(),
-            sub_id: link.filter(|_| shows(PersonClaim::SubId)).map(|(link, provider)| SubjectId {
-                format: "iss_sub",
-                iss: provider.issuer.clone(),
-                sub: link.subject.clone(),
-            }),
+        let mut claims = PersonClaims::default();
+        let Some(on_behalf_of) = on_behalf_of else { return claims };
+        let Some(person) = self.people.get(&on_behalf_of.person) else { return claims };
+        let Some(resource) = self.resources.with_identifier(tenant, target) else { return claims };
+
+        for claim in &resource.person_claims {
+            match claim {
+                PersonClaim::Email => claims.email = person.email.clone(),
+                PersonClaim::Name => claims.name = person.name.clone(),
+                PersonClaim::Groups => claims.groups = self.groups_claim(person),
+                PersonClaim::SubId => claims.sub_id = self.subject_id(person),
+            }
         }
+        claims
+    }
+
+    /// Identifies the person by their provider's issuer and subject.
+    fn subject_id(&self, person: &Person) -> Option<SubjectId> {
+        let link = person.link.as_ref()?;
+        let provider = self.provider_of(person)?;
+        Some(SubjectId {
+            format: "iss_sub",
+            iss: provider.issuer.clone(),
+            sub: link.subject.clone(),
+        })
     }
 }

@@ -51,13 +51,16 @@ fn id(person: PersonId) -> Data {
 }
 
 fn data(person: &Person, roles: &Roles) -> Data {
-    let names = |roles: &Roles| roles.iter().map(|role| role.as_str()).collect::<Vec<_>>();
     object(json!({
         "person_id": person.id.to_string(),
         "identity_provider_id": person.link.as_ref().map(|link| link.provider.to_string()),
-        "roles": names(roles),
-        "assigned_roles": names(&person.roles),
+        "roles": role_names(roles),
+        "assigned_roles": role_names(&person.roles),
     }))
+}
+
+fn role_names(roles: &Roles) -> Vec<&'static str> {
+    roles.iter().map(|role| role.as_str()).collect()
 }
 
 fn change_data((old, old_roles): (&Person, &Roles), (new, roles): (&Person, &Roles)) -> Data {
@@ -98,6 +101,7 @@ impl PersonEvent {
         if let Self::Offboarded(person) | Self::Erased(person) = self {
             state.api_keys.dependents.orphan(Party::Person(person.id), state.clock);
         }
+
         match self {
             // A local person has no account that could sign in again.
             Self::Erased(person) if person.link.is_none() => forget(state, person.id),

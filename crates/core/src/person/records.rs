@@ -91,8 +91,8 @@ pub struct Person {
     pub unknown_groups: Option<UnknownGroups>,
     /// Directly assigned roles. [`crate::State::roles_of`] adds those from groups.
     pub roles: Roles,
-    /// Who assigned each of `roles`. A local person's first roles are not listed: they can only be used
-    /// through a sign-in link, which has its own provenance.
+    /// Who assigned each of `roles`. A local person's first roles are not listed: they can only be
+    /// used through a sign-in link, which has its own provenance.
     pub roles_set_by: BTreeMap<Role, SecretHolders>,
     /// Who lifted the person's suspension, or a block on their account.
     pub readmitted_by: SecretHolders,
@@ -166,7 +166,10 @@ impl Record for Person {
     }
 
     fn secrets(&self) -> [Option<Hash>; 2] {
-        [self.link.as_ref().map(|it| it.mac), self.sign_in_link.as_ref().map(|it| it.secret_hash)]
+        [
+            self.link.as_ref().map(|link| link.mac),
+            self.sign_in_link.as_ref().map(|link| link.secret_hash),
+        ]
     }
 
     fn quota(&self) -> (OrgId, u64) {
@@ -184,13 +187,16 @@ impl People {
 
     /// Returns the person of `provider` whose link has this MAC, erased or not.
     pub fn linked(&self, provider: ProviderId, mac: &Hash) -> Option<&Arc<Person>> {
-        let is_linked = |link: &ProviderLink| link.provider == provider;
-        self.by_secret(mac).filter(|person| person.link.as_ref().is_some_and(is_linked))
+        let person = self.by_secret(mac)?;
+        (person.link.as_ref()?.provider == provider).then_some(person)
     }
 
     /// Returns the ids of all people in `org`, including erased ones.
     pub(crate) fn ids_of(&self, org: OrgId) -> impl Iterator<Item = PersonId> {
-        PersonStatus::ALL.iter().flat_map(move |status| self.list(&(org, *status))).map(|it| it.id)
+        PersonStatus::ALL
+            .iter()
+            .flat_map(move |status| self.list(&(org, *status)))
+            .map(|person| person.id)
     }
 
     /// Counts the people in `org`, including erased ones.

@@ -44,26 +44,87 @@ impl Decide for PutScimUser {
         let provider = caller.provider()?;
         if self.active {
             check_organization(state, provider.org)?;
-        }
-        // A restore can revive a leaked secret, so SCIM may only revoke access until an operator
-        // lifts the suspension.
-        if self.active && state.is_suspended(TrustAnchor::Provider(provider.id)) {
-            return Err(Rejection::CallerSuspended(()));
+            // A restore can revive a leaked secret, so SCIM may only revoke access until an
+            // operator lifts the suspension.
+            if state.is_suspended(TrustAnchor::Provider(provider.id)) {
+                return Err(Rejection::CallerSuspended(()));
+            }
         }
         self.check_texts()?;
-        let old = match self.replaces {
-            Some(_) => Some(find(state, caller, self.id)?),
-            None if state.scim_users.contains(&self.id) => return Err(Rejection::IdTaken(KIND)),
-            None => None,
+
+        let old = self.replaced_user(state, caller)?;
+        let mut user = self.to_user(at, provider, old);
+        // Otherwise the provider would restore an erased person's data.
+        let person = user.link.and_then(|link| state.people.by_secret(&link));
+        if person.is_some_and(|person| person.status == PersonStatus::Erased) {
+            return Err(Rejection::PersonRejected(PersonRejection::Erased));
+        }
+
+        let mut facts: Vec<Fact> = make_room(state, &user)?.into_iter().collect();
+        let mut person = person_of(state, &user);
+        if let Some(person) = &mut person
+            && old.is_none_or(|old| old.link != user.link)
+            && has_left(state, person)
+        {
+            facts.extend(start_over(state, at, person));
+        }
+        let status_change = person.and_then(|person| sync_status(state, at, &user, person));
+        user.has_reactivated |= self.active && status_change.is_some();
+
+        let is_changed = old.is_none_or(|old| **old != user);
+        if is_changed {
+            user.version = user.version.saturating_add(1);
+            user.updated_at = at;
+        }
+        let user = Arc::new(user);
+        if is_changed {
+            let event = match old {
+                Some(old) => ScimUserEvent::Updated(Arc::clone(&user), Arc::clone(old)),
+                None => ScimUserEvent::Created(Arc::clone(&user)),
+            };
+            facts.push(event.into());
+        }
+        facts.extend(status_change);
+        facts.extend(update_blocks(state, at, caller, old, &user)?);
+
+        Ok(Decision::all(Tenant::live(provider.org), facts, user))
+    }
+}
+
+impl PutScimUser {
+    /// Returns the user that the command replaces, provided that its version is unchanged.
+    fn replaced_user<'a>(
+        &self,
+        state: &'a State,
+        caller: Caller<'_>,
+    ) -> Result<Option<&'a Arc<ScimUser>>, Rejection> {
+        let Some(version) = self.replaces else {
+            if state.scim_users.contains(&self.id) {
+                return Err(Rejection::IdTaken(KIND));
+            }
+            return Ok(None);
         };
-        if old.map(|old| old.version) != self.replaces {
+
+        let old = find(state, caller, self.id)?;
+        if old.version != version {
             return Err(Rejection::Stale(()));
         }
+        Ok(Some(old))
+    }
+
+    /// Builds the new record, keeping the version and timestamps of `old`.
+    fn to_user(
+        &self,
+        at: Millis,
+        provider: &IdentityProvider,
+        old: Option<&Arc<ScimUser>>,
+    ) -> ScimUser {
         let (external_id, link) = self.external_id.clone().unzip();
         // Keep the old link if `externalId` is removed, so that the user can still block that
         // account.
         let link = link.or(old.and_then(|old| old.link));
-        let mut user = ScimUser {
+
+        ScimUser {
             id: self.id,
             org: provider.org,
             provider: provider.id,
@@ -76,65 +137,56 @@ impl Decide for PutScimUser {
             version: self.replaces.unwrap_or(0),
             created_at: old.map_or(at, |old| old.created_at),
             updated_at: old.map_or(at, |old| old.updated_at),
-        };
-        // Otherwise the provider would restore an erased person's data.
-        let person = user.link.and_then(|link| state.people.by_secret(&link));
-        if person.is_some_and(|person| person.status == PersonStatus::Erased) {
-            return Err(Rejection::PersonRejected(PersonRejection::Erased));
         }
-        let mut facts: Vec<Fact> = make_room(state, &user)?.into_iter().collect();
-        let mut person = person_of(state, &user);
-        if let Some(person) = &mut person
-            && old.is_none_or(|old| old.link != link)
-            && has_left(state, person)
-        {
-            facts.extend(start_over(state, at, person));
+    }
+
+    fn check_texts(&self) -> Result<(), Rejection> {
+        let max = limits::SUBJECT_MAX_BYTES;
+        text::filled("userName", &self.user_name, max)?;
+        if let Some((id, _)) = &self.external_id {
+            text::filled("externalId", id, max)?;
         }
-        let followed = person.and_then(|person| sync_status(state, at, &user, person));
-        user.has_reactivated |= self.active && followed.is_some();
-        let is_changed = old.is_none_or(|old| **old != user);
-        if is_changed {
-            (user.version, user.updated_at) = (user.version.saturating_add(1), at);
+
+        let max = limits::SCIM_ATTRIBUTES_MAX_BYTES;
+        if self.attributes.len() > max {
+            return Err(text::invalid(
+                "attributes",
+                format!("must be at most {max} bytes in total"),
+            ));
         }
-        let user = Arc::new(user);
-        let event = match old {
-            Some(old) => ScimUserEvent::Updated(Arc::clone(&user), Arc::clone(old)),
-            None => ScimUserEvent::Created(Arc::clone(&user)),
-        };
-        facts.extend(is_changed.then(|| event.into()));
-        facts.extend(followed);
-        let lifts_block = self.active
-            && link.is_some_and(|link| {
-                state.scim_users.blocks(provider.id, &link)
-                    && state.people.linked(provider.id, &link).is_none()
-            });
-        if lifts_block {
-            facts.push(provider.note_unblocking(&caller.holders_of_change(state, at))?.into());
-        }
-        // When Okta reassigns an email address, it first reactivates the old user and only then
-        // sends the new subject. Block the previous subject again.
-        let moved = old.filter(|old| old.link != link);
-        let leaver = moved.filter(|old| old.status == ScimStatus::Inactive || old.has_reactivated);
-        if let Some(previous) = leaver.and_then(|old| old.link) {
-            facts.extend(block(state, at, provider, previous)?);
-        }
-        Ok(Decision::all(Tenant::live(provider.org), facts, user))
+        Ok(())
     }
 }
 
-impl PutScimUser {
-    fn check_texts(&self) -> Result<(), Rejection> {
-        let most = limits::SUBJECT_MAX_BYTES;
-        text::filled("userName", &self.user_name, most)?;
-        self.external_id.iter().try_for_each(|(id, _)| text::filled("externalId", id, most))?;
-        match self.attributes.len() {
-            0..=limits::SCIM_ATTRIBUTES_MAX_BYTES => Ok(()),
-            _ => {
-                let most = limits::SCIM_ATTRIBUTES_MAX_BYTES;
-                Err(text::invalid("attributes", format!("must be at most {most} bytes in total")))
-            }
-        }
+/// Returns the events for any sign-in block that is lifted or added when `new` replaces `old`.
+fn update_blocks(
+    state: &State,
+    at: Millis,
+    caller: Caller<'_>,
+    old: Option<&Arc<ScimUser>>,
+    new: &ScimUser,
+) -> Result<Vec<Fact>, Rejection> {
+    let provider = caller.provider()?;
+    let mut facts = Vec::new();
+
+    if new.status == ScimStatus::Active
+        && let Some(link) = &new.link
+        && state.scim_users.blocks(provider.id, link)
+        && state.people.linked(provider.id, link).is_none()
+    {
+        facts.push(provider.note_unblocking(&caller.holders_of_change(state, at))?.into());
     }
+
+    // When Okta reassigns an email address, it first reactivates the old user and only then sends
+    // the new subject. Block the previous subject again.
+    if let Some(old) = old
+        && let Some(previous) = old.link
+        && old.link != new.link
+        && (old.status == ScimStatus::Inactive || old.has_reactivated)
+    {
+        facts.extend(block(state, at, provider, previous)?);
+    }
+    Ok(facts)
 }
 
 fn find<'a>(
@@ -146,13 +198,14 @@ fn find<'a>(
 }
 
 /// Checks that no other user has `user`'s keys or link. If the link belongs to a deleted user, to a
-/// deleted provider's user, or to an inactive user that the new `user` replaces, returns the event that
-/// removes it.
+/// deleted provider's user, or to an inactive user that the new `user` replaces, returns the event
+/// that removes it.
 fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> {
     let users = &state.scim_users;
-    let replaced = user.link.and_then(|link| users.linked(user.provider, &link));
-    let replaced =
-        replaced.filter(|old| old.status == ScimStatus::Inactive && !users.contains(&user.id));
+    let replaced = user
+        .link
+        .and_then(|link| users.linked(user.provider, &link))
+        .filter(|old| old.status == ScimStatus::Inactive && !users.contains(&user.id));
 
     let own_id = replaced.map_or(user.id, |old| old.id);
     if user.keys().filter_map(|key| users.with(user.provider, key)).any(|other| other.id != own_id)
@@ -165,7 +218,7 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> 
     }
 
     match user.link.and_then(|link| users.by_secret(&link)).filter(|other| other.id != user.id) {
-        Some(other) if (other.provider, other.status) == (user.provider, ScimStatus::Deleted) => {
+        Some(other) if other.provider == user.provider && other.status == ScimStatus::Deleted => {
             Ok(Some(ScimUserEvent::Forgotten(other.id).into()))
         }
         Some(other) if !state.identity_providers.contains(&other.provider) => {
@@ -178,8 +231,9 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> 
 }
 
 fn check_room(state: &State, provider: ProviderId) -> Result<(), Rejection> {
-    let (used, most) = (state.scim_users.count_all(provider), limits::PEOPLE_PER_ORGANIZATION_MAX);
-    Rejection::check_room(used, most, "SCIM users of this identity provider")
+    let used = state.scim_users.count_all(provider);
+    let max = limits::PEOPLE_PER_ORGANIZATION_MAX;
+    Rejection::check_room(used, max, "SCIM users of this identity provider")
 }
 
 fn person_of(state: &State, user: &ScimUser) -> Option<Arc<Person>> {
@@ -193,8 +247,8 @@ fn has_left(state: &State, person: &Person) -> bool {
     person.status == PersonStatus::Suspended && (person.is_suspended_by_scim || is_blocked)
 }
 
-/// Permanently revokes what a rehired person's suspension only blocks: their API keys, assigned roles
-/// and groups.
+/// Gives a rehired person a clean slate. Their suspension only blocked their API keys, assigned
+/// roles and groups, so this revokes them permanently.
 fn start_over(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> {
     let mut facts = Vec::new();
     if person.offboarded_epoch != person.epoch {
@@ -234,13 +288,15 @@ fn sync_status(
 ) -> Option<Fact> {
     let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
     let knows_secret = set_by.people().any(|holder| holder == person.id);
+
     match user.status {
         // Otherwise a former administrator could use the SCIM secret to reactivate themselves.
         ScimStatus::Active if knows_secret => None,
         // Without an `externalId`, the request may refer to a new owner of the email address.
         ScimStatus::Active if user.external_id.is_none() => None,
         ScimStatus::Active => {
-            // Keep the earlier provenance, or suspending someone until the next sync would clear it.
+            // Keep the earlier provenance, or suspending someone until the next sync would clear
+            // it.
             let author = set_by.clone().exposed_until(at);
             let holders = person.readmitted_by.clone().and_provenance_of(&author);
             Arc::make_mut(&mut person).readmitted_by = holders.bounded().ok()?;
@@ -271,13 +327,20 @@ impl Decide for EndScimUser {
         if !self.deletes && old.status == ScimStatus::Inactive {
             return Ok(Decision::all(chain, follow(state, at, old), Deleted));
         }
-        let (status, version) = (ScimStatus::Inactive, old.version.saturating_add(1));
-        let inactive = ScimUser { status, version, updated_at: at, ..ScimUser::clone(old) };
-        let suspension = follow(state, at, &inactive);
-        let event = match self.deletes {
-            true => ScimUserEvent::Deleted(Arc::new(deleted(state, &inactive))),
-            false => ScimUserEvent::Updated(Arc::new(inactive), Arc::clone(old)),
+
+        let inactive = ScimUser {
+            status: ScimStatus::Inactive,
+            version: old.version.saturating_add(1),
+            updated_at: at,
+            ..ScimUser::clone(old)
         };
+        let suspension = follow(state, at, &inactive);
+        let event = if self.deletes {
+            ScimUserEvent::Deleted(Arc::new(deleted(state, &inactive)))
+        } else {
+            ScimUserEvent::Updated(Arc::new(inactive), Arc::clone(old))
+        };
+
         let facts = [event.into()].into_iter().chain(suspension);
         Ok(Decision::all(chain, facts, Deleted))
     }
@@ -293,12 +356,14 @@ impl Decide for EndScimSubject {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
+        let Self(link) = *self;
         let provider = caller.provider()?;
-        match state.scim_users.linked(provider.id, &self.0) {
+
+        match state.scim_users.linked(provider.id, &link) {
             Some(user) if user.status == ScimStatus::Deleted => Ok(Decision::unchanged(Deleted)),
             Some(user) => EndScimUser { id: user.id, deletes: false }.decide(state, at, caller),
             None => {
-                let blocked = block(state, at, provider, self.0)?;
+                let blocked = block(state, at, provider, link)?;
                 Ok(Decision::all(Tenant::live(provider.org), blocked, Deleted))
             }
         }
@@ -317,13 +382,16 @@ fn block(
         return Ok(set_suspended(state, at, &mut Arc::clone(person), true, true));
     }
     check_room(state, provider.id)?;
+
     // The link is a keyed MAC, so a part of it is as unique as a random id.
     let id = ScimUserId(std::array::from_fn(|index| link[index]));
     // Ticks may still be removing the users of a deleted provider with the same issuer.
-    let is_taken = |it: &Arc<ScimUser>| it.provider != provider.id;
-    if state.scim_users.contains(&id) || state.scim_users.by_secret(&link).is_some_and(is_taken) {
+    let is_link_taken =
+        state.scim_users.by_secret(&link).is_some_and(|user| user.provider != provider.id);
+    if state.scim_users.contains(&id) || is_link_taken {
         return Err(Rejection::IdTaken(KIND));
     }
+
     let tombstone = ScimUser {
         id,
         org: provider.org,

@@ -41,18 +41,11 @@ impl NewSession {
         if state.sessions.contains(&id) || state.sessions.by_secret(&secret_hash).is_some() {
             return Err(Rejection::IdTaken(KIND));
         }
-        if state.sessions.count(&person.id) >= limits::SESSIONS_PER_PERSON_MAX {
-            let works = |it: &Session| {
-                it.epoch == person.epoch && at < it.expires_at && state.sponsors_hold(&it.sponsors)
-            };
-            let oldest =
-                state.sessions.list(&person.id).min_by_key(|it| (works(it), it.created_at));
-            facts.extend(oldest.map(|oldest| match works(oldest) {
-                true => SessionEvent::Ended(Arc::clone(oldest)).into(),
-                false => SessionEvent::Forgotten(oldest.id).into(),
-            }));
-        }
-        let (link_issuers, sponsors) = link.map(|it| (it.issuers, it.sponsors)).unwrap_or_default();
+
+        facts.extend(make_room(state, at, &person).map(Fact::from));
+
+        let (link_issuers, sponsors) =
+            link.map(|link| (link.issuers, link.sponsors)).unwrap_or_default();
         let session = Arc::new(Session {
             id,
             org: person.org,
@@ -66,6 +59,29 @@ impl NewSession {
         });
         facts.push(SessionEvent::Started(Arc::clone(&session)).into());
         Ok(Decision::all(person.chain(), facts, SignedIn { person, session: Some(session) }))
+    }
+}
+
+/// Evicts a session if the person is at the limit: the oldest invalid one, or else the oldest.
+fn make_room(state: &State, at: Millis, person: &Person) -> Option<SessionEvent> {
+    if state.sessions.count(&person.id) < limits::SESSIONS_PER_PERSON_MAX {
+        return None;
+    }
+
+    let is_valid = |session: &Session| {
+        session.epoch == person.epoch
+            && at < session.expires_at
+            && state.sponsors_hold(&session.sponsors)
+    };
+    let oldest = state
+        .sessions
+        .list(&person.id)
+        .min_by_key(|session| (is_valid(session), session.created_at))?;
+
+    if is_valid(oldest) {
+        Some(SessionEvent::Ended(Arc::clone(oldest)))
+    } else {
+        Some(SessionEvent::Forgotten(oldest.id))
     }
 }
 
@@ -90,28 +106,37 @@ impl Decide for SignIn {
         let (old, mut new) = person::admit(state, at, caller.signing_in()?, &self.account)?;
         check_organization(state, new.org)?;
         text::list("groups", &self.groups, limits::GROUPS_PER_PERSON_MAX, limits::GROUP_MAX_CHARS)?;
-        (new.groups, new.unknown_groups) = (self.groups.clone(), self.unknown_groups);
-        let has_other_groups = old.is_some_and(|old| {
+
+        new.groups = self.groups.clone();
+        new.unknown_groups = self.unknown_groups;
+        let groups_changed = old.is_some_and(|old| {
             old.groups != new.groups || old.unknown_groups != new.unknown_groups
         });
+
         let roles = state.roles_of(&new);
         if roles.is_empty() {
-            if !has_other_groups {
+            if !groups_changed {
                 return Err(rejected(PersonRejection::NoRole));
             }
             let person = Arc::new(Person { updated_at: at, ..new });
             let event = PersonEvent::updated(state, &person);
             return Ok(Decision::one(person.chain(), event, SignedIn { person, session: None }));
         }
-        new.awaits_sign_in = false;
-        let (name, email) = (self.account.name.clone(), self.account.email.clone());
-        let person =
-            Arc::new(Person { name, email, last_sign_in_at: Some(at), updated_at: at, ..new });
+
+        let person = Arc::new(Person {
+            name: self.account.name.clone(),
+            email: self.account.email.clone(),
+            awaits_sign_in: false,
+            last_sign_in_at: Some(at),
+            updated_at: at,
+            ..new
+        });
         let event = match old {
             None => PersonEvent::Created(Arc::clone(&person), roles),
-            Some(_) if has_other_groups => PersonEvent::updated(state, &person),
+            Some(_) if groups_changed => PersonEvent::updated(state, &person),
             Some(_) => PersonEvent::Renewed(Arc::clone(&person)),
         };
+
         let facts = person::release(state, &self.account).into_iter().chain([event.into()]);
         self.session.start(state, at, person, None, facts.collect())
     }
@@ -129,16 +154,22 @@ impl Decide for SignInWithLink {
     type Reply = SignedIn;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<SignedIn> {
-        let not_valid = || rejected(PersonRejection::LinkNotValid);
-        let old = state.people.get(&caller.signing_in()?).ok_or_else(not_valid)?;
+        const NOT_VALID: Rejection = rejected(PersonRejection::LinkNotValid);
+
+        let old = state.people.get(&caller.signing_in()?).ok_or(NOT_VALID)?;
         let mut new = state.renewed(old);
-        let link = new.sign_in_link.take();
-        let link = link.filter(|link| link.secret_hash == self.link_hash && at < link.expires_at);
-        let link =
-            link.filter(|link| link.created_by.is_none_or(|by| is_administrator(state, at, by)));
-        let link = link.filter(|link| state.can_act(old) && state.sponsors_hold(&link.sponsors));
-        let link = link.ok_or_else(not_valid)?;
+        let link = new.sign_in_link.take().ok_or(NOT_VALID)?;
+
+        let is_valid = link.secret_hash == self.link_hash
+            && at < link.expires_at
+            && link.created_by.is_none_or(|creator| is_administrator(state, at, creator))
+            && state.can_act(old)
+            && state.sponsors_hold(&link.sponsors);
+        if !is_valid {
+            return Err(NOT_VALID);
+        }
         check_organization(state, new.org)?;
+
         let person = Arc::new(Person { last_sign_in_at: Some(at), ..new });
         let facts = vec![PersonEvent::Renewed(Arc::clone(&person)).into()];
         self.session.start(state, at, person, Some(link), facts)
@@ -165,8 +196,8 @@ impl Decide for EndSession {
     type Reply = Deleted;
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
-        let session = caller.session().and_then(|own| state.sessions.find(own.person, self.0));
-        let session = session.ok_or(Rejection::NotFound(KIND))?;
+        let person = caller.session().ok_or(Rejection::NotFound(KIND))?.person;
+        let session = state.sessions.find(person, self.0).ok_or(Rejection::NotFound(KIND))?;
         let event = SessionEvent::Ended(Arc::clone(session));
         Ok(Decision::one(Tenant::live(session.org), event, Deleted))
     }

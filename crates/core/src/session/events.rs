@@ -51,7 +51,9 @@ impl SessionEvent {
 impl State {
     /// Returns the session's person if the session is valid at `at`.
     pub fn person_of(&self, session: &Session, at: Millis) -> Option<&Arc<Person>> {
-        let is_valid = at < session.expires_at && self.sponsors_hold_at(&session.sponsors, at);
-        self.person_at(session.person, session.epoch).filter(|_| is_valid)
+        if at >= session.expires_at || !self.sponsors_hold_at(&session.sponsors, at) {
+            return None;
+        }
+        self.person_at(session.person, session.epoch)
     }
 }

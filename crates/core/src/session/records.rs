@@ -31,8 +31,13 @@ impl Session {
     /// are excluded, so that deleting the key that invited the first administrator does not break
     /// production.
     pub(crate) fn key_sponsors(&self) -> Vec<Sponsor> {
-        let own = Sponsor { party: Party::Person(self.person), epoch: self.epoch };
-        self.sponsors.iter().copied().filter(|it| it.person().is_some()).chain([own]).collect()
+        let creator = Sponsor { party: Party::Person(self.person), epoch: self.epoch };
+        self.sponsors
+            .iter()
+            .copied()
+            .filter(|sponsor| sponsor.person().is_some())
+            .chain([creator])
+            .collect()
     }
 }
 
