@@ -10,8 +10,8 @@ use crate::{
     token::{DenialReason, Rejected},
 };
 
-/// The rules that require approval of a request, in evaluation order. All their requirements must be
-/// met. Never empty, and without duplicates.
+/// The rules that require approval of a request, in evaluation order. All their requirements must
+/// be met. Never empty, and without duplicates.
 ///
 /// It holds up to [`APPROVAL_RULES_MAX`] rules and remembers whether there were more, in which case
 /// the request is denied.
@@ -105,8 +105,8 @@ impl TryFrom<Stored> for ApprovalRules {
 }
 
 impl Policies {
-    /// Returns why a request that `rules` hold for approval is denied instead, if it is: too many
-    /// rules match, or one needs the subject's confirmation and the request has no person.
+    /// Returns why a request that matches `rules` cannot be approved, if so: too many rules match,
+    /// or one needs the subject's confirmation and the request has no person.
     pub fn unapprovable(&self, rules: &ApprovalRules, has_person: bool) -> Option<DenialReason> {
         if rules.is_truncated() {
             return Some(DenialReason::NotAllowed(Rejected::ApprovalRules));
@@ -132,11 +132,11 @@ mod tests {
 
     #[test]
     fn the_set_keeps_order_ignores_repeats_and_remembers_an_overflow() {
-        let most = APPROVAL_RULES_MAX;
+        let max = APPROVAL_RULES_MAX;
         for (given, kept, is_truncated) in [
             (rules([2, 0, 2, 1, 0]), rules([2, 0, 1]), false),
-            (rules((0..most).chain(0..most)), rules(0..most), false),
-            (rules(0..=most), rules(0..most), true),
+            (rules((0..max).chain(0..max)), rules(0..max), false),
+            (rules(0..=max), rules(0..max), true),
         ] {
             let set = ApprovalRules::of(given).expect("some rules");
 

@@ -44,15 +44,16 @@ impl PolicyChange {
         match &self.command {
             PolicyCommand::Create(create) => create.id,
             PolicyCommand::Update(update) => update.id,
-            PolicyCommand::Delete(delete) => delete.0,
+            PolicyCommand::Delete(DeletePolicy(id)) => *id,
         }
     }
 
     fn events(&self, state: &State, at: Millis, tenant: Tenant) -> Result<Vec<Event>, Rejection> {
-        let present = state.policies.find(tenant, self.id()).map(|policy| policy.revision);
-        if self.revision.is_some() && self.revision != present {
+        let current = state.policies.find(tenant, self.id()).map(|policy| policy.revision);
+        if self.revision.is_some() && self.revision != current {
             return Err(Rejection::PolicyChanged(self.id()));
         }
+
         Ok(match &self.command {
             PolicyCommand::Create(create) => create.decide_alone(state, at, tenant)?.events,
             PolicyCommand::Update(update) => update.decide_alone(state, at, tenant)?.events,
@@ -87,38 +88,49 @@ impl ApplyPolicies {
         at: Millis,
         tenant: Tenant,
     ) -> Result<(State, Vec<Event>), Rejection> {
-        if self.0.len() > limits::POLICY_CHANGES_MAX {
-            let most = limits::POLICY_CHANGES_MAX;
-            return Err(invalid("changes", format!("must have at most {most} items")));
+        let Self(changes) = self;
+        if changes.len() > limits::POLICY_CHANGES_MAX {
+            let max = limits::POLICY_CHANGES_MAX;
+            return Err(invalid("changes", format!("must have at most {max} items")));
         }
-        let (mut after, mut all) = (state.clone(), Vec::new());
-        let (mut named, mut bytes) = (BTreeSet::new(), 0);
-        for (place, change) in self.0.iter().enumerate() {
-            if !named.insert(change.id()) {
+
+        let mut after = state.clone();
+        let mut all_events = Vec::new();
+        let mut seen_ids = BTreeSet::new();
+        let mut bytes = 0;
+        for (index, change) in changes.iter().enumerate() {
+            if !seen_ids.insert(change.id()) {
                 let message = "names the same policy as an earlier change; combine the two";
-                return Err(invalid(&format!("changes[{place}].id"), message));
+                return Err(invalid(&format!("changes[{index}].id"), message));
             }
-            let events = change.events(state, at, tenant).map_err(|why| of_change(place, why))?;
+
+            let events = change.events(state, at, tenant).map_err(|why| of_change(index, why))?;
             for event in &events {
                 after.apply(event);
             }
-            all.extend(events);
-            let size = |of: &State| of.policies.get(&change.id()).map_or(0, |it| it.stored_bytes());
-            bytes += size(state).max(size(&after));
+            all_events.extend(events);
+
+            bytes += stored_bytes(state, change.id()).max(stored_bytes(&after, change.id()));
             check_bytes(bytes)?;
         }
+
         check_count(after.policies.count(&tenant))?;
         check_all_steps(after.policies.steps.get(&tenant))?;
-        Ok((after, all))
+        Ok((after, all_events))
     }
+}
+
+/// Returns the policy's encoded size, or 0 if it does not exist.
+fn stored_bytes(state: &State, id: PolicyId) -> usize {
+    state.policies.get(&id).map_or(0, |policy| policy.stored_bytes())
 }
 
 /// Bounds the work per log entry, which grows with the size of the policies in its events.
 fn check_bytes(bytes: usize) -> Result<(), Rejection> {
-    let most = limits::POLICY_CHANGES_MAX_BYTES;
-    if bytes > most {
+    let max = limits::POLICY_CHANGES_MAX_BYTES;
+    if bytes > max {
         let message = format!(
-            "affect more than {most} bytes of stored policies; split the changes across several \
+            "affect more than {max} bytes of stored policies; split the changes across several \
              requests, with deletions last"
         );
         return Err(invalid("changes", message));
@@ -127,9 +139,9 @@ fn check_bytes(bytes: usize) -> Result<(), Rejection> {
 }
 
 /// Prefixes an invalid field's name with the change's index.
-fn of_change(place: usize, rejection: Rejection) -> Rejection {
+fn of_change(index: usize, rejection: Rejection) -> Rejection {
     let Rejection::Invalid((field, message)) = rejection else { return rejection };
-    invalid(&format!("changes[{place}].policy.{field}"), message)
+    invalid(&format!("changes[{index}].policy.{field}"), message)
 }
 
 #[cfg(test)]
@@ -148,12 +160,12 @@ mod tests {
 
     #[test]
     fn the_limits_of_a_tenant_apply_to_the_result_of_all_changes() {
-        let most = limits::POLICY_STEPS_PER_TENANT_MAX;
+        let max = limits::POLICY_STEPS_PER_TENANT_MAX;
         let mut world = World::new();
-        world.events(ALICE, costing(1, most).into());
-        let too_expensive = Rejection::PoliciesTooExpensive(most);
+        world.events(ALICE, costing(1, max).into());
+        let too_expensive = Rejection::PoliciesTooExpensive(max);
         world.rejects("steps", ALICE, apply_policies([Create(costing(2, 1))]), too_expensive);
-        let replace = apply_policies([Create(costing(2, most)), Delete(DeletePolicy(pol(1)))]);
+        let replace = apply_policies([Create(costing(2, max)), Delete(DeletePolicy(pol(1)))]);
         let events = ["policy.created", "policy.deactivated", "policy.deleted"];
         assert_eq!(world.events(ALICE, replace), events);
 

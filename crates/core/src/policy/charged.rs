@@ -1,4 +1,4 @@
-//! What a request would be charged, for showing it before it runs.
+//! Previews what a request would charge to each budget.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl State {
         person: Option<PersonId>,
         charges: &[Charge],
     ) -> Vec<BudgetCharge> {
-        let mut found = BTreeMap::new();
+        let mut counters = BTreeMap::new();
         for charge in charges {
             let Some((rule, digest)) = self.policies.rule(tenant, charge.rule) else { continue };
             let Some(throttle) = rule.throttle() else { continue };
@@ -54,17 +54,18 @@ impl State {
             let stored = self.policies.windows.open.get(&key);
             let window = stored.and_then(|window| window.under(bounds, at));
 
-            let entry = found.entry((charge.rule, key.counted.clone())).or_insert(BudgetCharge {
-                rule: charge.rule,
-                name: throttle.name.clone(),
-                counted: key.counted.clone(),
-                cost: 0,
-                spent: window.map_or(0, |window| window.count),
-                limit: throttle.limit,
-                resets_at: window.map(|window| window.ends_at),
-            });
+            let entry =
+                counters.entry((charge.rule, key.counted.clone())).or_insert(BudgetCharge {
+                    rule: charge.rule,
+                    name: throttle.name.clone(),
+                    counted: key.counted.clone(),
+                    cost: 0,
+                    spent: window.map_or(0, |window| window.count),
+                    limit: throttle.limit,
+                    resets_at: window.map(|window| window.ends_at),
+                });
             entry.cost = entry.cost.max(charge.cost);
         }
-        found.into_values().collect()
+        counters.into_values().collect()
     }
 }

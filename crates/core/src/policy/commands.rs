@@ -41,7 +41,10 @@ impl Decide for CreatePolicy {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
         let decision = self.decide_alone(state, at, tenant)?;
-        if let (Ok(policy), false) = (&decision.reply, decision.events.is_empty()) {
+
+        if let Ok(policy) = &decision.reply
+            && !decision.events.is_empty()
+        {
             let mut count = state.policies.count(&tenant) + 1;
             let mut steps = steps_with(state, policy);
             if self.rules.is_emergency_denial() {
@@ -63,8 +66,8 @@ impl CreatePolicy {
         at: Millis,
         tenant: Tenant,
     ) -> Decided<Arc<Policy>> {
-        let known = state.policies.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
+        let existing = state.policies.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
         let policy = Policy {
             id: self.id,
             tenant,
@@ -78,13 +81,15 @@ impl CreatePolicy {
             updated_at: created_at,
             revision: 1,
         };
+
         check_fields(&policy)?;
         check_rules(&policy.rules)?;
-        if let Some(known) = known {
-            let changed_since = known.revision != policy.revision;
-            let is_same = known.tenant == tenant && (changed_since || **known == policy);
-            return Decision::repeated(known, is_same, KIND);
+        if let Some(existing) = existing {
+            let changed_since = existing.revision != policy.revision;
+            let is_same = existing.tenant == tenant && (changed_since || **existing == policy);
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         check_size(&policy)?;
         Ok(Decision::storing(tenant, policy, PolicyEvent::Created))
     }
@@ -92,9 +97,9 @@ impl CreatePolicy {
 
 /// Checks the tenant's resulting policy count.
 pub(super) fn check_count(count: usize) -> Result<(), Rejection> {
-    let most = limits::POLICIES_PER_TENANT_MAX;
-    if count > most {
-        return Err(Rejection::too_many("policies in this environment", most as u64));
+    let max = limits::POLICIES_PER_TENANT_MAX;
+    if count > max {
+        return Err(Rejection::too_many("policies in this environment", max as u64));
     }
     Ok(())
 }
@@ -112,9 +117,10 @@ fn check_rules(rules: &[Rule]) -> Result<(), Rejection> {
     if rules.is_empty() || rules.len() > limits::RULES_MAX {
         return Err(invalid("rules", format!("must be 1 to {}", limits::RULES_MAX)));
     }
+
     match rules.iter().position(|rule| !is_bounded(rule)) {
-        Some(place) => Err(invalid(
-            &format!("rules[{place}]"),
+        Some(index) => Err(invalid(
+            &format!("rules[{index}]"),
             "has too many patterns, or a pattern or condition that is too long",
         )),
         None => Ok(()),
@@ -140,49 +146,57 @@ fn is_bounded(rule: &Rule) -> bool {
             && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
     });
     let resources_fit = rule.resources.iter().all(|ids| ids.len() <= limits::PATTERNS_MAX);
-    let (name, cost) = rule.throttle().map_or((&None, &None), |it| (&it.name, &it.cost));
-    let mut texts = [&rule.condition, &rule.message, name, cost].into_iter().flatten();
+
+    let name = rule.throttle().and_then(|throttle| throttle.name.as_ref());
+    let cost = rule.throttle().and_then(|throttle| throttle.cost.as_ref());
+    let texts_fit = [rule.condition.as_ref(), rule.message.as_ref(), name, cost]
+        .into_iter()
+        .flatten()
+        .all(|text| text.len() <= limits::CONDITION_MAX_BYTES);
     let calendar = rule.throttle().and_then(|throttle| throttle.schedule.calendar());
     let time_zone_fits =
         calendar.is_none_or(|calendar| calendar.time_zone.len() <= limits::TIME_ZONE_MAX_BYTES);
+
     let approvers_fit = match &rule.effect {
         Effect::RequireApproval(RequireApproval {
-            approvers: Approvers::Reviewers(it), ..
+            approvers: Approvers::Reviewers(reviewers),
+            ..
         }) => {
-            (1..=limits::REVIEWERS_MAX).contains(&it.count)
-                && text::groups("groups", it.groups.iter().flatten()).is_ok()
+            (1..=limits::REVIEWERS_MAX).contains(&reviewers.count)
+                && text::groups("groups", reviewers.groups.iter().flatten()).is_ok()
         }
         Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) | Effect::Throttle(_) => {
             true
         }
     };
-    lists_fit
-        && resources_fit
-        && time_zone_fits
-        && approvers_fit
-        && texts.all(|text| text.len() <= limits::CONDITION_MAX_BYTES)
+
+    lists_fit && resources_fit && time_zone_fits && approvers_fit && texts_fit
 }
 
 /// Checks the policy's encoded size.
 fn check_size(policy: &Policy) -> Result<(), Rejection> {
-    let (bytes, most) = (policy.stored_bytes(), limits::POLICY_MAX_BYTES);
-    if bytes <= most {
+    let bytes = policy.stored_bytes();
+    let max = limits::POLICY_MAX_BYTES;
+    if bytes <= max {
         return Ok(());
     }
+
     let message = format!(
         "would make the stored policy {bytes} bytes, including its name and description, but the \
-         limit is {most}"
+         limit is {max}"
     );
     Err(invalid("rules", message))
 }
 
-/// Returns the cost of evaluating all the tenant's active policies, or 0 if `new` is not among them.
+/// Returns the cost of evaluating all the tenant's active policies, or 0 if `new` is not among
+/// them.
 fn steps_with(state: &State, new: &Policy) -> u64 {
     if !new.is_active {
         return 0;
     }
-    let known = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
-    let others = state.policies.steps.get(&new.tenant).saturating_sub(known);
+
+    let old_steps = state.policies.get(&new.id).map_or(0, |old| old.active_steps());
+    let others = state.policies.steps.get(&new.tenant).saturating_sub(old_steps);
     others.saturating_add(new.active_steps())
 }
 
@@ -247,20 +261,24 @@ impl UpdatePolicy {
         let mut policy = Policy::clone(old);
         let mut facts: Vec<Fact> = Vec::new();
         let revision = old.revision.saturating_add(1);
+
         let changed = self.change_fields(&mut policy);
         if !changed.is_empty() {
             check_size(&policy)?;
-            (policy.updated_at, policy.revision) = (at, revision);
-            facts.push(
-                PolicyEvent::Updated(Arc::new(policy.clone()), Arc::clone(old), changed).into(),
-            );
+            policy.updated_at = at;
+            policy.revision = revision;
+            let event = PolicyEvent::Updated(Arc::new(policy.clone()), Arc::clone(old), changed);
+            facts.push(event.into());
         }
+
         if let Some(is_active) = self.is_active.filter(|is_active| *is_active != policy.is_active) {
             policy.is_active = is_active;
-            (policy.updated_at, policy.revision) = (at, revision);
+            policy.updated_at = at;
+            policy.revision = revision;
             let event = if is_active { PolicyEvent::Activated } else { PolicyEvent::Deactivated };
             facts.push(event(Arc::new(policy.clone())).into());
         }
+
         check_fields(&policy)?;
         // Skip unchanged rules: they were validated when they were set, and may have thousands of
         // patterns.
@@ -302,14 +320,15 @@ impl DeletePolicy {
         at: Millis,
         tenant: Tenant,
     ) -> Decided<Deleted> {
-        let known = state.policies.find(tenant, self.0).ok_or(Rejection::NotFound(KIND))?;
-        let mut policy = Arc::clone(known);
+        let old = state.policies.find(tenant, self.0).ok_or(Rejection::NotFound(KIND))?;
+        let mut policy = Arc::clone(old);
+
         let mut facts: Vec<Fact> = Vec::new();
         if policy.is_active {
-            policy = Arc::new(Policy { is_active: false, updated_at: at, ..Policy::clone(known) });
+            policy = Arc::new(Policy { is_active: false, updated_at: at, ..Policy::clone(old) });
             facts.push(PolicyEvent::Deactivated(Arc::clone(&policy)).into());
         }
         facts.push(PolicyEvent::Deleted(policy).into());
-        Ok(Decision::all(known.tenant, facts, Deleted))
+        Ok(Decision::all(old.tenant, facts, Deleted))
     }
 }

@@ -65,8 +65,8 @@ pub struct PolicyResult {
     /// Set if `decision` rests on an evaluation error: the request is denied, or needs approval,
     /// because of a rule that could not be evaluated.
     pub error: Option<Arc<EvaluationError>>,
-    /// The errors of the other rules that apply only because they could not be evaluated: throttles,
-    /// and further approval rules.
+    /// The errors of the other rules that apply only because they could not be evaluated:
+    /// throttles, and further approval rules.
     pub other_errors: Vec<Arc<EvaluationError>>,
 }
 
@@ -92,7 +92,7 @@ impl PolicyResult {
         self.errors().find(|error| rules.as_slice().contains(&error.rule))
     }
 
-    /// Returns the error because of which the request is denied for `reason`, if there is one.
+    /// Returns the evaluation error that caused the denial for `reason`, if any.
     pub fn denial_error(&self, reason: DenialReason) -> Option<&Arc<EvaluationError>> {
         match (reason, self.decision) {
             (DenialReason::Policy(_), PolicyDecision::Deny(_)) => self.error.as_ref(),
@@ -103,7 +103,11 @@ impl PolicyResult {
             (DenialReason::Throttled(by), _) => self.error_of(by.rule),
             // The call is too large to review, but only the error made it need a review.
             (DenialReason::NotAllowed(part), _) => {
-                self.error.as_ref().filter(|_| part == Rejected::Arguments)
+                if part == Rejected::Arguments {
+                    self.error.as_ref()
+                } else {
+                    None
+                }
             }
         }
     }
@@ -135,8 +139,8 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// Denies the call, whatever the policies decided, because of an argument that its tool does not
-    /// declare. Every resource write advances the policy epoch, so that fences this check too.
+    /// Denies the call, whatever the policies decided, because of an argument that its tool does
+    /// not declare. Every resource write advances the policy epoch, so that fences this check too.
     pub fn deny_unlisted_name(&mut self) {
         self.has_unlisted_name = true;
         self.result = PolicyResult::new(Vec::new(), PolicyDecision::Deny(None));

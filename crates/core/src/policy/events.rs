@@ -46,8 +46,8 @@ fn data(policy: &Policy) -> Data {
 
 /// Renders the rules only if they changed, since they may contain thousands of patterns.
 fn change_data(old: &Policy, new: &Policy, changed: &[&str]) -> Data {
-    let shown = if changed.contains(&"rules") { data } else { data_without_rules };
-    change(shown(old), shown(new), changed, &["name"])
+    let render = if changed.contains(&"rules") { data } else { data_without_rules };
+    change(render(old), render(new), changed, &["name"])
 }
 
 fn data_without_rules(policy: &Policy) -> Data {
@@ -85,6 +85,7 @@ pub fn rule_data(rule: &Rule) -> Value {
         "signed": rule.signed,
         "condition": rule.condition,
     }));
+
     members.extend(object(match &rule.effect {
         Effect::Allow(allow) => json!({ "max_ttl": allow.max_ttl_s }),
         Effect::Deny(()) => json!({}),
@@ -103,6 +104,7 @@ pub fn rule_data(rule: &Rule) -> Value {
             "approvers": approval.approvers.to_json(),
         }),
     }));
+
     members.retain(|_, value| !value.is_null());
     Value::Object(members)
 }

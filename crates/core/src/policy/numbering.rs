@@ -1,12 +1,12 @@
 //! Names rules for people, who count from 1. Indexes and paths in the API count from 0.
 
-/// Returns the number that people know the rule at `index` by.
+/// Converts a zero-based rule index to the number shown to people.
 pub fn rule_number(index: impl Into<u64>) -> u64 {
     index.into().saturating_add(1)
 }
 
-/// Words a path into a policy's rules: `rules[0].tools[1]` is "item 2 of tools in rule 1". Returns
-/// any other path as it is.
+/// Describes a rule path in words: `rules[0].tools[1]` becomes "item 2 of tools in rule 1". Other
+/// paths are returned unchanged.
 pub fn path_in_words(path: &str) -> String {
     let Some((owner, index, field)) = split_at_rule(path) else { return path.to_owned() };
 

@@ -56,11 +56,13 @@ impl Policy {
 
     /// Returns the rule digests that requests need, for throttle and approval rules.
     fn rule_digests(&self) -> Arc<[Hash]> {
-        let digest = |rule: &Rule| match rule.effect {
-            Effect::Throttle(_) | Effect::RequireApproval(_) => rule.digest(),
-            Effect::Allow(_) | Effect::Deny(()) => Hash::default(),
-        };
-        self.rules.iter().map(digest).collect()
+        self.rules
+            .iter()
+            .map(|rule| match rule.effect {
+                Effect::Throttle(_) | Effect::RequireApproval(_) => rule.digest(),
+                Effect::Allow(_) | Effect::Deny(()) => Hash::default(),
+            })
+            .collect()
     }
 }
 
@@ -122,7 +124,8 @@ impl Policies {
     /// denies requests that have no person.
     pub fn asks_subject(&self, place: RuleRef) -> bool {
         let effect = self.rule_at(place).map(|rule| &rule.effect);
-        matches!(effect, Some(Effect::RequireApproval(it)) if it.approvers == Approvers::Subject(()))
+        let Some(Effect::RequireApproval(approval)) = effect else { return false };
+        approval.approvers == Approvers::Subject(())
     }
 
     /// Returns every open window.
@@ -145,6 +148,7 @@ impl Policies {
         if old.as_ref().is_none_or(|old| old.rules != policy.rules) {
             self.rule_digests.insert(policy.id, policy.rule_digests());
         }
+
         match old {
             Some(old) => self.steps.subtract(old.tenant, old.active_steps()),
             None => self.windows.adopt(policy.tenant, policy.id),

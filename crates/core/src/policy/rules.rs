@@ -73,8 +73,8 @@ stored_enum! {
 /// Reviewers, who must be independent of the requester and each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reviewers {
-    /// Each reviewer must be in one of these groups, and needs `approvals:write` unless their provider
-    /// has `groups_can_approve`. `None` allows any person or key with that permission.
+    /// Each reviewer must be in one of these groups, and needs `approvals:write` unless their
+    /// provider has `groups_can_approve`. `None` allows any person or key with that permission.
     pub groups: Option<BTreeSet<String>>,
     /// 1 to [`limits::REVIEWERS_MAX`].
     pub count: u8,
@@ -128,7 +128,8 @@ stored_enum! {
         1 => Allow(Allow),
         /// Denies the request.
         2 => Deny(()),
-        /// Denies the request if it would exceed the window's limit. Otherwise evaluation continues.
+        /// Denies the request if it would exceed the window's limit. Otherwise evaluation
+        /// continues.
         3 => Throttle(Throttle),
         /// Grants the request once it is approved.
         4 => RequireApproval(RequireApproval),
@@ -270,7 +271,7 @@ impl CheckedRules {
 
     /// Returns whether all rules deny, and are short enough for an urgent request.
     pub(crate) fn is_short_denial(&self) -> bool {
-        self.rules.0.bytes <= limits::URGENT_BODY_MAX_BYTES
+        self.rules.stored_bytes() <= limits::URGENT_BODY_MAX_BYTES
             && self.rules.iter().all(|rule| rule.effect == Effect::Deny(()))
     }
 }
@@ -278,10 +279,10 @@ impl CheckedRules {
 impl Rule {
     /// Returns whether the rule can depend on a person's groups.
     pub fn reads_groups(&self) -> bool {
-        self.groups.is_some() || self.condition.as_ref().is_some_and(|it| it.contains("groups"))
+        self.groups.is_some() || self.condition.as_ref().is_some_and(|text| text.contains("groups"))
     }
 
-    /// Returns whether the rule can be right or wrong depending on the registered resources.
+    /// Returns whether the rule's validity depends on the registered resources.
     pub fn depends_on_resources(&self) -> bool {
         self.tools.is_some()
             || self.resources.is_some()
@@ -297,8 +298,11 @@ impl Rule {
     /// Hashes the rule. Throttle windows and approvals are keyed by this digest, so they survive
     /// reordering. A named throttle's windows survive every edit except one to `name` or `per`.
     pub fn digest(&self) -> Hash {
-        let named = self.throttle().and_then(|it| Some(("throttle", it.name.as_ref()?, it.per)));
-        Sha256::digest(named.map_or_else(|| codec::encode(self), |it| codec::encode(&it)))
+        let encoded = match self.throttle() {
+            Some(Throttle { name: Some(name), per, .. }) => codec::encode(&("throttle", name, per)),
+            Some(_) | None => codec::encode(self),
+        };
+        Sha256::digest(encoded)
     }
 }
 

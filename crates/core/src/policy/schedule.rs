@@ -1,7 +1,8 @@
 //! When a budget resets: a fixed time after its first charge, or with the calendar.
 //!
-//! The core reads no time zone data, which can differ between nodes. The proposing node looks up the
-//! [`Periods`] around a request and puts them into the command, so every node applies the same ones.
+//! The core reads no time zone data, which can differ between nodes. The proposing node looks up
+//! the [`Periods`] around a request and puts them into the command, so every node applies the same
+//! ones.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +25,8 @@ stored_tags! {
 }
 
 impl Period {
-    /// Returns the longest that the period can last. A zone that crosses the date line repeats a day.
+    /// Returns the longest that the period can last. A zone that crosses the date line repeats a
+    /// day.
     pub const fn max_ms(self) -> Millis {
         let days = match self {
             Self::Day => 1,
@@ -117,7 +119,7 @@ pub struct Periods {
     pub next_ends_at: Millis,
 }
 
-/// What a schedule means at one moment.
+/// A schedule resolved for a point in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bounds {
     /// The length of a window that starts with its first charge.

@@ -1,7 +1,7 @@
 //! Throttles: rules that limit the number of tokens, or the total cost of calls.
 //!
-//! A window opens at its first counted request or follows the calendar. Only granted requests count.
-//! Granting and counting are atomic, so limits are exact under any concurrency.
+//! A window opens at its first counted request or follows the calendar. Only granted requests
+//! count. Granting and counting are atomic, so limits are exact under any concurrency.
 
 use std::collections::BTreeMap;
 
@@ -47,21 +47,25 @@ pub(crate) fn check(
         return Err(invalid("evaluation", "has errors that are too large to store"));
     }
 
-    let (mut counted, mut opened) = (BTreeMap::<ThrottleKey, Window>::new(), 0);
+    let mut counted: BTreeMap<ThrottleKey, Window> = BTreeMap::new();
+    let mut opened = 0;
     for &Charge { rule: place, agent, cost, periods } in &result.throttles {
-        let stale = || Rejection::Stale(());
-        let (rule, digest) = state.policies.rule(tenant, place).ok_or_else(stale)?;
-        let throttle = rule.throttle().ok_or_else(stale)?;
-        let agent = state.agents.get(&agent).filter(|it| it.tenant == tenant).ok_or_else(stale)?;
+        let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
+        let throttle = rule.throttle().ok_or(Rejection::Stale(()))?;
+        let agent = state
+            .agents
+            .get(&agent)
+            .filter(|agent| agent.tenant == tenant)
+            .ok_or(Rejection::Stale(()))?;
         let key = key(place, digest, throttle.per, agent, person);
 
         let bounds = throttle.schedule.at(at, periods)?;
         let stored = state.policies.windows.open.get(&key);
-        let known = stored.and_then(|window| window.under(bounds, at));
-        let window = Window::for_charge(known, bounds, at);
+        let open = stored.and_then(|window| window.under(bounds, at));
+        let window = Window::for_charge(open, bounds, at);
         let count = window.count.saturating_add(cost);
         if count > throttle.limit {
-            let until = known.unwrap_or(window).ends_at;
+            let until = open.unwrap_or(window).ends_at;
             return Ok(ThrottleCheck::Exceeded(Throttled {
                 rule: place,
                 until,
@@ -70,11 +74,15 @@ pub(crate) fn check(
                 remaining: throttle.limit.saturating_sub(window.count),
             }));
         }
+
+        if stored.is_none() && !counted.contains_key(&key) {
+            opened += 1;
+        }
         // A counter that several rules or agents share is charged once, at the highest cost.
-        opened += u64::from(stored.is_none() && !counted.contains_key(&key));
         let charged = counted.entry(key).or_insert(window);
         charged.count = charged.count.max(count);
     }
+
     if opened > 0 {
         check_room(state, tenant, opened)?;
     }
@@ -82,17 +90,18 @@ pub(crate) fn check(
 }
 
 fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Rejection> {
-    let own = Bound {
+    let tenant_bound = Bound {
         used: state.policies.windows.of_tenant.get(&tenant),
         max: limits::THROTTLE_WINDOWS_PER_TENANT_MAX,
         what: "budget windows in this environment",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: state.policies.windows.open.len() as u64,
         max: limits::THROTTLE_WINDOWS_MAX as u64,
         what: "budget windows in the cluster",
     };
-    shares::check(opened, &own, &all)
+
+    shares::check(opened, &tenant_bound, &cluster_bound)
 }
 
 pub(super) fn key(
@@ -132,8 +141,9 @@ impl State {
         let periods = throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
         let bounds = shown_bounds(&throttle.schedule, at, periods);
 
-        let windows = self.policies.windows.between(place.policy, digest, digest);
-        windows
+        self.policies
+            .windows
+            .between(place.policy, digest, digest)
             .filter_map(|(key, window)| Some((&key.counted, window.under(bounds, at)?)))
             .collect()
     }

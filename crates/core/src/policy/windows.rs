@@ -75,8 +75,8 @@ impl Window {
         (at < ends_at).then_some(Self { ends_at, ..self })
     }
 
-    /// Returns the window in which a charge at `at` is counted, given the `open` one. An edited
-    /// calendar takes over what was spent.
+    /// Returns the window in which a charge at `at` is counted, given the `open` one. If the
+    /// calendar was edited, the amount already spent carries over.
     pub(super) fn for_charge(open: Option<Self>, bounds: Bounds, at: Millis) -> Self {
         let ends_at = match (bounds, open) {
             (Bounds::Period { ends_at, .. }, _)
@@ -109,6 +109,7 @@ impl Windows {
         if self.open.insert(key.clone(), window).is_some() {
             return;
         }
+
         self.of_policy.add(key.policy, 1);
         match tenant {
             Some(tenant) => self.of_tenant.add(tenant, 1),
@@ -122,6 +123,7 @@ impl Windows {
         if self.open.remove(key).is_none() {
             return;
         }
+
         self.of_policy.subtract(key.policy, 1);
         if let Some(tenant) = tenant {
             self.of_tenant.subtract(tenant, 1);
@@ -147,8 +149,10 @@ impl Windows {
 
     /// Returns the window keys of deleted policies.
     pub(crate) fn orphans(&self) -> impl Iterator<Item = &ThrottleKey> {
-        let of_policy = |policy: &PolicyId| self.between(*policy, [0; 32], [u8::MAX; 32]);
-        self.orphaned.iter().flat_map(of_policy).map(|(key, _)| key)
+        self.orphaned
+            .iter()
+            .flat_map(|policy| self.between(*policy, [0; 32], [u8::MAX; 32]))
+            .map(|(key, _)| key)
     }
 
     /// Returns the windows of `policy`'s rules whose digests are in `first..=last`.
@@ -158,8 +162,9 @@ impl Windows {
         first: Hash,
         last: Hash,
     ) -> impl Iterator<Item = (&ThrottleKey, &Window)> {
-        let key = |rule, counted| ThrottleKey { policy, rule, counted };
-        let first = key(first, Counted::Agent(AgentId([0; 16])));
-        self.open.range(first, key(last, Counted::Person(PersonId([u8::MAX; 16]))))
+        self.open.range(
+            ThrottleKey { policy, rule: first, counted: Counted::Agent(AgentId([0; 16])) },
+            ThrottleKey { policy, rule: last, counted: Counted::Person(PersonId([u8::MAX; 16])) },
+        )
     }
 }
