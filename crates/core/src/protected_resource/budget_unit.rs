@@ -7,8 +7,8 @@ use crate::{State, glob::Glob, policy::RuleRef};
 const TOOLS_EXAMINED_MAX: usize = 2_000;
 
 impl State {
-    /// Returns the unit of a throttle's amounts. It has one if its cost is a plain argument, such
-    /// as `call.arguments.body.amount`, and its tools that give that argument a unit all agree.
+    /// Returns the unit of a throttle's amounts. The cost must be a plain argument, such as
+    /// `call.arguments.body.amount`, and all covered tools that declare a unit for it must agree.
     pub fn budget_unit(&self, at: RuleRef) -> Option<&Unit> {
         let tenant = self.policies.get(&at.policy)?.tenant;
         let rule = self.policies.rule_at(at)?;
@@ -22,15 +22,17 @@ impl State {
         });
         let mut tools = resources.flat_map(|resource| resource.tools.iter().flatten());
 
-        let mut found = None;
+        let mut common_unit = None;
         for tool in tools.by_ref().take(TOOLS_EXAMINED_MAX) {
             let Some(unit) = tool.units.get(path) else { continue };
             let is_covered = included.iter().any(|glob| glob.matches(&tool.name))
                 && !excluded.iter().any(|glob| glob.matches(&tool.name));
-            if is_covered && *found.get_or_insert(unit) != unit {
+            if is_covered && *common_unit.get_or_insert(unit) != unit {
                 return None;
             }
         }
-        found.filter(|_| tools.next().is_none())
+
+        let has_unexamined_tools = tools.next().is_some();
+        if has_unexamined_tools { None } else { common_unit }
     }
 }

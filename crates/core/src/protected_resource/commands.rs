@@ -61,8 +61,8 @@ impl Decide for CreateResource {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
-        let known = state.resources.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
+        let existing = state.resources.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
         let mut resource = ProtectedResource {
             id: self.id,
             tenant,
@@ -82,14 +82,18 @@ impl Decide for CreateResource {
             created_at,
             updated_at: created_at,
             upstream: self.upstream.clone(),
-            upstream_set_by: known.map(|known| known.upstream_set_by.clone()).unwrap_or_default(),
-            gateway_secret: known.and_then(|known| known.gateway_secret.clone()),
+            upstream_set_by: existing
+                .map(|existing| existing.upstream_set_by.clone())
+                .unwrap_or_default(),
+            gateway_secret: existing.and_then(|existing| existing.gateway_secret.clone()),
         };
-        if let Some(known) = known {
-            let changed_since = known.updated_at != created_at;
-            let is_same = known.tenant == tenant && (changed_since || **known == resource);
-            return Decision::repeated(known, is_same, KIND);
+
+        if let Some(existing) = existing {
+            let changed_since = existing.updated_at != created_at;
+            let is_same = existing.tenant == tenant && (changed_since || **existing == resource);
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         if self.agent.is_some() {
             caller.check_can_vouch_for_agents("agent_id")?;
         }
@@ -98,14 +102,16 @@ impl Decide for CreateResource {
             upstream.check(None)?;
             resource.upstream_set_by = caller.holders_of_change(state, at).bounded()?;
         }
+
         check_identifier(state, &resource)?;
         check(state, caller, &resource)?;
-        let most = limits::RESOURCES_PER_TENANT_MAX;
+        let max = limits::RESOURCES_PER_TENANT_MAX;
         Rejection::check_room(
             state.resources.count(&tenant),
-            most,
+            max,
             "resources in this environment",
         )?;
+
         Ok(Decision::storing(tenant, resource, ProtectedResourceEvent::Created))
     }
 }
@@ -127,45 +133,60 @@ fn check_identifier(state: &State, resource: &ProtectedResource) -> Result<(), R
 /// Validates the other fields.
 fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Result<(), Rejection> {
     check_name(state, resource)?;
-    if resource.scopes.is_empty() || resource.scopes.len() > limits::RESOURCE_SCOPES_MAX {
-        let most = limits::RESOURCE_SCOPES_MAX;
-        return Err(invalid("scopes", format!("must have 1 to {most} scopes")));
-    }
-    for (place, one) in resource.scopes.iter().enumerate() {
-        let is_repeated = resource.scopes[..place].iter().any(|other| other.name == one.name);
-        if !scope::is_valid(&one.name) || one.name.ends_with('*') || is_repeated {
-            let fault = if is_repeated { "is a duplicate" } else { "is not a scope without *" };
-            return Err(text::invalid_scope("scopes", &one.name, fault));
-        }
-        text::description(one.description.as_deref())?;
-    }
-    let is_known = |name: &String| resource.scopes.iter().any(|scope| scope.name == *name);
-    if let Some(default) = &resource.default_scope {
-        let most = limits::SCOPES_MAX;
-        if !(1..=most).contains(&default.len()) {
-            return Err(invalid("default_scope", format!("must have 1 to {most} scopes")));
-        }
-        if let Some(one) = default.iter().find(|one| !is_known(one)) {
-            let fault = "is not one of the resource's scopes";
-            return Err(text::invalid_scope("default_scope", one, fault));
-        }
-    }
+    check_scopes(resource)?;
     if let Some(page) = &resource.documentation {
         text::filled("documentation", page, limits::DOCUMENTATION_URL_MAX_CHARS)?;
     }
     if !(1..=limits::TTL_MAX_S).contains(&resource.token_ttl_s) {
         return Err(invalid("token_ttl", format!("must be between 1 and {}", limits::TTL_MAX_S)));
     }
-    tools::check(resource.tools.as_deref().unwrap_or_default(), is_known)?;
+
+    tools::check(resource.tools.as_deref().unwrap_or_default(), |name| has_scope(resource, name))?;
     if let AllowedPeople::Groups(patterns) = &resource.allowed_people {
         check_group_patterns(patterns)?;
     }
+
     // Only check a newly assigned agent. The existing one may have been revoked and removed by now.
-    let known = state.resources.get(&resource.id).and_then(|known| known.agent);
-    match resource.agent.filter(|agent| known != Some(*agent)) {
-        Some(agent) => agent::find(state, caller, agent).map(drop),
-        None => Ok(()),
+    let old_agent = state.resources.get(&resource.id).and_then(|old| old.agent);
+    if let Some(agent) = resource.agent
+        && old_agent != Some(agent)
+    {
+        agent::find(state, caller, agent)?;
     }
+    Ok(())
+}
+
+/// Validates `scopes` and `default_scope`.
+fn check_scopes(resource: &ProtectedResource) -> Result<(), Rejection> {
+    if resource.scopes.is_empty() || resource.scopes.len() > limits::RESOURCE_SCOPES_MAX {
+        let max = limits::RESOURCE_SCOPES_MAX;
+        return Err(invalid("scopes", format!("must have 1 to {max} scopes")));
+    }
+
+    for (index, ResourceScope { name, description }) in resource.scopes.iter().enumerate() {
+        if resource.scopes[..index].iter().any(|other| other.name == *name) {
+            return Err(text::invalid_scope("scopes", name, "is a duplicate"));
+        }
+        if !scope::is_valid(name) || name.ends_with('*') {
+            return Err(text::invalid_scope("scopes", name, "is not a scope without *"));
+        }
+        text::description(description.as_deref())?;
+    }
+
+    let Some(default) = &resource.default_scope else { return Ok(()) };
+    let max = limits::SCOPES_MAX;
+    if !(1..=max).contains(&default.len()) {
+        return Err(invalid("default_scope", format!("must have 1 to {max} scopes")));
+    }
+    if let Some(unknown) = default.iter().find(|name| !has_scope(resource, name)) {
+        let problem = "is not one of the resource's scopes";
+        return Err(text::invalid_scope("default_scope", unknown, problem));
+    }
+    Ok(())
+}
+
+fn has_scope(resource: &ProtectedResource, name: &str) -> bool {
+    resource.scopes.iter().any(|scope| scope.name == name)
 }
 
 /// Checks that the name refers to this resource alone, wherever a name, an ID or a URL is accepted.
@@ -201,7 +222,9 @@ fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejecti
 fn check_group_patterns(patterns: &[String]) -> Result<(), Rejection> {
     let field = "allowed_people.groups";
     text::list(field, patterns, limits::PATTERNS_MAX, limits::GROUP_MAX_CHARS)?;
-    let searches: usize = patterns.iter().map(|it| it.matches('*').count().saturating_sub(1)).sum();
+
+    let searches: usize =
+        patterns.iter().map(|pattern| pattern.matches('*').count().saturating_sub(1)).sum();
     if searches > limits::ALLOWED_PEOPLE_SEARCHES_MAX {
         return Err(invalid(field, "has too many wildcards; use one * per pattern"));
     }
@@ -262,6 +285,7 @@ impl UpdateResource {
             documentation,
             upstream,
         } = self;
+
         identifier.is_none()
             && name.is_none()
             && token_format.is_none()
@@ -278,6 +302,7 @@ impl Decide for UpdateResource {
             state.resources.find(caller.tenant()?, self.id).ok_or(Rejection::NotFound(KIND))?;
         let mut new = ProtectedResource::clone(old);
         let mut changed = Vec::new();
+
         if let Some(Identifier { url, key }) = &self.identifier
             && *url != *old.identifier
         {
@@ -286,6 +311,7 @@ impl Decide for UpdateResource {
             new.moves = old.moves.wrapping_add(1);
             changed.push("identifier");
         }
+
         set(&mut new.name, &self.name, "name", &mut changed);
         set(&mut new.scopes, &self.scopes, "scopes", &mut changed);
         set(&mut new.default_scope, &self.default_scope, "default_scope", &mut changed);
@@ -296,6 +322,7 @@ impl Decide for UpdateResource {
         set(&mut new.person_claims, &self.person_claims, "person_claims", &mut changed);
         set(&mut new.tools, &self.tools, "tools", &mut changed);
         set(&mut new.allowed_people, &self.allowed_people, "allowed_people", &mut changed);
+
         if let Some(upstream) = &self.upstream
             && !keeps_upstream(old.upstream.as_deref(), upstream.as_deref())
         {
@@ -319,16 +346,19 @@ impl Decide for UpdateResource {
             check_identifier(state, &new)?;
         }
         check(state, caller, &new)?;
+
         new.updated_at = at;
-        let event = |it| ProtectedResourceEvent::Updated(it, Arc::clone(old), changed);
-        Ok(Decision::storing(new.tenant, new, event))
+        Ok(Decision::storing(new.tenant, new, |new| {
+            ProtectedResourceEvent::Updated(new, Arc::clone(old), changed)
+        }))
     }
 }
 
 fn keeps_upstream(old: Option<&Upstream>, new: Option<&Upstream>) -> bool {
-    let (Some(old), Some(new)) = (old, new) else { return old == new };
-
-    old == new || old.settings == new.settings && new.client_secret.is_none()
+    match (old, new) {
+        (Some(old), Some(new)) if new.client_secret.is_none() => old.settings == new.settings,
+        _ => old == new,
+    }
 }
 
 fn replace_upstream(
@@ -366,14 +396,13 @@ fn check_can_change_upstream(caller: Caller<'_>) -> Result<(), Rejection> {
 
 /// Whether the tools of `new` are those of `old`, except that more may be hidden.
 fn only_hides(old: &ProtectedResource, new: &ProtectedResource) -> bool {
-    let (Some(old), Some(new)) = (&old.tools, &new.tools) else {
-        return old.tools == new.tools;
-    };
+    let Some(old_tools) = &old.tools else { return new.tools.is_none() };
+    let Some(new_tools) = &new.tools else { return false };
 
-    old.len() == new.len()
-        && old
+    old_tools.len() == new_tools.len()
+        && old_tools
             .iter()
-            .zip(new)
+            .zip(new_tools)
             .all(|(old, new)| old == new || *new == Tool { hidden: true, ..old.clone() })
 }
 

@@ -35,8 +35,14 @@ events! {
 }
 
 fn data(resource: &ProtectedResource) -> Data {
-    let scopes =
-        resource.scopes.iter().map(|it| json!({ "name": it.name, "description": it.description }));
+    let scopes = resource
+        .scopes
+        .iter()
+        .map(|scope| json!({ "name": scope.name, "description": scope.description }));
+    let person_claims: Vec<_> = resource.person_claims.iter().map(|claim| claim.as_str()).collect();
+    let tools: Option<Vec<_>> =
+        resource.tools.as_ref().map(|tools| tools.iter().map(Tool::to_json).collect());
+
     object(json!({
         "resource_id": resource.id.to_string(),
         "identifier": without_secrets(&resource.identifier),
@@ -45,8 +51,8 @@ fn data(resource: &ProtectedResource) -> Data {
         "default_scope": resource.default_scope,
         "token_format": resource.token_format.as_str(),
         "token_ttl": resource.token_ttl_s,
-        "person_claims": resource.person_claims.iter().map(|it| it.as_str()).collect::<Vec<_>>(),
-        "tools": resource.tools.as_ref().map(|all| all.iter().map(Tool::to_json).collect::<Vec<_>>()),
+        "person_claims": person_claims,
+        "tools": tools,
         "allowed_people": resource.allowed_people.to_json(),
         "agent_id": resource.agent.map(|agent| agent.to_string()),
         "documentation": resource.documentation.as_deref().map(without_secrets),

@@ -5,7 +5,7 @@ use authrai_token::verbatim::Verbatim;
 use super::{Signature, Type};
 use crate::limits;
 
-/// Separates the names in a path. It always does, so that an agent cannot pass off an argument
+/// Separates the names in a path. It cannot be escaped, so an agent cannot pass off an argument
 /// named `body.amount` as the `amount` in `body`.
 pub const PATH_SEPARATOR: char = '.';
 
@@ -14,20 +14,20 @@ pub fn argument_at<'a, 'j>(arguments: &'a Verbatim<'j>, path: &str) -> Option<&'
     path.split(PATH_SEPARATOR).try_fold(arguments, |parent, name| parent.get(name))
 }
 
-/// Checks that a path is well formed. An error continues "which".
+/// Checks that a path is well formed. The error completes the message "names PATH, which …".
 pub(super) fn check_form(path: &str) -> Result<(), String> {
-    let most = limits::SIGNATURE_DEPTH_MAX;
+    let max = limits::SIGNATURE_DEPTH_MAX;
     if path.split(PATH_SEPARATOR).any(str::is_empty) {
         Err("is not a path such as cents or body.amount".into())
-    } else if path.split(PATH_SEPARATOR).count() > most {
-        Err(format!("is more than {most} levels deep"))
+    } else if path.split(PATH_SEPARATOR).count() > max {
+        Err(format!("is more than {max} levels deep"))
     } else {
         Ok(())
     }
 }
 
-/// Returns the declared type at `path`, or `dyn` where the signature leaves it open. An error
-/// continues "which".
+/// Returns the declared type at `path`, or `dyn` where the signature leaves it open. The error has
+/// the same form as that of [`check_form`].
 pub(super) fn declared_type<'a>(signature: &'a Signature, path: &str) -> Result<Type<'a>, String> {
     let mut ty = signature.root();
     let mut start = 0;

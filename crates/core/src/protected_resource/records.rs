@@ -100,7 +100,7 @@ impl ProtectedResource {
     }
 }
 
-/// Returns the form in which the names of resources are compared.
+/// Normalizes a resource name for comparison.
 pub fn folded_name(name: &str) -> String {
     name.trim().to_lowercase()
 }
@@ -152,8 +152,14 @@ impl ProtectedResources {
 
     /// Returns the resource of `tenant` that `target` refers to, however it is spelled.
     pub fn at(&self, tenant: Tenant, target: &str) -> Option<&Arc<ProtectedResource>> {
-        let normal = || self.with_identifier(tenant, &normalized(target));
-        self.with_identifier(tenant, target).or_else(|| (self.count(&tenant) > 0).then(normal)?)
+        if let Some(resource) = self.with_identifier(tenant, target) {
+            return Some(resource);
+        }
+        if self.count(&tenant) == 0 {
+            return None;
+        }
+
+        self.with_identifier(tenant, &normalized(target))
     }
 
     /// Returns why a token for `target`, an identifier or key, cannot act on behalf of `person`.
@@ -163,12 +169,15 @@ impl ProtectedResources {
         target: &str,
         person: &PersonFacts,
     ) -> Option<Exclusion> {
-        let resource = self.with_identifier(tenant, target);
-        resource.map_or(Some(Exclusion::Unregistered), |it| it.allowed_people.excludes(person))
+        match self.with_identifier(tenant, target) {
+            Some(resource) => resource.allowed_people.excludes(person),
+            None => Some(Exclusion::Unregistered),
+        }
     }
 
     pub(crate) fn insert(&mut self, resource: Arc<ProtectedResource>) {
         self.remove(resource.id);
+
         for url in [&resource.key, &resource.identifier] {
             self.by_identifier.insert((Arc::clone(url), resource.tenant), resource.id);
         }
@@ -176,11 +185,13 @@ impl ProtectedResources {
         if let Some(agent) = resource.agent {
             self.of_agent.add(agent, 1);
         }
+
         self.table.insert(resource);
     }
 
     pub(crate) fn remove(&mut self, id: ResourceId) {
         let Some(old) = self.table.remove(&id) else { return };
+
         for url in [&old.key, &old.identifier] {
             self.by_identifier.remove(&(Arc::clone(url), old.tenant));
         }

@@ -45,12 +45,12 @@ pub struct RevokedTargets {
 }
 
 impl RevokedTargets {
-    /// Whether no tenant has any.
+    /// Whether no tenant has a revoked target.
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Whether something that `tenant` decided for `target` in `policy_epoch` is revoked.
+    /// Whether `tenant`'s tokens and approvals for `target` from `policy_epoch` are revoked.
     pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
         self.at(tenant, target).is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
     }

@@ -61,7 +61,7 @@ impl Tool {
     /// Splits the summary into text and placeholders.
     pub fn summary_parts(&self) -> Option<impl Iterator<Item = TemplatePart<'_>>> {
         let parts = self.summary.as_deref()?.split(BRACES).enumerate();
-        Some(parts.filter_map(|(place, part)| match place % 2 {
+        Some(parts.filter_map(|(index, part)| match index % 2 {
             0 => (!part.is_empty()).then_some(TemplatePart::Text(part)),
             _ => Some(TemplatePart::Argument(part)),
         }))
@@ -73,6 +73,7 @@ impl Tool {
         let schema_hash =
             signature.as_ref().map(|signature| Sha256::digest(codec::encode(signature)));
         let units: Value = units.iter().map(|(path, unit)| (path, unit.to_string())).collect();
+
         json!({
             "name": name,
             "scope": scope,
@@ -111,6 +112,7 @@ impl Tool {
             if !unit.is_well_formed() {
                 return Err(invalid(field, UnitError.to_string()));
             }
+
             let ty = self.check_path(field, path)?;
             if !matches!(ty, Type::Dyn | Type::Integer | Type::Number) {
                 let message =
@@ -156,7 +158,7 @@ impl Tool {
             Some(signature) if !self.hidden => path::declared_type(signature, path),
             Some(_) | None => Ok(Type::Dyn),
         });
-        ty.map_err(|fault| invalid(field, format!("names {path}, which {fault}")))
+        ty.map_err(|problem| invalid(field, format!("names {path}, which {problem}")))
     }
 }
 
@@ -165,16 +167,17 @@ fn check_lengths<'a>(
     mut paths: impl Iterator<Item = &'a String> + Clone,
     count_max: usize,
 ) -> Result<(), Rejection> {
-    let most = limits::ARGUMENT_NAME_MAX_BYTES;
-    text::list(field, paths.clone(), count_max, most)?;
-    if paths.any(|path| path.len() > most) {
-        return Err(invalid(field, format!("must have paths of at most {most} bytes")));
+    let max = limits::ARGUMENT_NAME_MAX_BYTES;
+    text::list(field, paths.clone(), count_max, max)?;
+    if paths.any(|path| path.len() > max) {
+        return Err(invalid(field, format!("must have paths of at most {max} bytes")));
     }
     Ok(())
 }
 
 fn check_braces(field: &str, summary: &str) -> Result<(), Rejection> {
     text::filled(field, summary, limits::TOOL_SUMMARY_MAX_CHARS)?;
+
     let braces: String = summary.matches(BRACES).collect();
     let mut names = summary.split(BRACES).skip(1).step_by(2);
     let is_valid = braces == "{}".repeat(braces.len() / 2)
@@ -213,6 +216,7 @@ pub(super) fn check(tools: &[Tool], is_scope: impl Fn(&String) -> bool) -> Resul
     if tools.len() > limits::TOOLS_MAX {
         return Err(invalid("tools", format!("must have at most {} tools", limits::TOOLS_MAX)));
     }
+
     let bytes = codec::encoded_len(&tools);
     if bytes > limits::TOOLS_MAX_BYTES {
         let message = format!(

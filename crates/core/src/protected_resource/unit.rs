@@ -24,8 +24,8 @@ pub struct Unit {
 pub struct UnitError;
 
 impl Unit {
-    /// Formats a JSON number as an amount, such as `-1,234.50 EUR`. It only moves the decimal point,
-    /// and never rounds.
+    /// Formats a JSON number as an amount, such as `-1,234.50 EUR`. It only moves the decimal
+    /// point, and never rounds.
     pub fn format(&self, literal: &str) -> String {
         let sign = if literal.starts_with('-') { "-" } else { "" };
         let (whole, fraction) = split_at_point(literal.trim_start_matches('-'));
@@ -61,8 +61,8 @@ impl FromStr for Unit {
     }
 }
 
-/// Applies an unsigned number's exponent, and returns its digits before and after the decimal point,
-/// without leading and trailing zeros.
+/// Applies an unsigned number's exponent, and returns its digits before and after the decimal
+/// point, without leading and trailing zeros.
 fn split_at_point(literal: &str) -> (String, String) {
     let (mantissa, exponent) = literal.split_once(['e', 'E']).unwrap_or((literal, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));

@@ -90,7 +90,9 @@ impl Decide for ClaimCallback {
             .ok_or(UpstreamRejection::NotPending)?;
 
         let mut account = account.clone();
-        account.pending = account.pending.map(|link| PendingLink { state_hash: None, ..link });
+        if let Some(link) = &mut account.pending {
+            link.state_hash = None;
+        }
         Ok(Decision::storing(grant.tenant, grant.with_account(account), GrantEvent::AccountChanged))
     }
 }
@@ -121,8 +123,8 @@ impl Decide for LinkAccount {
     }
 }
 
-/// Claims the sole right to refresh an account. A no-op unless that is its [`NextStep`], so the node
-/// must check [`Account::is_claimed_by`] on the reply.
+/// Claims the sole right to refresh an account. A no-op unless that is its [`NextStep`], so the
+/// node must check [`Account::is_claimed_by`] on the reply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimRefresh {
     pub request: ReleaseRequest,

@@ -1,7 +1,7 @@
 //! Personal accounts: each person's own credentials at the service behind a resource.
 //!
-//! An account is part of a grant and ends with it. The core sees only ciphertext. It decides who may
-//! link an account, which node may refresh it, and which gateway may get its access token.
+//! An account is part of a grant and ends with it. The core sees only ciphertext. It decides who
+//! may link an account, which node may refresh it, and which gateway may get its access token.
 
 mod commands;
 mod records;

@@ -178,9 +178,9 @@ fn next_sweep(at: Millis) -> Millis {
 }
 
 fn check_size(Sealed(bytes): &Sealed) -> Result<(), Rejection> {
-    let most = limits::ACCOUNT_SEALED_MAX_BYTES;
-    if bytes.len() > most {
-        let message = format!("has {} bytes of credentials, but the limit is {most}", bytes.len());
+    let max = limits::ACCOUNT_SEALED_MAX_BYTES;
+    if bytes.len() > max {
+        let message = format!("has {} bytes of credentials, but the limit is {max}", bytes.len());
         return Err(invalid("upstream_account", message));
     }
     Ok(())

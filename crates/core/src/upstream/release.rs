@@ -26,8 +26,8 @@ impl State {
     ///
     /// # Errors
     ///
-    /// [`Rejection::CallerUnknown`] if there is none. Also fails if the resource or its organization
-    /// is suspended.
+    /// [`Rejection::CallerUnknown`] if there is none. Also fails if the resource or its
+    /// organization is suspended.
     pub fn resource_of_gateway(&self, hash: &Hash) -> Result<&Arc<ProtectedResource>, Rejection> {
         let resource = self.resources.by_secret(hash).ok_or(Rejection::CallerUnknown(()))?;
         check_organization(self, resource.tenant.org)?;
@@ -54,18 +54,21 @@ impl ReleaseRequest {
             .filter(|upstream| upstream.settings.url == self.upstream_url)
             .ok_or(UpstreamRejection::Mismatch)?;
 
-        let held = state
+        let bearer = state
             .presented(at / 1000, resource.tenant, &self.token.id)
-            .filter(|held| held.token.hash == self.token.hash)
+            .filter(|bearer| bearer.token.hash == self.token.hash)
             .ok_or(UpstreamRejection::Disconnected)?;
-        if held.token.is_single_use() || held.access.target_service != resource.identifier {
+        if bearer.token.is_single_use() || bearer.access.target_service != resource.identifier {
             return Err(UpstreamRejection::NotConnected.into());
         }
 
         // An exchanged token keeps its `grant_id`, but is not renewed by that grant.
-        let id = held.token.renewed_by().ok_or(UpstreamRejection::NotConnected)?;
-        let grant = state.grants.get(&id).filter(|grant| state.is_live(grant, at));
-        let grant = grant.ok_or(UpstreamRejection::Disconnected)?;
+        let id = bearer.token.renewed_by().ok_or(UpstreamRejection::NotConnected)?;
+        let grant = state
+            .grants
+            .get(&id)
+            .filter(|grant| state.is_live(grant, at))
+            .ok_or(UpstreamRejection::Disconnected)?;
 
         let account = grant.account.as_deref().filter(|account| {
             grant.resource == resource.id && account.upstream == upstream.settings.digest()

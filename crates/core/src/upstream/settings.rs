@@ -139,7 +139,7 @@ impl OAuthSettings {
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        let most_chars = limits::UPSTREAM_TEXT_MAX_CHARS;
+        let max_chars = limits::UPSTREAM_TEXT_MAX_CHARS;
         for (field, value) in [
             ("upstream.issuer", Some(&self.issuer)),
             ("upstream.authorization_endpoint", Some(&self.authorization_endpoint)),
@@ -149,15 +149,15 @@ impl OAuthSettings {
             ("upstream.client_id", self.client_id.as_ref()),
         ] {
             if let Some(value) = value {
-                text::filled(field, value, most_chars)?;
+                text::filled(field, value, max_chars)?;
             }
         }
-        text::list("upstream.scopes", &self.scopes, limits::SCOPES_MAX, most_chars)?;
+        text::list("upstream.scopes", &self.scopes, limits::SCOPES_MAX, max_chars)?;
 
         let field = "upstream.parameters";
-        text::list(field, self.parameters.keys(), limits::UPSTREAM_PARAMETERS_MAX, most_chars)?;
+        text::list(field, self.parameters.keys(), limits::UPSTREAM_PARAMETERS_MAX, max_chars)?;
         for (name, value) in &self.parameters {
-            text::filled(field, value, most_chars)?;
+            text::filled(field, value, max_chars)?;
             if Self::is_reserved(name) {
                 return Err(invalid(
                     field,
@@ -181,7 +181,9 @@ impl Upstream {
     pub(crate) fn check(&self, old: Option<&Self>) -> Result<(), Rejection> {
         text::filled("upstream.url", &self.settings.url, limits::UPSTREAM_TEXT_MAX_CHARS)?;
         let oauth = self.settings.oauth.as_ref();
-        oauth.map_or(Ok(()), OAuthSettings::check)?;
+        if let Some(oauth) = oauth {
+            oauth.check()?;
+        }
 
         let client_id = self.settings.client_id();
         let method = oauth.and_then(|oauth| oauth.token_endpoint_auth_method);

@@ -19,23 +19,28 @@ impl Signature {
     /// Returns the defaults of the arguments that a call omits, sorted by path. Each property is
     /// listed at most once, however many items omit it.
     pub fn assumed_defaults(&self, arguments: &Value) -> Vec<AssumedDefault<'_>> {
-        let mut found = Vec::new();
-        collect(self.root(), "", &[arguments], &mut found);
-        found
+        let mut defaults = Vec::new();
+        collect(self.root(), "", &[arguments], &mut defaults);
+        defaults
     }
 }
 
 /// `values` are all the values that the call has at `path`.
-fn collect<'a>(ty: Type<'a>, path: &str, values: &[&Value], found: &mut Vec<AssumedDefault<'a>>) {
+fn collect<'a>(
+    ty: Type<'a>,
+    path: &str,
+    values: &[&Value],
+    defaults: &mut Vec<AssumedDefault<'a>>,
+) {
     match ty {
         Type::Object(object) => {
             let instances: Vec<_> = values.iter().filter_map(|value| value.as_object()).collect();
-            collect_properties(object, path, &instances, found);
+            collect_properties(object, path, &instances, defaults);
         }
         Type::Array(array) => {
             let items: Vec<_> =
                 values.iter().filter_map(|value| value.as_array()).flatten().collect();
-            collect(array.item().ty(), &format!("{path}[]"), &items, found);
+            collect(array.item().ty(), &format!("{path}[]"), &items, defaults);
         }
         Type::Dyn | Type::Bool | Type::Integer | Type::Number | Type::String => {}
     }
@@ -45,7 +50,7 @@ fn collect_properties<'a>(
     object: ObjectType<'a>,
     parent: &str,
     instances: &[&Map<String, Value>],
-    found: &mut Vec<AssumedDefault<'a>>,
+    defaults: &mut Vec<AssumedDefault<'a>>,
 ) {
     if instances.is_empty() {
         return;
@@ -62,8 +67,8 @@ fn collect_properties<'a>(
         if let Some(value) = property.default().and_then(DeclaredDefault::json)
             && values.len() < instances.len()
         {
-            found.push(AssumedDefault { path: path.clone(), value });
+            defaults.push(AssumedDefault { path: path.clone(), value });
         }
-        collect(property.ty(), &path, &values, found);
+        collect(property.ty(), &path, &values, defaults);
     }
 }

@@ -31,8 +31,10 @@ pub(super) fn has_default(schema: &Value) -> bool {
 
 /// Returns the subschemas that apply only to some values.
 pub(super) fn conditionals(schema: &Value) -> impl Iterator<Item = &Value> {
-    let dependent = ["dependentSchemas", "dependencies"].map(|keyword| schema[keyword].as_object());
-    let dependent = dependent.into_iter().flatten().flat_map(Map::values);
+    let dependent = ["dependentSchemas", "dependencies"]
+        .into_iter()
+        .filter_map(|keyword| schema[keyword].as_object())
+        .flat_map(Map::values);
     [&schema["then"], &schema["else"]]
         .into_iter()
         .chain(dependent)
@@ -65,8 +67,11 @@ pub(super) fn values_in(root: &Value) -> impl Iterator<Item = &Value> {
     let mut pending = vec![root];
     iter::from_fn(move || {
         let value = pending.pop()?;
-        pending.extend(value.as_array().into_iter().flatten());
-        pending.extend(value.as_object().into_iter().flat_map(Map::values));
+        match value {
+            Value::Array(items) => pending.extend(items),
+            Value::Object(members) => pending.extend(members.values()),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
         Some(value)
     })
 }

@@ -38,7 +38,11 @@ pub(super) fn enum_texts(values: &[&Value]) -> Option<Vec<String>> {
 /// Subtracts a lower bound of the value's length from `room`. It gives up early, so that a large
 /// value is never serialized.
 fn room_after(value: &Value, room: usize, depth: usize) -> Option<usize> {
-    let room = room.checked_sub(1).filter(|_| depth <= DEPTH_MAX)?;
+    if depth > DEPTH_MAX {
+        return None;
+    }
+
+    let room = room.checked_sub(1)?;
     match value {
         Value::Null | Value::Bool(_) => Some(room),
         Value::Number(number) => is_in_exact_range(number).then_some(room),

@@ -79,7 +79,8 @@ impl Signature {
         Self { nodes: reduce::reduce(&self.to_schema(), max_bytes).into() }
     }
 
-    /// Returns the size that counts toward the limits on signatures. It is at least the stored size.
+    /// Returns the size that counts toward the limits on signatures. It is at least the stored
+    /// size.
     pub(super) fn bytes(&self) -> usize {
         self.nodes.iter().map(Node::bytes).sum()
     }

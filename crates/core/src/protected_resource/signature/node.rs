@@ -77,8 +77,11 @@ impl Node {
     }
 
     pub fn bytes(&self) -> usize {
-        let default = self.default.as_ref().and_then(DeclaredDefault::json);
-        let default = default.map_or(0, |json| json.len() + VALUE_BYTES);
+        let default = self
+            .default
+            .as_ref()
+            .and_then(DeclaredDefault::json)
+            .map_or(0, |json| json.len() + VALUE_BYTES);
         let allowed = self.allowed.iter().flatten().map(|value| value.len() + VALUE_BYTES);
         NODE_BYTES + self.name.len() + default + allowed.sum::<usize>()
     }

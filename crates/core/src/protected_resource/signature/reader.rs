@@ -19,7 +19,8 @@ use super::{
 };
 use crate::limits;
 
-/// The steps that every schema gets. They are few, because one request can have thousands of schemas.
+/// The steps that every schema gets. They are few, because one request can have thousands of
+/// schemas.
 const BASE_STEPS: usize = 64;
 /// The additional steps per JSON value in the schema.
 const STEPS_PER_VALUE: usize = 16;
@@ -78,11 +79,11 @@ impl<'a> Reader<'a> {
         self.steps += self.allowance;
 
         shape.unwrap_or_else(|| {
-            let found = self.defaults.find([source]);
+            let defaults = self.defaults.find([source]);
             Shape {
-                default: found.own.then_some(DeclaredDefault::Unknown(())),
+                default: defaults.own.then_some(DeclaredDefault::Unknown(())),
                 // A misspelled member cannot be found here, so its absence must not decide a rule.
-                has_unlisted_defaults: found.nested || self.allowance == 0,
+                has_unlisted_defaults: defaults.nested || self.allowance == 0,
                 ..Shape::of(Types::ALL)
             }
         })
@@ -126,9 +127,9 @@ impl<'a> Reader<'a> {
     }
 
     fn schema(&mut self, schema: &'a Value, trail: usize, nesting: usize) -> Option<Shape<'a>> {
-        // Anything that is not charged in advance could be repeated for free by failing later.
+        // Charge up front. Otherwise a schema that fails later could repeat this work for free.
         self.charge(1 + width(schema))?;
-        let own = self.own_keywords(schema, trail);
+        let own_shape = self.own_keywords(schema, trail);
 
         let mut others = Vec::new();
         for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
@@ -146,12 +147,12 @@ impl<'a> Reader<'a> {
             others.push(Source::AnyOf(vec![conditional, Source::Anything]));
         }
         if others.is_empty() {
-            return Some(own);
+            return Some(own_shape);
         }
 
         // A default beside a reference overrides that of its target.
-        let own_default = own.default.clone();
-        let mut shapes = vec![own];
+        let own_default = own_shape.default.clone();
+        let mut shapes = vec![own_shape];
         shapes.extend(self.each(&others, nesting)?);
         let shape = Shape::all_of(shapes);
         Some(Shape { default: own_default.or(shape.default), ..shape })

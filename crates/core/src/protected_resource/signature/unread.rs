@@ -17,13 +17,13 @@ use super::{
 
 /// Where a value's schemas may have defaults.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Found {
+pub(super) struct DefaultLocations {
     pub own: bool,
     /// For a member, at any depth.
     pub nested: bool,
 }
 
-impl Found {
+impl DefaultLocations {
     const ANYWHERE: Self = Self { own: true, nested: true };
 
     pub const fn any(self) -> bool {
@@ -45,7 +45,10 @@ impl<'a> DefaultFinder<'a> {
         Self { root, root_has_defaults, steps }
     }
 
-    pub fn find<'s>(&mut self, sources: impl IntoIterator<Item = &'s Source<'a>>) -> Found
+    pub fn find<'s>(
+        &mut self,
+        sources: impl IntoIterator<Item = &'s Source<'a>>,
+    ) -> DefaultLocations
     where
         'a: 's,
     {
@@ -61,27 +64,28 @@ impl<'a> DefaultFinder<'a> {
         self.find_in(schemas)
     }
 
-    pub fn find_in(&mut self, schemas: Vec<&'a Value>) -> Found {
+    pub fn find_in(&mut self, schemas: Vec<&'a Value>) -> DefaultLocations {
         if !self.root_has_defaults {
-            return Found::default();
+            return DefaultLocations::default();
         }
-        self.search(schemas).unwrap_or(Found::ANYWHERE)
+        self.search(schemas).unwrap_or(DefaultLocations::ANYWHERE)
     }
 
     /// Returns `None` if the steps run out, or a reference cannot be followed.
-    fn search(&mut self, schemas: Vec<&'a Value>) -> Option<Found> {
-        let mut found = Found::default();
+    fn search(&mut self, schemas: Vec<&'a Value>) -> Option<DefaultLocations> {
+        let mut locations = DefaultLocations::default();
         let mut followed = BTreeSet::new();
         let mut pending: Vec<_> = schemas.into_iter().map(|schema| (schema, false)).collect();
 
         while let Some((schema, is_nested)) = pending.pop() {
-            if !schema.is_object() || is_nested && found.nested {
+            if !schema.is_object() || is_nested && locations.nested {
                 continue;
             }
             self.steps = self.steps.checked_sub(1 + width(schema))?;
 
-            found.own |= !is_nested && has_default(schema);
-            found.nested |= is_nested && has_default(schema) || schema[UNLISTED_DEFAULTS] == true;
+            locations.own |= !is_nested && has_default(schema);
+            locations.nested |=
+                is_nested && has_default(schema) || schema[UNLISTED_DEFAULTS] == true;
 
             for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
                 let target = resolve(self.root, reference)?;
@@ -92,7 +96,7 @@ impl<'a> DefaultFinder<'a> {
             pending.extend(of_same_value(schema).map(|other| (other, is_nested)));
             pending.extend(of_members(schema).map(|member| (member, true)));
         }
-        Some(found)
+        Some(locations)
     }
 }
 
