@@ -61,7 +61,8 @@ impl RequestAttributes {
     /// Returns the attributes to record in an event, or `None` if all are defaults. Omits the
     /// requested TTL if it equals `ttl_s`, which the event already shows.
     pub(crate) fn for_event(&self, ttl_s: Option<Seconds>) -> Option<Self> {
-        let rest = Self { ttl: self.ttl.filter(|asked| Some(*asked) != ttl_s), ..self.clone() };
-        (!is_default(&rest)).then_some(rest)
+        let ttl = if self.ttl == ttl_s { None } else { self.ttl };
+        let attributes = Self { ttl, ..self.clone() };
+        (!is_default(&attributes)).then_some(attributes)
     }
 }

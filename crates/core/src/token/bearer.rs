@@ -31,30 +31,35 @@ impl CallRequest {
         agent: &Agent,
         evaluation: Option<&Evaluation>,
     ) -> Result<Checked<'a>, Rejection> {
-        let held = state.presented(at / 1000, agent.tenant, &self.bearer).filter(|it| {
-            it.token.live.agent == agent.id
-                && !it.token.is_single_use()
-                && *it.access.target_service == self.target_service
-                && self.target_service != ANY_TARGET
-        });
-        let held = held.ok_or(Rejection::CallerUnknown(()))?;
+        let bearer = state
+            .presented(at / 1000, agent.tenant, &self.bearer)
+            .ok_or(Rejection::CallerUnknown(()))?;
+        let can_call = bearer.token.live.agent == agent.id
+            && !bearer.token.is_single_use()
+            && *bearer.access.target_service == self.target_service
+            && self.target_service != ANY_TARGET;
+        if !can_call {
+            return Err(Rejection::CallerUnknown(()));
+        }
 
         let request = RequestRef::Call(self);
         // A tool that its resource does not list has no scope, and is always denied.
-        let is_unlisted =
-            || request.rejected_by_resource(state, agent.tenant) == Some(Rejected::Tool);
-        if !(self.scope.is_empty() && is_unlisted()) {
+        let is_unlisted_tool = self.scope.is_empty()
+            && request.rejected_by_resource(state, agent.tenant) == Some(Rejected::Tool);
+        if !is_unlisted_tool {
             check_scope(&self.scope)?;
         }
-        held.check_scope(&self.scope)?;
-        let chain = &held.delegation_chain;
+        bearer.check_scope(&self.scope)?;
+
+        let chain = &bearer.delegation_chain;
         let attributes = RequestAttributes {
             depth: u8::try_from(chain.ancestors.len()).unwrap_or(u8::MAX),
-            on_approval: self.scope.iter().filter(|it| !held.covers(it)).cloned().collect(),
-            parent_agent_id: held.token.ancestors().last().map(|it| it.agent.to_string()),
+            on_approval: self.scope.iter().filter(|scope| !bearer.covers(scope)).cloned().collect(),
+            parent_agent_id: bearer.token.ancestors().last().map(|parent| parent.agent.to_string()),
             is_target_shortened: request.is_target_shortened(),
             ..RequestAttributes::default()
         };
+
         Ok(Checked {
             exchange: None,
             grant: None,
@@ -63,9 +68,9 @@ impl CallRequest {
             single_use: false,
             provenance: Arc::new(Provenance {
                 call: request.call_facts(state, chain, evaluation)?,
-                requesters: held.access.requesters.clone(),
+                requesters: bearer.access.requesters.clone(),
                 attributes,
-                ..Provenance::of_call(held.delegation_chain)
+                ..Provenance::of_call(bearer.delegation_chain)
             }),
         })
     }
@@ -77,12 +82,11 @@ impl ApprovalSource {
     pub(crate) fn of_bearer(bearer: TokenId, chain: &DelegationChain) -> Option<Self> {
         let parent = (!chain.ancestors.is_empty()).then_some(bearer);
         let on_behalf_of = chain.on_behalf_of;
-        (parent.is_some() || on_behalf_of.is_some()).then(|| Self {
-            parent,
-            on_behalf_of,
-            subject: chain.subject(),
-            may_act: None,
-        })
+        if parent.is_none() && on_behalf_of.is_none() {
+            return None;
+        }
+
+        Some(Self { parent, on_behalf_of, subject: chain.subject(), may_act: None })
     }
 }
 
@@ -91,14 +95,15 @@ impl State {
     pub fn approval_for(&self, token: TokenId, id: ApprovalId) -> Option<&Arc<Approval>> {
         let token = self.tokens.get(&token)?;
         let tenant = self.agents.tenant_of(token.live.agent)?;
-        let held = self.presented(self.clock / 1000, tenant, &token.live.id)?;
-        let caller = ApprovalSource::of_bearer(token.live.id, &held.delegation_chain);
-        self.approvals.get(&id).filter(|it| {
-            !it.is_for_token()
-                && it.agent == token.live.agent
-                && it.source == caller
-                && it.target_service == *held.access.target_service
-                && held.check_scope(&it.scope).is_ok()
+        let bearer = self.presented(self.clock / 1000, tenant, &token.live.id)?;
+        let caller = ApprovalSource::of_bearer(token.live.id, &bearer.delegation_chain);
+
+        self.approvals.get(&id).filter(|approval| {
+            !approval.is_for_token()
+                && approval.agent == token.live.agent
+                && approval.source == caller
+                && approval.target_service == *bearer.access.target_service
+                && bearer.check_scope(&approval.scope).is_ok()
         })
     }
 
@@ -108,11 +113,14 @@ impl State {
         approval.is_some_and(|approval| approval.has_call(&request.call))
     }
 
-    /// Finds the approval of this call among those that reviewers of `tenant` denied most recently.
+    /// Searches `tenant`'s most recently denied approvals for this call's.
     pub fn denied_approval_of(&self, tenant: Tenant, request: &CallRequest) -> Option<ApprovalId> {
-        let denied = self.approvals.list(&(tenant, ApprovalStatus::Denied)).rev();
-        let newest = denied.take(limits::DENIED_APPROVALS_SEARCHED_MAX);
-        let equal = newest.filter(|approval| approval.has_call(&request.call));
-        equal.map(|approval| approval.id).find(|id| self.is_approval_of(request, *id))
+        self.approvals
+            .list(&(tenant, ApprovalStatus::Denied))
+            .rev()
+            .take(limits::DENIED_APPROVALS_SEARCHED_MAX)
+            .filter(|approval| approval.has_call(&request.call))
+            .map(|approval| approval.id)
+            .find(|id| self.is_approval_of(request, *id))
     }
 }

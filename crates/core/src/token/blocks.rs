@@ -44,6 +44,16 @@ pub(super) struct StoredToken {
     pub(super) charge: TokenCharge,
 }
 
+impl StoredToken {
+    /// Whether `state` has the token's agent and, if the token is listed, could accept it.
+    fn fits(&self, state: &State) -> bool {
+        if self.agent as usize >= state.agents.len() {
+            return false;
+        }
+        self.listed.is_none() || (!self.revoked && state.signing_keys.contains(&self.signing_key))
+    }
+}
+
 /// The remaining fields of a [`TokenRecord`], except its context.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Listed {
@@ -56,7 +66,8 @@ pub(super) struct Listed {
 impl TokenBlock {
     /// Returns the id and the hash of each token.
     pub(crate) fn fingerprints(&self) -> impl Iterator<Item = TokenFingerprint> {
-        self.fingerprints.as_chunks::<FINGERPRINT_BYTES>().0.iter().filter_map(|bytes| {
+        let (chunks, _) = self.fingerprints.as_chunks::<FINGERPRINT_BYTES>();
+        chunks.iter().filter_map(|bytes| {
             Some(TokenFingerprint {
                 id: TokenId(*bytes.first_chunk()?),
                 hash: *bytes.last_chunk()?,
@@ -72,15 +83,9 @@ impl TokenBlock {
     /// Whether the block is non-empty and `state` has its tokens' agents, and the signing keys of
     /// the listed ones.
     pub(crate) fn fits(&self, state: &State) -> bool {
-        let fits = |token: &StoredToken| {
-            let can_be_listed =
-                || !token.revoked && state.signing_keys.contains(&token.signing_key);
-            (token.agent as usize) < state.agents.len()
-                && (token.listed.is_none() || can_be_listed())
-        };
         (1..=SNAPSHOT_BLOCK_TOKENS).contains(&self.tokens.len())
             && self.fingerprints.len() == self.tokens.len() * FINGERPRINT_BYTES
-            && self.tokens.iter().all(fits)
+            && self.tokens.iter().all(|token| token.fits(state))
     }
 }
 
@@ -93,21 +98,31 @@ struct Numbers {
 }
 
 impl Numbers {
+    /// Returns the index of `access`, adding it to `block` on first use.
+    fn access_index(&mut self, block: &mut TokenBlock, access: &Arc<TokenAccess>) -> u32 {
+        let next = self.accesses.len() as u32;
+        *self.accesses.entry(Arc::as_ptr(access).addr()).or_insert_with(|| {
+            block.accesses.push(Arc::clone(access));
+            next
+        })
+    }
+
     fn push(&mut self, block: &mut TokenBlock, record: &TokenRecord, is_listed: bool) {
         let live = &record.live;
-        let listed = record.access.as_ref().filter(|_| is_listed).map(|access| {
-            let next = self.accesses.len() as u32;
-            let number = self.accesses.entry(Arc::as_ptr(access).addr()).or_insert_with(|| {
-                block.accesses.push(Arc::clone(access));
-                next
-            });
-            Listed { issued_at: record.issued_at, access: *number, intent: record.intent.clone() }
-        });
+        let listed = match &record.access {
+            Some(access) if is_listed => Some(Listed {
+                issued_at: record.issued_at,
+                access: self.access_index(block, access),
+                intent: record.intent.clone(),
+            }),
+            Some(_) | None => None,
+        };
+
         block.fingerprints.extend_from_slice(&live.id.0);
         block.fingerprints.extend_from_slice(&record.hash);
         block.tokens.push(StoredToken {
             // A token with an unknown agent makes the snapshot fail its check.
-            agent: self.agents.binary_search(&live.agent).map_or(u32::MAX, |place| place as u32),
+            agent: self.agents.binary_search(&live.agent).map_or(u32::MAX, |index| index as u32),
             signing_key: live.signing_key,
             token_epoch: live.token_epoch,
             expires_at: live.expires_at,
@@ -123,7 +138,9 @@ impl State {
     pub(crate) fn token_blocks(&self) -> impl Iterator<Item = TokenBlock> {
         let agents = self.agents.values().map(|agent| agent.id).collect();
         let mut numbers = Numbers { agents, accesses: BTreeMap::new() };
-        let (mut records, mut listed) = (self.tokens.iter(), self.tokens.lists.iter().peekable());
+        let mut records = self.tokens.iter();
+        let mut listed = self.tokens.lists.iter().peekable();
+
         iter::from_fn(move || {
             let mut block = TokenBlock::default();
             for record in records.by_ref().take(SNAPSHOT_BLOCK_TOKENS) {

@@ -22,7 +22,7 @@ use crate::{
     trust::{is_unused, remembered_until},
 };
 
-/// The result of the check.
+/// A request whose dependencies were rechecked against the current state.
 pub(crate) struct Checked<'a> {
     pub(super) exchange: Option<Exchange<'a>>,
     /// The presented grant, as it will be once the token is issued.
@@ -48,10 +48,13 @@ impl TokenRequest {
         let source = &self.source;
         text::filled("issuer", &source.issuer, limits::ISSUER_MAX_CHARS)?;
         check_may_act(state, agent, source.may_act)?;
+
         let mut nonces = Vec::new();
         if let Some(proof) = &source.workload {
             let issuer = proof.check(state, at, agent)?;
-            nonces.extend(proof.used_until(issuer).map(|until| (proof.nonce, until)));
+            if let Some(until) = proof.used_until(issuer) {
+                nonces.push((proof.nonce, until));
+            }
         }
 
         let mut delegation_chain = DelegationChain::of_agent(agent.id);
@@ -75,28 +78,32 @@ impl TokenRequest {
                 "a host agent only gets tokens through a person's consent",
             ));
         }
-        let exchange =
-            source.basis.parent().map(|parent| state.exchange(at / 1000, agent, &parent));
-        let exchange = exchange.transpose()?;
+
+        let mut requesters = self.secret_holders(state, caller);
+        let exchange = match source.basis.parent() {
+            Some(parent) => Some(state.exchange(at / 1000, agent, &parent)?),
+            None => None,
+        };
         if let Some(exchange) = &exchange {
             exchange.check(&self.scope, &self.target_service)?;
             delegation_chain =
                 exchange.delegation_chain.clone().extended(exchange.token.live.id, agent.id);
+            requesters = requesters.and(&exchange.access.requesters);
         }
-        let inherited = exchange.iter().map(|it| &it.access.requesters);
+
         let provenance = Provenance {
             provider,
             may_act: source.may_act,
             attributes: self.attributes(state, exchange.as_ref()),
             call: RequestRef::Token(self).call_facts(state, &delegation_chain, Some(evaluation))?,
-            requesters: inherited
-                .fold(self.secret_holders(state, caller), SecretHolders::and)
-                .bounded()?,
+            requesters: requesters.bounded()?,
             is_replayable: caller.can_replay(),
             ..Provenance::new(source, delegation_chain)
         };
         Ok(Checked {
-            needs_approval: exchange.as_ref().is_some_and(|it| it.needs_approval(&self.scope)),
+            needs_approval: exchange
+                .as_ref()
+                .is_some_and(|subject| subject.needs_approval(&self.scope)),
             single_use: self.is_single_use(state, agent.tenant, evaluation),
             exchange,
             grant,
@@ -111,30 +118,42 @@ impl TokenRequest {
         state: &State,
         exchange: Option<&Exchange<'_>>,
     ) -> RequestAttributes {
-        let (source, target) = (&self.source, &self.target_service);
-        let provider = match &source.basis {
-            Basis::Assertion(asserted) => state.identity_providers.get(&asserted.provider),
-            Basis::Own(()) | Basis::Exchange(_) | Basis::Grant(_) => None,
+        let source = &self.source;
+        let on_approval = match exchange {
+            Some(subject) => {
+                self.scope.iter().filter(|scope| !subject.covers(scope)).cloned().collect()
+            }
+            None => Vec::new(),
         };
-        let platform =
-            source.workload.as_ref().and_then(|it| state.trusted_issuers.get(&it.issuer));
-        let issuer = provider.map(|it| &it.issuer).or(platform.map(|it| &it.issuer));
-        let is_beyond = |one: &&String| exchange.is_some_and(|it| !it.covers(one));
-        let depth = exchange.map_or(0, |it| it.delegation_chain.ancestors.len() + 1);
+        let depth = exchange.map_or(0, |subject| subject.delegation_chain.ancestors.len() + 1);
+
         RequestAttributes {
             approval_id: self.approval.map(|id| id.to_string()),
-            changes_target: exchange.is_some_and(|it| !it.access.includes_target(target)),
+            changes_target: exchange
+                .is_some_and(|subject| !subject.access.includes_target(&self.target_service)),
             depth: u8::try_from(depth).unwrap_or(u8::MAX),
             has_asserted_scope: source.has_asserted_scope,
             is_target_shortened: RequestRef::Token(self).is_target_shortened(),
-            on_approval: self.scope.iter().filter(is_beyond).cloned().collect(),
-            parent_agent_id: exchange.map(|it| it.token.live.agent.to_string()),
+            on_approval,
+            parent_agent_id: exchange.map(|subject| subject.token.live.agent.to_string()),
             scope: source.asked_scope.clone(),
             signed: self.signed.is_some(),
             single_use: self.single_use,
-            trusted_issuer: issuer.map(|url| without_secrets(url)),
+            trusted_issuer: self.vouching_issuer(state).map(without_secrets),
             ttl: Some(self.ttl_s),
         }
+    }
+
+    /// See [`RequestAttributes::trusted_issuer`].
+    fn vouching_issuer<'a>(&self, state: &'a State) -> Option<&'a str> {
+        if let Basis::Assertion(asserted) = &self.source.basis
+            && let Some(provider) = state.identity_providers.get(&asserted.provider)
+        {
+            return Some(&provider.issuer);
+        }
+
+        let proof = self.source.workload.as_ref()?;
+        Some(&state.trusted_issuers.get(&proof.issuer)?.issuer)
     }
 
     /// Checks that the request is within the grant, and returns the updated grant.
@@ -145,14 +164,17 @@ impl TokenRequest {
         agent: &Agent,
         used: GrantUse,
     ) -> Result<Grant, Rejection> {
-        let ended = || Rejection::GrantRejected(GrantRejection::Ended);
-        let grant = state
-            .grants
-            .get(&used.grant)
-            .filter(|it| it.agent_epoch == agent.token_epoch)
-            .filter(|it| it.agent == agent.id && state.holds(&it.on_behalf_of()));
-        let grant = grant.ok_or_else(ended)?;
-        let resource = state.resource_of(grant).ok_or_else(ended)?;
+        const ENDED: Rejection = Rejection::GrantRejected(GrantRejection::Ended);
+
+        let grant = state.grants.get(&used.grant).ok_or(ENDED)?;
+        let is_valid = grant.agent_epoch == agent.token_epoch
+            && grant.agent == agent.id
+            && state.holds(&grant.on_behalf_of());
+        if !is_valid {
+            return Err(ENDED);
+        }
+        let resource = state.resource_of(grant).ok_or(ENDED)?;
+
         // A host's metadata determines whether it is a public client, unless its agent overrides
         // the metadata with its own redirect URIs.
         let is_pinned =
@@ -162,34 +184,38 @@ impl TokenRequest {
         if self.source.client_auth == ClientAuth::None && !is_public {
             return Err(Rejection::CallerUnknown(()));
         }
+
         let used =
             grant.used(&used, at, state.key_versions.active).map_err(Rejection::GrantRejected)?;
         if self.target_service != *resource.identifier {
             return Err(invalid("target_service", "must be the grant's resource"));
         }
-        if let Some(one) = self.scope.iter().find(|one| !grant.scope.contains(one)) {
-            return Err(text::invalid_scope("scope", one, "exceeds the grant's scope"));
+        if let Some(scope) = self.scope.iter().find(|scope| !grant.scope.contains(scope)) {
+            return Err(text::invalid_scope("scope", scope, "exceeds the grant's scope"));
         }
         Ok(used)
     }
 
     /// Returns the parties who may know the credentials that authenticate this request.
     fn secret_holders(&self, state: &State, caller: Caller<'_>) -> SecretHolders {
-        let mut all = caller.secret_holders(state);
+        let mut holders = caller.secret_holders(state);
         if let Basis::Assertion(asserted) = &self.source.basis {
-            all = all.and_provenance_of(&state.provenance_of_person(asserted.person));
+            holders = holders.and_provenance_of(&state.provenance_of_person(asserted.person));
         }
 
-        let Caller::Agent(agent) = caller else { return all };
-        let identity =
-            self.source.workload.as_ref().and_then(|it| state.identities.get(&it.identity));
-        let all = identity.iter().fold(all, |all, it| all.and(&state.secret_holders_of(it)));
+        let Caller::Agent(agent) = caller else { return holders };
+        if let Some(proof) = &self.source.workload
+            && let Some(identity) = state.identities.get(&proof.identity)
+        {
+            holders = holders.and(&state.secret_holders_of(identity));
+        }
+
         match (self.signed.is_some(), self.source.client_auth) {
             (true, _) | (false, ClientAuth::Key) => {
-                all.and(&agent.secret_set_by).and(&agent.keys_set_by)
+                holders.and(&agent.secret_set_by).and(&agent.keys_set_by)
             }
-            (false, ClientAuth::Secret) => all.and(&agent.secret_set_by),
-            (false, ClientAuth::ApiKey | ClientAuth::Workload | ClientAuth::None) => all,
+            (false, ClientAuth::Secret) => holders.and(&agent.secret_set_by),
+            (false, ClientAuth::ApiKey | ClientAuth::Workload | ClientAuth::None) => holders,
         }
     }
 }
@@ -203,48 +229,58 @@ impl AssertedPerson {
     /// [`Rejection::ProofRejected`] if either changed, or the assertion has expired or was already
     /// used.
     pub fn check(&self, state: &State, at: Millis, agent: &Agent) -> Result<OnBehalfOf, Rejection> {
-        let provider =
-            state.working_provider(self.provider).filter(|it| it.revision == self.revision);
+        let is_provider_unchanged = state.working_provider(self.provider).is_some_and(|provider| {
+            provider.revision == self.revision
+                && provider.org == agent.tenant.org
+                && provider.settings.accept_id_jag
+        });
         let link = state.person_at(self.person, self.epoch).and_then(|person| person.link.as_ref());
-        let is_valid = provider
-            .is_some_and(|it| it.org == agent.tenant.org && it.settings.accept_id_jag)
+
+        let is_valid = is_provider_unchanged
             && link.is_some_and(|link| link.provider == self.provider)
             && self.expires_s.saturating_add(limits::FOREIGN_SKEW_S) > at / 1000
             && is_unused(state, at, &self.nonce, Some(self.issued_s), self.expires_s);
-        let on_behalf_of = OnBehalfOf { person: self.person, epoch: self.epoch, grant: None };
-        is_valid.then_some(on_behalf_of).ok_or(Rejection::ProofRejected(()))
+        if !is_valid {
+            return Err(Rejection::ProofRejected(()));
+        }
+
+        Ok(OnBehalfOf { person: self.person, epoch: self.epoch, grant: None })
     }
 }
 
 fn check_may_act(state: &State, agent: &Agent, may_act: Option<AgentId>) -> Result<(), Rejection> {
     let Some(id) = may_act else { return Ok(()) };
-    let other = state.agents.get(&id).filter(|other| other.tenant == agent.tenant);
-    match other.is_some_and(|other| other.status != AgentStatus::Revoked) {
-        true => Ok(()),
-        false => Err(invalid("may_act", "must be an unrevoked agent in this environment")),
+
+    match state.agents.get(&id) {
+        Some(other) if other.tenant == agent.tenant && other.status != AgentStatus::Revoked => {
+            Ok(())
+        }
+        Some(_) | None => Err(invalid("may_act", "must be an unrevoked agent in this environment")),
     }
 }
 
 impl Checked<'_> {
     /// Returns the person on whose behalf the token would act.
     pub(super) fn person(&self) -> Option<PersonId> {
-        self.provenance.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person)
+        self.provenance.person()
     }
 
     /// Returns the new token's latest possible expiry.
     pub(super) fn expires_by(&self) -> Seconds {
-        let parent = self.exchange.as_ref().map(|it| it.token.live.expires_at.into());
-        parent.or(self.grant.as_ref().map(|it| it.expires_at / 1000)).unwrap_or(Seconds::MAX)
+        if let Some(subject) = &self.exchange {
+            return subject.token.live.expires_at.into();
+        }
+        self.grant.as_ref().map_or(Seconds::MAX, |grant| grant.expires_at / 1000)
     }
 
     /// Returns the new token's context, or `None` for a plain agent token.
     pub(super) fn context(&self) -> Option<TokenContext> {
         let Provenance { delegation_chain, may_act, call, .. } = &*self.provenance;
         let context = TokenContext {
-            ancestors: self.exchange.iter().flat_map(|it| it.token.chain()).collect(),
+            ancestors: self.exchange.iter().flat_map(|subject| subject.token.chain()).collect(),
             may_act: *may_act,
             on_behalf_of: delegation_chain.on_behalf_of,
-            call: call.as_ref().map(|it| Arc::new(it.call.without_arguments())),
+            call: call.as_ref().map(|facts| Arc::new(facts.call.without_arguments())),
             single_use: self.single_use,
         };
         (context != TokenContext::default()).then_some(context)
@@ -256,16 +292,21 @@ impl Checked<'_> {
         if let Some(bearer) = self.provenance.bearer() {
             return ApprovalSource::of_bearer(bearer, delegation_chain);
         }
+
         // A grant's token changes on every refresh, so bind to the grant instead.
         let is_of_grant =
             delegation_chain.ancestors.len() == 1 && delegation_chain.grant().is_some();
-        let parent = delegation_chain.ancestors.last().copied().filter(|_| !is_of_grant);
-        let (on_behalf_of, may_act) = (delegation_chain.on_behalf_of, *may_act);
-        (parent.is_some() || on_behalf_of.is_some() || may_act.is_some()).then(|| ApprovalSource {
+        let parent = if is_of_grant { None } else { delegation_chain.ancestors.last().copied() };
+        let on_behalf_of = delegation_chain.on_behalf_of;
+        if parent.is_none() && on_behalf_of.is_none() && may_act.is_none() {
+            return None;
+        }
+
+        Some(ApprovalSource {
             parent,
             on_behalf_of,
             subject: delegation_chain.subject(),
-            may_act,
+            may_act: *may_act,
         })
     }
 
@@ -273,19 +314,21 @@ impl Checked<'_> {
     /// subject, the tokens it presents and every agent involved.
     pub(super) fn requesters(&self, state: &State) -> SecretHolders {
         let delegation_chain = &self.provenance.delegation_chain;
-        let mut all = self.provenance.requesters.clone();
+        let mut requesters = self.provenance.requesters.clone();
+
         if let Some(on_behalf_of) = delegation_chain.on_behalf_of {
-            let grant = on_behalf_of.grant.and_then(|id| state.grants.get(&id));
-            all = grant.iter().fold(all, |all, it| all.and(&it.link_issuers));
-            all = all.with(Party::Person(on_behalf_of.person));
+            if let Some(grant) = on_behalf_of.grant.and_then(|id| state.grants.get(&id)) {
+                requesters = requesters.and(&grant.link_issuers);
+            }
+            requesters = requesters.with(Party::Person(on_behalf_of.person));
         }
+
         for holder in state.delegators(delegation_chain) {
-            all = all.and(&holder.secret_set_by).and(&holder.keys_set_by);
-            all = state
-                .identities
-                .list(&holder.id)
-                .fold(all, |all, it| all.and(&state.secret_holders_of(it)));
+            requesters = requesters.and(&holder.secret_set_by).and(&holder.keys_set_by);
+            for identity in state.identities.list(&holder.id) {
+                requesters = requesters.and(&state.secret_holders_of(identity));
+            }
         }
-        all
+        requesters
     }
 }

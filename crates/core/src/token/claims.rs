@@ -24,6 +24,7 @@ impl TokenRequest {
     ) -> Claims<'_> {
         let Parties { agent, delegation_chain, expires_by, revealed, .. } = parties;
         let revealed = revealed.as_deref().cloned().unwrap_or_default();
+
         Claims {
             jti: id.to_string().into(),
             rnd: Claims::encode_rnd(entropy),
@@ -51,12 +52,15 @@ impl TokenRequest {
         if is_plain && codec::encoded_len(self) <= ALWAYS_FITS_BYTES {
             return Ok(());
         }
-        let (bytes, most) = (self.token_len(&self.parties(state)?), authrai_token::TOKEN_MAX_BYTES);
-        if bytes <= most {
+
+        let bytes = self.token_len(&self.parties(state)?);
+        let max = authrai_token::TOKEN_MAX_BYTES;
+        if bytes <= max {
             return Ok(());
         }
+
         let message = format!(
-            "would make the token {bytes} bytes long, but the limit is {most}; request fewer or \
+            "would make the token {bytes} bytes long, but the limit is {max}; request fewer or \
              shorter scopes"
         );
         Err(invalid("scope", message))

@@ -53,14 +53,16 @@ impl Decide for IssueToken {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
-        let signing_key = state.signing_keys.by_id(self.signing_key);
-        let signing_key = signing_key.ok_or(Rejection::SigningKeyInactive(()))?;
+        let signing_key =
+            state.signing_keys.by_id(self.signing_key).ok_or(Rejection::SigningKeyInactive(()))?;
+
         if self.was_issued(state, signing_key.number)? {
             return Ok(Decision::unchanged(TokenReply::Issued(Arc::new(self.details()))));
         }
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
+
         let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
         if self.expires_at <= at / 1000
@@ -69,11 +71,13 @@ impl Decide for IssueToken {
             // Report the real cause: the subject token or the grant has just expired.
             return Decision::with_nonce(nonce, Err(ended));
         }
+
         let expires_at = self.check_times(at / 1000)?;
         granting.check_evaluation(state, at)?;
         if !signing_key.can_sign() {
             return Err(Rejection::SigningKeyInactive(()));
         }
+
         let live = LiveToken {
             id: self.id,
             agent: self.request.agent,
@@ -82,25 +86,12 @@ impl Decide for IssueToken {
             expires_at,
             revoked: false,
         };
-        let checked = match granting.check_source(state, at) {
+        let granted = match granting.check_source(state, at) {
             // The node retries with the same nonce.
             Err(stale @ Rejection::Stale(())) => return Err(stale),
-            checked => checked,
+            Err(rejection) => Err(rejection),
+            Ok(checked) => self.grant(state, at, &granting, live, checked),
         };
-        let granted = checked.and_then(|checked| {
-            if self.expires_at
-                > self.issued_at.saturating_add(self.request.lifetime_s()).min(checked.expires_by())
-            {
-                return Err(invalid(
-                    "ttl",
-                    "exceeds the requested lifetime or the subject token's",
-                ));
-            }
-            if !checked.nonces.is_empty() {
-                signatures::check_room(state, agent)?;
-            }
-            self.grant(state, at, &granting, live, checked)
-        });
         Decision::with_nonce(nonce, granted)
     }
 }
@@ -133,6 +124,7 @@ impl IssueToken {
     /// If another token has the id.
     fn was_issued(&self, state: &State, signing_key: u32) -> Result<bool, Rejection> {
         let Some(record) = state.tokens.get(&self.id) else { return Ok(false) };
+
         let has_same_record = record.hash == self.hash
             && record.live.agent == self.request.agent
             && record.live.signing_key == signing_key
@@ -148,6 +140,7 @@ impl IssueToken {
     /// Validates the timestamps and returns the expiry in its stored form.
     fn check_times(&self, now: Seconds) -> Result<u32, Rejection> {
         check_ttl(self.expires_at.saturating_sub(self.issued_at))?;
+
         let skew = self.issued_at.abs_diff(now);
         if skew > limits::ISSUED_AT_SKEW_MAX_S {
             return Err(Rejection::IssuedAtSkewed(now));
@@ -155,6 +148,7 @@ impl IssueToken {
         if self.expires_at <= now {
             return Err(Rejection::ExpiredInFlight(()));
         }
+
         u32::try_from(self.expires_at).map_err(|_| invalid("ttl", "ends after the year 2106"))
     }
 
@@ -166,55 +160,70 @@ impl IssueToken {
         live: LiveToken,
         checked: Checked<'_>,
     ) -> Decided<TokenReply> {
+        let requested_expiry = self.issued_at.saturating_add(self.request.lifetime_s());
+        if self.expires_at > requested_expiry.min(checked.expires_by()) {
+            return Err(invalid("ttl", "exceeds the requested lifetime or the subject token's"));
+        }
+        if !checked.nonces.is_empty() {
+            signatures::check_room(state, granting.agent)?;
+        }
         granting.check(state)?;
+
         let tenant = granting.agent.tenant;
         check_room(state, tenant)?;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
-        let issue = |Granted { provenance, .. }| {
-            let (details, context) = (Arc::new(self.details()), checked.context().map(Arc::new));
-            let count = state.usage.with_one_more_token(tenant.org, at);
-            let event = TokenEvent::Issued(Arc::clone(&details), live, count, context, provenance);
-            Ok((event.into(), TokenReply::Issued(details)))
-        };
+
         let approval = self.request.approval;
-        let mut decision = granting.grant(state, at, approval, Some(self.id), &checked, issue)?;
+        let mut decision =
+            granting.grant(state, at, approval, Some(self.id), &checked, |granted| {
+                let Granted { provenance, .. } = granted;
+                let details = Arc::new(self.details());
+                let context = checked.context().map(Arc::new);
+                let count = state.usage.with_one_more_token(tenant.org, at);
+                let event =
+                    TokenEvent::Issued(Arc::clone(&details), live, count, context, provenance);
+                Ok((event.into(), TokenReply::Issued(details)))
+            })?;
+
         // A rejected request does not consume its code or external token, because the agent resends
         // it while waiting for approval.
         if matches!(decision.reply, Ok(TokenReply::Issued(_))) {
-            let used = checked.grant.map(|grant| GrantEvent::Used(Arc::new(grant)));
-            decision.events.extend(used.map(|used| Event::new(tenant, used)));
-            decision.events.extend(checked.nonces.into_iter().map(|(nonce, until)| {
+            if let Some(grant) = checked.grant {
+                decision.events.push(Event::new(tenant, GrantEvent::Used(Arc::new(grant))));
+            }
+            for (nonce, until) in checked.nonces {
                 let used = TokenEvent::NonceUsed(self.request.agent, nonce, until);
-                Event::new(tenant, used)
-            }));
+                decision.events.push(Event::new(tenant, used));
+            }
         }
         Ok(decision)
     }
 }
 
 fn check_room(state: &State, tenant: Tenant) -> Result<(), Rejection> {
-    let own = Bound {
+    let tenant_tokens = Bound {
         used: state.tokens.lists.live_of_tenant(tenant),
         max: limits::LIVE_TOKENS_PER_TENANT_MAX,
         what: "live tokens in this environment",
     };
-    let all = Bound {
+    let cluster_tokens = Bound {
         used: state.tokens.lists.total(),
         max: limits::LIVE_TOKENS_MAX,
         what: "live tokens in the cluster",
     };
-    shares::check(1, &own, &all)?;
-    let own = Bound {
+    shares::check(1, &tenant_tokens, &cluster_tokens)?;
+
+    let tenant_records = Bound {
         used: state.tokens.counts.get(&tenant),
         max: limits::TOKEN_RECORDS_PER_TENANT_MAX,
         what: "unexpired tokens in this environment, including revoked ones",
     };
-    let all = Bound {
+    let cluster_records = Bound {
         used: state.tokens.len() as u64,
         max: limits::TOKEN_RECORDS_MAX,
         what: "unexpired tokens in the cluster, including revoked ones",
     };
-    shares::check(1, &own, &all)
+    shares::check(1, &tenant_records, &cluster_records)
 }
 
 /// Denies a token that policies do not allow, or requests the approval they require.
@@ -248,11 +257,15 @@ impl RequestRef<'_> {
         let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
             return None;
         };
-        let (agent, id) = (state.agents.get(&self.agent())?, ApprovalId([0; 16]));
+
+        let agent = state.agents.get(&self.agent())?;
+        let id = ApprovalId([0; 16]);
         let caller = Caller::Agent(agent);
         let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
-        let new = granting.approval(state, at, id, rules, &granting.check_source(state, at).ok()?);
-        approval::find_settled(state, at, &new.ok()?)
+
+        let checked = granting.check_source(state, at).ok()?;
+        let new = granting.approval(state, at, id, rules, &checked).ok()?;
+        approval::find_settled(state, at, &new)
     }
 }
 
@@ -263,20 +276,22 @@ impl Decide for DenyToken {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
 
-        if let Some(known) = state.approvals.find(agent.tenant, self.id) {
-            return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(known))));
+        if let Some(approval) = state.approvals.find(agent.tenant, self.id) {
+            return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(approval))));
         }
         if let Some(reply) = state.denials.reply_to(&self.id.0) {
             return Ok(Decision::unchanged(reply));
         }
+
         let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
         granting.check_evaluation(state, at)?;
+
         let declined = match granting.check_source(state, at) {
             Err(stale @ Rejection::Stale(())) => return Err(stale),
-            checked => checked.and_then(|it| {
+            checked => checked.and_then(|checked| {
                 check_ttl(self.request.ttl_s)?;
-                granting.decline(state, at, &it, &self.public_url)
+                granting.decline(state, at, &checked, &self.public_url)
             }),
         };
         Decision::with_nonce(nonce, declined)
@@ -293,9 +308,9 @@ impl Decide for UseAssertion {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
         let id = caller.agent().ok_or_else(|| Rejection::forbidden("only an agent can do this"))?;
         let agent = agent::find(state, caller, id)?;
-        let used = signatures::admit(state, at, agent, Some(&self.0))?;
-        let used = used.map(|used| Event::new(agent.tenant, used));
-        Ok(Decision::of(used.into_iter().collect(), ()))
+
+        let nonce = signatures::admit(state, at, agent, Some(&self.0))?;
+        Ok(Decision::all(agent.tenant, nonce.map(Into::into), ()))
     }
 }
 
@@ -326,11 +341,13 @@ impl Decide for RevokeToken {
         if let Caller::Agent(agent) = caller {
             check_active(state, agent)?;
         }
-        let (TokenRef::Id(id) | TokenRef::Text(TokenFingerprint { id, .. })) = self.0;
+
+        let Self(reference) = self;
+        let (TokenRef::Id(id) | TokenRef::Text(TokenFingerprint { id, .. })) = *reference;
         let approval = state.approvals.of_token(id);
-        let token = match &self.0 {
+        let token = match reference {
             TokenRef::Id(_) => approval
-                .and_then(|it| state.tokens.get(&it.token?))
+                .and_then(|approval| state.tokens.get(&approval.token?))
                 .or_else(|| state.tokens.get(&id)),
             TokenRef::Text(fingerprint) => state.revocation_target(fingerprint),
         };
@@ -338,30 +355,32 @@ impl Decide for RevokeToken {
             .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Rejection::NotFound(KIND))?;
         let record = &token.live;
-        let unchanged = || {
-            let at = state.tokens.revoked_at.get(&record.id).copied().unwrap_or(at);
-            Ok(Decision::unchanged(TokenRevoked { id, at }))
-        };
+
         // An agent can revoke its own tokens and their descendants, but never their ancestors.
-        if let Some(agent) = caller.agent().filter(|agent| *agent != record.agent) {
-            if state.has_ended(token, at / 1000) {
-                return unchanged();
-            }
-            if !token.ancestors().iter().any(|it| it.agent == agent) {
-                caller.check_acts_for(record.agent)?;
-            }
+        let other_agent = caller.agent().filter(|agent| *agent != record.agent);
+        if record.revoked || (other_agent.is_some() && state.has_ended(token, at / 1000)) {
+            let at = state.tokens.revoked_at.get(&record.id).copied().unwrap_or(at);
+            return Ok(Decision::unchanged(TokenRevoked { id, at }));
         }
-        if record.revoked {
-            return unchanged();
+        if let Some(agent) = other_agent
+            && !token.ancestors().iter().any(|ancestor| ancestor.agent == agent)
+        {
+            caller.check_acts_for(record.agent)?;
         }
+
         let event = TokenEvent::Revoked(record.id, record.agent, at);
         let mut decision = Decision::one(tenant, event, TokenRevoked { id, at });
-        let unused = approval.filter(|it| state.unconsumed_token(it, at).is_some());
-        decision.events.extend(unused.map(|it| approval::cancel(it)));
+        if let Some(approval) = approval
+            && state.unconsumed_token(approval, at).is_some()
+        {
+            decision.events.push(approval::cancel(approval));
+        }
         // Snapshots omit the context of expired or revoked tokens.
-        if caller.agent().is_none() && !state.has_ended(token, at / 1000) {
-            let grant = token.renewed_by().and_then(|id| state.grants.get(&id)).cloned();
-            decision.events.extend(grant.map(|it| Event::new(tenant, GrantEvent::Revoked(it))));
+        if caller.agent().is_none()
+            && !state.has_ended(token, at / 1000)
+            && let Some(grant) = token.renewed_by().and_then(|id| state.grants.get(&id))
+        {
+            decision.events.push(Event::new(tenant, GrantEvent::Revoked(Arc::clone(grant))));
         }
         Ok(decision)
     }

@@ -35,17 +35,18 @@ impl Decide for ConsumeToken {
                 && token.is_single_use()
                 && !state.is_tool_withdrawn(token)
         });
-        let holder = token.and_then(|token| state.agents.get(&token.live.agent));
-        let holder = holder.filter(|agent| check_organization(state, agent.tenant.org).is_ok());
-        Ok(match (holder, state.tokens.consumed.get(&self.token.id)) {
-            (None, _) => Decision::unchanged(Consumption { is_won: false }),
-            (Some(_), Some(winner)) => {
-                Decision::unchanged(Consumption { is_won: *winner == self.attempt })
-            }
-            (Some(agent), None) => {
-                let event = TokenEvent::Consumed(self.token.id, agent.id, self.attempt);
-                Decision::one(agent.tenant, event, Consumption { is_won: true })
-            }
-        })
+        let holder = token
+            .and_then(|token| state.agents.get(&token.live.agent))
+            .filter(|agent| check_organization(state, agent.tenant.org).is_ok());
+        let Some(agent) = holder else {
+            return Ok(Decision::unchanged(Consumption { is_won: false }));
+        };
+
+        if let Some(winner) = state.tokens.consumed.get(&self.token.id) {
+            return Ok(Decision::unchanged(Consumption { is_won: *winner == self.attempt }));
+        }
+
+        let event = TokenEvent::Consumed(self.token.id, agent.id, self.attempt);
+        Ok(Decision::one(agent.tenant, event, Consumption { is_won: true }))
     }
 }

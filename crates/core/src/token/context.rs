@@ -59,14 +59,19 @@ impl DelegationChain {
 
     /// Like [`Self::subject`], but does not allocate. Returns `None` if the chain has no parties.
     pub fn subject_text(&self) -> Option<ShortText> {
-        let of_person = self.on_behalf_of.map(|on_behalf_of| on_behalf_of.person.text());
-        of_person.or_else(|| Some(self.holders.first()?.text()))
+        match self.on_behalf_of {
+            Some(on_behalf_of) => Some(on_behalf_of.person.text()),
+            None => self.holders.first().map(|agent| agent.text()),
+        }
     }
 
     /// Returns the agents acting on behalf of the subject, earliest first.
     pub fn actors(&self) -> &[AgentId] {
-        let own = usize::from(self.on_behalf_of.is_none());
-        self.holders.get(own..).unwrap_or_default()
+        match self.on_behalf_of {
+            Some(_) => &self.holders,
+            // The first holder is the subject.
+            None => self.holders.get(1..).unwrap_or_default(),
+        }
     }
 
     /// Returns the grant the token derives from.
@@ -90,7 +95,8 @@ impl DelegationChain {
 impl TokenRecord {
     /// Returns the grant whose refresh token can replace this token. An exchanged token has none.
     pub fn renewed_by(&self) -> Option<GrantId> {
-        self.context.as_ref().filter(|context| context.ancestors.is_empty())?.on_behalf_of?.grant
+        let context = self.context.as_ref()?;
+        if context.ancestors.is_empty() { context.on_behalf_of?.grant } else { None }
     }
 
     /// Returns the token's delegation chain.
@@ -121,7 +127,8 @@ impl State {
             return false;
         }
 
-        let mut ancestors = token.ancestors().iter().filter_map(|one| self.tokens.get(&one.id));
+        let mut ancestors =
+            token.ancestors().iter().filter_map(|ancestor| self.tokens.get(&ancestor.id));
         self.is_target_revoked(token) || ancestors.any(|record| self.is_target_revoked(record))
     }
 
@@ -135,9 +142,16 @@ impl State {
         if context.on_behalf_of.is_some_and(|on_behalf_of| !self.holds(&on_behalf_of)) {
             return EffectiveStatus::Ended;
         }
-        let status =
-            |it: &Ancestor| self.status_of(it, self.tokens.revoked_at.contains_key(&it.id));
-        context.ancestors.iter().map(status).max().unwrap_or(EffectiveStatus::Valid)
+
+        context
+            .ancestors
+            .iter()
+            .map(|ancestor| {
+                let is_revoked = self.tokens.revoked_at.contains_key(&ancestor.id);
+                self.status_of(ancestor, is_revoked)
+            })
+            .max()
+            .unwrap_or(EffectiveStatus::Valid)
     }
 
     /// Returns a token's own validity, ignoring expiry and context.
@@ -152,6 +166,7 @@ impl State {
         let is_revoked = is_revoked
             || token.token_epoch != agent.token_epoch
             || key.is_none_or(|key| key.revoked_at.is_some());
+
         match agent.status {
             AgentStatus::Active if !is_revoked => EffectiveStatus::Valid,
             AgentStatus::Paused if !is_revoked => EffectiveStatus::Paused,

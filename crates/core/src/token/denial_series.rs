@@ -70,6 +70,7 @@ impl DenialSeries {
             scope: Vec<String>,
             tool: Option<String>,
         }
+
         let Access { target_service, scope, tool } =
             serde_json::from_str(&self.data).unwrap_or_default();
         (target_service, scope, tool)
@@ -83,7 +84,9 @@ impl DenialSeries {
             "first_at": rfc3339::millis(self.first_at),
             "last_at": rfc3339::millis(self.last_at),
         })));
-        data.extend(self.first_seq.map(|seq| ("repeat_of".into(), seq.into())));
+        if let Some(seq) = self.first_seq {
+            data.insert("repeat_of".into(), seq.into());
+        }
         data
     }
 }

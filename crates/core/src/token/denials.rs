@@ -77,8 +77,10 @@ fn memory_of(series: &DenialSeries) -> u64 {
 impl Denials {
     /// Returns `tenant`'s series that have unflushed denials.
     pub fn unwritten(&self, tenant: Tenant) -> impl Iterator<Item = &Arc<DenialSeries>> {
-        let all = self.series.range((tenant, [0; 32]), (tenant, [u8::MAX; 32]));
-        all.map(|(_, series)| series).filter(|series| series.count > 0)
+        self.series
+            .range((tenant, [0; 32]), (tenant, [u8::MAX; 32]))
+            .map(|(_, series)| series)
+            .filter(|series| series.count > 0)
     }
 
     pub(crate) fn has_series(&self, tenant: Tenant) -> bool {
@@ -106,15 +108,15 @@ impl Denials {
     pub(crate) fn insert(
         &mut self,
         id: RequestId,
-        why: DenialReason,
-        of: Tenant,
+        reason: DenialReason,
+        tenant: Tenant,
         writer: Writer,
         until: Millis,
     ) {
         self.remove(&id);
-        self.reasons.insert(id, ((why, of, writer), until));
+        self.reasons.insert(id, ((reason, tenant, writer), until));
         self.of_writer.add(writer, 1);
-        self.of_tenant.add(of, 1);
+        self.of_tenant.add(tenant, 1);
     }
 
     pub(super) fn remove(&mut self, request: &RequestId) {

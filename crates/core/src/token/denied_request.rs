@@ -59,8 +59,12 @@ impl Denial {
         if let Some(ttl_s) = self.ttl_s {
             data.extend(object(json!({ "ttl": ttl_s, "intent": self.intent })));
         }
+
         data.extend(self.provenance.data(self.ttl_s));
-        data.extend(self.provenance.call.iter().flat_map(|call| call.shared_data()));
+        if let Some(call) = &self.provenance.call {
+            data.extend(call.shared_data());
+        }
+
         data.extend(self.error.as_deref().map(EvaluationError::event_field));
         data.extend(object(match self.reason {
             DenialReason::Policy(_) if self.error.is_some() => json!({ "reason": "evaluation_error" }),
@@ -76,7 +80,9 @@ impl Denial {
     /// Returns the data for the first event in a series.
     pub(super) fn first_data(&self) -> Data {
         let mut data = self.shared_data();
-        data.extend(self.provenance.call.iter().flat_map(|call| call.data()));
+        if let Some(call) = &self.provenance.call {
+            data.extend(call.data());
+        }
         data.insert("count".into(), 1.into());
         if let DenialReason::Throttled(by) = self.reason {
             data.insert("retry_after".into(), by.retry_after_s.into());

@@ -23,11 +23,14 @@ use crate::{
 /// Returns the event that records `denial`. It must be the first audited event of its command.
 pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Rejection> {
     check_room_for_denial(state, denial.tenant, denial.writer())?;
-    let (at, denial) = (denial.at, Arc::new(denial));
-    let known = |new: &DenialSeries| state.denials.series.get(&(new.tenant, new.key));
+
+    let at = denial.at;
+    let denial = Arc::new(denial);
     let is_affordable = denial.budgets().iter().all(|budget| budget.check(state, at).is_ok());
     let new = series_of(&denial, state.chain_end(denial.tenant).saturating_add(1));
-    let series = match known(&new) {
+
+    let open = &state.denials.series;
+    let series = match open.get(&(new.tenant, new.key)) {
         Some(series) if is_affordable || series.count > 0 => series.counted(at),
         None if is_affordable && new.is_of_calls => {
             return Ok(TokenEvent::CallDenied(denial, Arc::new(new)));
@@ -35,7 +38,7 @@ pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Reject
         None if is_affordable => return Ok(TokenEvent::Denied(denial, Arc::new(new))),
         Some(_) | None => {
             let summary = summary_for(&new);
-            known(&summary).map_or(&summary, Arc::as_ref).counted(at)
+            open.get(&(summary.tenant, summary.key)).map_or(&summary, Arc::as_ref).counted(at)
         }
     };
     Ok(TokenEvent::DenialCounted(denial, Arc::new(series)))
@@ -45,14 +48,16 @@ fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
     let Denial { tenant, agent, caller, at, .. } = *denial;
     let policy = denial.reason.rule().map(|rule| rule.policy);
     let data = Value::Object(denial.shared_data()).to_string();
-    let from = &denial.provenance;
-    let identity = (agent, caller, policy, from.delegation_chain.grant(), &from.workload, &data);
+    let provenance = &denial.provenance;
+    let identity =
+        (agent, caller, policy, provenance.delegation_chain.grant(), &provenance.workload, &data);
+
     DenialSeries {
         tenant,
         key: Sha256::digest(codec::encode(&identity)),
         agent,
         policy,
-        is_of_calls: from.bearer().is_some(),
+        is_of_calls: provenance.bearer().is_some(),
         data: data.into(),
         first_seq: Some(seq),
         opened_at: at,
@@ -73,6 +78,7 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
             json!({ "ttl": 0, "intent": null, "client_auth": "", "grant_type": null }),
         ));
     }
+
     let key = Sha256::digest(codec::encode(&(series.agent, series.is_of_calls)));
     let data = Value::Object(data).to_string().into();
     DenialSeries { key, policy: None, data, first_seq: None, ..*series }
@@ -80,19 +86,19 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
 
 /// Rejects the request if no more of `tenant`'s or `writer`'s denials can be remembered.
 fn check_room_for_denial(state: &State, tenant: Tenant, writer: Writer) -> Result<(), Rejection> {
-    let own = Bound {
+    let tenant_bound = Bound {
         used: state.denials.of_tenant.get(&tenant),
         max: limits::DENIALS_PER_TENANT_MAX,
         what: "token requests and calls in this environment denied by policies in the last 30 seconds",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: state.denials.reasons.len() as u64,
         max: limits::DENIALS_MAX,
         what: "token requests and calls in the cluster denied by policies in the last 30 seconds",
     };
-    shares::check(1, &own, &all)?;
+    shares::check(1, &tenant_bound, &cluster_bound)?;
 
-    shares::check_writer(writer, own.used, own.max, u64::MAX, |writer| {
+    shares::check_writer(writer, tenant_bound.used, tenant_bound.max, u64::MAX, |writer| {
         state.denials.of_writer.get(writer)
     })
     .map_err(|excess| excess.too_many("denials in 30 seconds"))
@@ -101,8 +107,8 @@ fn check_room_for_denial(state: &State, tenant: Tenant, writer: Writer) -> Resul
 impl State {
     /// Returns the events that flush due counts and remove idle series.
     pub(crate) fn due_denial_series(&self, at: Millis) -> impl Iterator<Item = Event> {
-        let all = &self.denials.series;
-        all.expired(at).filter_map(|key| all.get(key)).map(|series| {
+        let open = &self.denials.series;
+        open.expired(at).filter_map(|key| open.get(key)).map(|series| {
             let event = match series.count {
                 0 => TokenEvent::SeriesForgotten(series.tenant, series.key),
                 1.. if series.is_of_calls => TokenEvent::CallDenialsCoalesced(Arc::clone(series)),

@@ -115,8 +115,10 @@ struct WithCall<'a>(IssuedData<'a>, &'a Provenance);
 
 impl Canonical for WithCall<'_> {
     fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
-        let Some(call) = &self.1.call else { return self.0.canonical() };
-        let mut data = object(serde_json::to_value(&self.0)?);
+        let Self(issued, provenance) = self;
+        let Some(call) = &provenance.call else { return issued.canonical() };
+
+        let mut data = object(serde_json::to_value(issued)?);
         data.extend(call.data());
         data.insert("rule".into(), call.rule.map(|rule| rule.rule).into());
         data.canonical()
@@ -127,33 +129,34 @@ impl<'a> IssuedData<'a> {
     fn new(
         details: &'a TokenDetails,
         context: Option<&TokenContext>,
-        from: &'a Provenance,
+        provenance: &'a Provenance,
     ) -> Self {
         let Provenance {
             client_auth, issuer, workload, provider, delegation_chain, may_act, ..
-        } = from;
-        let (foreign, ttl) =
-            (workload.as_ref(), details.expires_at.saturating_sub(details.issued_at));
+        } = provenance;
+        let workload = workload.as_ref();
+        let ttl = details.expires_at.saturating_sub(details.issued_at);
+
         Self {
             grant_id: delegation_chain.grant().map(Text),
             identity_provider_id: provider.map(Text),
-            single_use: context.and_then(|it| it.single_use.then_some(true)),
+            single_use: context.and_then(|context| context.single_use.then_some(true)),
             act: json!(Actor::chain(delegation_chain.actors())),
             client_auth: client_auth.as_str(),
             expires_at: rfc3339::seconds(details.expires_at),
-            external_subject: foreign.map(|(_, subject)| subject.as_str()),
-            grant_type: from.grant_type(),
+            external_subject: workload.map(|(_, subject)| subject.as_str()),
+            grant_type: provenance.grant_type(),
             intent: details.intent.as_deref(),
             issuer,
             kid: Text(details.signing_key),
             may_act: may_act.map(Text),
             parent_token_id: delegation_chain.ancestors.last().copied().map(Text),
-            request: from.attributes.for_event(Some(ttl)),
+            request: provenance.attributes.for_event(Some(ttl)),
             root_token_id: delegation_chain.ancestors.first().copied().map(Text),
             scope: &details.scope,
             subject: delegation_chain.subject(),
             target_service: without_secrets(&details.target_service),
-            trusted_issuer_id: foreign.map(|(issuer, _)| Text(*issuer)),
+            trusted_issuer_id: workload.map(|(issuer, _)| Text(*issuer)),
             ttl,
         }
     }
@@ -201,8 +204,8 @@ impl TokenEvent {
 
     pub(crate) fn apply(&self, state: &mut State) {
         match self {
-            Self::Issued(details, live, count, context, from) => {
-                state.issue_token(details, *live, *count, context.as_ref(), from);
+            Self::Issued(details, live, count, context, provenance) => {
+                state.issue_token(details, *live, *count, context.as_ref(), provenance);
             }
             Self::Revoked(id, agent, at) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
@@ -265,10 +268,11 @@ impl State {
         live: LiveToken,
         count: TokenCount,
         context: Option<&Arc<TokenContext>>,
-        from: &Provenance,
+        provenance: &Provenance,
     ) {
         // An agent's creation always precedes its tokens' events.
         let Some(tenant) = self.agents.tenant_of(details.agent) else { return };
+
         self.usage.tokens.insert(tenant.org, count);
         self.agents.note_token(details.agent, details.issued_at);
         self.tokens.insert(tenant, details.hash, live);
@@ -277,8 +281,8 @@ impl State {
         }
 
         let access = details.access(
-            from.requesters.clone(),
-            from.is_replayable,
+            provenance.requesters.clone(),
+            provenance.is_replayable,
             self.policies.epoch(tenant),
         );
         self.tokens.describe(tenant, details, access);
@@ -320,6 +324,6 @@ impl State {
         let is_live = self.agents.tenant_of(record.live.agent)? == tenant
             && self.tokens.lists.contains(&record.live)
             && self.context_status(record) != EffectiveStatus::Ended;
-        self.details(record).filter(|_| is_live)
+        if is_live { self.details(record) } else { None }
     }
 }

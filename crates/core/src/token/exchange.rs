@@ -47,6 +47,7 @@ impl State {
                 && u64::from(token.live.expires_at) > now
                 && self.effective_status(token) == EffectiveStatus::Valid
         })?;
+
         Some(Exchange {
             token,
             access: token.access.as_ref()?,
@@ -58,8 +59,12 @@ impl State {
 
     /// See [`Exchange::on_approval`].
     pub(crate) fn on_approval(&self, token: &TokenRecord) -> &[String] {
-        let grant = token.renewed_by().filter(|_| !token.is_single_use());
-        grant.and_then(|id| self.grants.get(&id)).map_or(&[], |grant| &grant.on_approval)
+        if token.is_single_use() {
+            return &[];
+        }
+
+        let grant = token.renewed_by().and_then(|id| self.grants.get(&id));
+        grant.map_or(&[], |grant| &grant.on_approval)
     }
 
     /// Returns the token with this id, if `client` can exchange it at `now`.
@@ -78,6 +83,7 @@ impl State {
         if token.is_single_use() {
             return Err(invalid(SUBJECT_TOKEN, "is single-use and cannot be exchanged"));
         }
+
         let target = &*access.target_service;
         let is_holder = token.live.agent == client.id;
         let is_target =
@@ -90,29 +96,36 @@ impl State {
                  agent's resource",
             ));
         }
+
         self.check_depth(token, client)?;
         Ok(Exchange { is_service: is_target && !is_holder, ..subject })
     }
 
     /// Checks the chain's length, and each holder's delegation depth limit.
     fn check_depth(&self, token: &TokenRecord, client: &Agent) -> Result<(), Rejection> {
-        let (mut holder, mut changes, mut tokens) = (client.id, 0, 1);
-        for one in token.chain().rev() {
+        let mut holder = client.id;
+        let mut delegations = 0;
+        let mut tokens = 1;
+        for ancestor in token.chain().rev() {
             tokens += 1;
-            changes += u8::from(one.agent != holder);
-            holder = one.agent;
-            let most = self.agents.get(&holder).map_or(0, |it| it.client.max_delegation_depth);
-            if changes > most {
+            if ancestor.agent != holder {
+                delegations += 1;
+                holder = ancestor.agent;
+            }
+
+            let max = self.agents.get(&holder).map_or(0, |agent| agent.client.max_delegation_depth);
+            if delegations > max {
                 let message =
-                    format!("would exceed the delegation depth of {most} allowed by {holder}");
+                    format!("would exceed the delegation depth of {max} allowed by {holder}");
                 return Err(invalid(SUBJECT_TOKEN, message));
             }
         }
+
         if tokens > limits::CHAIN_TOKENS_MAX {
-            let most = limits::CHAIN_TOKENS_MAX;
+            let max = limits::CHAIN_TOKENS_MAX;
             return Err(invalid(
                 SUBJECT_TOKEN,
-                format!("is already at the end of a chain of {most} tokens, which is the limit"),
+                format!("is already at the end of a chain of {max} tokens, which is the limit"),
             ));
         }
         Ok(())
@@ -122,7 +135,8 @@ impl State {
 impl TokenAccess {
     /// Returns whether this token is already valid at `target`.
     pub(super) fn includes_target(&self, target: &str) -> bool {
-        [ANY_TARGET, target].contains(&&*self.target_service)
+        let own_target = &*self.target_service;
+        own_target == ANY_TARGET || own_target == target
     }
 }
 
@@ -135,19 +149,22 @@ impl Exchange<'_> {
 
     /// Whether the subject token covers this scope.
     pub(super) fn covers(&self, requested: &str) -> bool {
-        self.access.scope.iter().any(|own| scope::covers(own, requested))
+        self.access.scope.iter().any(|held| scope::covers(held, requested))
     }
 
     /// Whether any scope exceeds the subject token's and so requires approval.
     pub fn needs_approval(&self, requested: &[String]) -> bool {
-        !requested.iter().all(|one| self.covers(one))
+        !requested.iter().all(|scope| self.covers(scope))
     }
 
     /// Checks that the token covers every scope, or that its grant allows it with an approval.
     pub(super) fn check_scope(&self, requested: &[String]) -> Result<(), Rejection> {
-        match requested.iter().find(|one| !self.covers(one) && !self.on_approval.contains(one)) {
+        match requested
+            .iter()
+            .find(|scope| !self.covers(scope) && !self.on_approval.contains(scope))
+        {
             None => Ok(()),
-            Some(one) => Err(invalid_scope("scope", one, "exceeds the subject token's scope")),
+            Some(scope) => Err(invalid_scope("scope", scope, "exceeds the subject token's scope")),
         }
     }
 
@@ -159,23 +176,27 @@ impl Exchange<'_> {
     /// [`Rejection::Invalid`] on `scope` or `target_service`.
     pub fn check(&self, requested: &[String], target: &str) -> Result<(), Rejection> {
         self.check_scope(requested)?;
+
         let old = &*self.access.target_service;
-        let is_same = target == old;
-        match (old == ANY_TARGET, self.is_service) {
-            (true, _) => Ok(()),
-            (false, false) if is_same => Ok(()),
-            (false, false) => {
-                let message = format!("must be {old}, as in the subject token");
-                Err(invalid("target_service", message))
-            }
-            (false, true) if !is_same && target != ANY_TARGET => Ok(()),
-            // The resource is requesting approval for a single call to itself.
-            (false, true) if is_same && self.needs_approval(requested) => Ok(()),
-            // If a resource forwarded the token it received, the next resource could impersonate
-            // its client.
-            (false, true) => {
-                Err(invalid("target_service", "must name the next resource, not this one"))
-            }
+        if old == ANY_TARGET {
+            return Ok(());
         }
+
+        if !self.is_service {
+            if target == old {
+                return Ok(());
+            }
+            let message = format!("must be {old}, as in the subject token");
+            return Err(invalid("target_service", message));
+        }
+
+        // If a resource forwarded the token it received, the next resource could impersonate its
+        // client. It may name itself only to request approval for a single call.
+        let is_allowed =
+            if target == old { self.needs_approval(requested) } else { target != ANY_TARGET };
+        if !is_allowed {
+            return Err(invalid("target_service", "must name the next resource, not this one"));
+        }
+        Ok(())
     }
 }

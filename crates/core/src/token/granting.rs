@@ -9,10 +9,11 @@ use super::{
     checked::Checked, denying, signatures,
 };
 use crate::{
-    Decided, Decision, Event, Fact, Millis, Rejection, Seconds, State,
+    Decided, Decision, Event, Fact, Millis, Rejection, Seconds, SecretHolders, State,
     agent::{Agent, check_active},
     approval::{self, Approval, ApprovalStatus, Collected, Terms},
     authority::caller::Caller,
+    call::CallFacts,
     id::{ApprovalId, TokenId},
     limits,
     person::PersonFacts,
@@ -32,11 +33,11 @@ pub(crate) struct Granting<'a> {
     pub(crate) caller: Caller<'a>,
 }
 
-/// What the event that grants a request needs to know.
+/// The inputs for building a `token.issued` or `call.allowed` event.
 pub(crate) struct Granted {
     /// The request's provenance, including the approval that it consumes.
     pub(crate) provenance: Arc<Provenance>,
-    /// The number of audited events that precede it.
+    /// The number of audited events that precede it in the same command.
     pub(crate) earlier_events: u64,
 }
 
@@ -78,28 +79,52 @@ impl Granting<'_> {
         }?;
         request.check_call_is_registered(state, agent.tenant)?;
 
-        let delegators = || state.delegators_digest(&checked.provenance.delegation_chain);
-        let person = checked.person().and_then(|id| state.people.get(&id));
-        let (tenant, person) = (self.agent.tenant, person.map(|person| state.facts_of(person)));
-        let is_current = state.policies.count(&tenant) == 0
-            || evaluation.person == person.as_ref().map(PersonFacts::digest)
-                && (request.call().is_none() || evaluation.delegators == delegators());
-        let target = self.request.target_service();
-        let overlooks_exclusion =
-            !matches!(self.evaluation.result.decision, PolicyDecision::Deny(_))
-                && person
-                    .is_some_and(|it| state.resources.exclusion(tenant, target, &it).is_some());
-        if is_current && !overlooks_exclusion { Ok(checked) } else { Err(Rejection::Stale(())) }
+        let person = checked
+            .person()
+            .and_then(|id| state.people.get(&id))
+            .map(|person| state.facts_of(person));
+        if !self.are_parties_current(state, &checked, person.as_ref()) {
+            return Err(Rejection::Stale(()));
+        }
+
+        if !matches!(evaluation.result.decision, PolicyDecision::Deny(_))
+            && let Some(person) = &person
+            && state.resources.exclusion(agent.tenant, request.target_service(), person).is_some()
+        {
+            return Err(Rejection::Stale(()));
+        }
+        Ok(checked)
+    }
+
+    /// Whether the person and a call's delegators are unchanged since the evaluation.
+    fn are_parties_current(
+        &self,
+        state: &State,
+        checked: &Checked<'_>,
+        person: Option<&PersonFacts>,
+    ) -> bool {
+        if state.policies.count(&self.agent.tenant) == 0 {
+            return true;
+        }
+        if self.evaluation.person != person.map(PersonFacts::digest) {
+            return false;
+        }
+
+        let chain = &checked.provenance.delegation_chain;
+        self.request.call().is_none()
+            || self.evaluation.delegators == state.delegators_digest(chain)
     }
 
     /// Checks that the agent may get tokens, and validates the request.
     pub(crate) fn check(&self, state: &State) -> Result<(), Rejection> {
         check_active(state, self.agent)?;
+
         check_scope(self.request.scope())?;
         if let Some(request) = self.request.token() {
             check_requested_scope(request)?;
         }
         self.check_allowed_scope()?;
+
         if let Some(part) = self.request.rejected_by_resource(state, self.agent.tenant) {
             let message = format!("has a {} that the resource does not accept", part.as_str());
             return Err(invalid("authorization_details", message));
@@ -113,13 +138,14 @@ impl Granting<'_> {
         let Some(allowed) = &self.agent.client.allowed_scope else {
             return Ok(());
         };
-        let is_allowed = |one: &String| allowed.iter().any(|other| scope::covers(other, one));
-        match self.request.scope().iter().find(|one| !is_allowed(one)) {
-            None => Ok(()),
-            Some(one) => {
-                Err(text::invalid_scope("scope", one, "is outside the agent's allowed_scope"))
+
+        for requested in self.request.scope() {
+            if !allowed.iter().any(|allowed| scope::covers(allowed, requested)) {
+                let problem = "is outside the agent's allowed_scope";
+                return Err(text::invalid_scope("scope", requested, problem));
             }
         }
+        Ok(())
     }
 
     /// Builds the approval that `rules` require.
@@ -169,9 +195,9 @@ impl Granting<'_> {
         })
     }
 
-    /// Grants the request, unless a throttle is exceeded. It consumes the approval `approval`, and
-    /// gets `token` unless it is a call made with an access token. `record` builds the event and
-    /// the reply.
+    /// Grants the request and consumes `approval`, unless a throttle is exceeded. `token` is the
+    /// new token's id, or `None` for a call made with an access token. `record` builds the event
+    /// and the reply.
     pub(crate) fn grant(
         &self,
         state: &State,
@@ -181,41 +207,44 @@ impl Granting<'_> {
         checked: &Checked<'_>,
         record: impl FnOnce(Granted) -> Result<(Fact, TokenReply), Rejection>,
     ) -> Decided<TokenReply> {
-        let (approval, collected) = self.collect(state, at, approval, token, checked)?.unzip();
-        let mut facts = collected.unwrap_or_default();
+        let (approval, mut facts) = match self.collect(state, at, approval, token, checked)? {
+            Some((approval, facts)) => (Some(approval), facts),
+            None => (None, Vec::new()),
+        };
         let earlier_events = facts.len() as u64;
+
         // A call was charged when its first token was issued.
-        let is_paid = approval.iter().any(|it| it.call.is_some() && !it.replaced.is_empty());
+        let is_paid = approval
+            .as_ref()
+            .is_some_and(|approval| approval.call.is_some() && !approval.replaced.is_empty());
         if !is_paid {
-            match self.throttles(state, at, checked)? {
-                ThrottleCheck::Passed(windows) => facts.extend(
-                    windows
-                        .into_iter()
-                        .map(|(key, it)| PolicyEvent::ThrottleCounted(key, it).into()),
-                ),
+            let windows = match self.throttles(state, at, checked)? {
+                ThrottleCheck::Passed(windows) => windows,
                 ThrottleCheck::Exceeded(by) => {
                     return self.deny(state, at, checked, DenialReason::Throttled(by));
                 }
+            };
+            for (key, window) in windows {
+                facts.push(PolicyEvent::ThrottleCounted(key, window).into());
             }
         }
+
         let mut provenance = Arc::clone(&checked.provenance);
-        if let Some(approval) = approval.as_ref().filter(|_| token.is_some()) {
-            // The token records its reviewers, because a flood of requests can evict the approval.
-            let mut holders = provenance.requesters.clone();
-            for review in &approval.reviews {
-                holders = holders.and_provenance_of(&review.secret_holders);
+        if let Some(approval) = &approval {
+            let provenance = Arc::make_mut(&mut provenance);
+            if token.is_some() {
+                // The token records its reviewers, because a flood of requests can evict the
+                // approval.
+                provenance.requesters = with_reviewers(&provenance.requesters, approval)?;
             }
-            Arc::make_mut(&mut provenance).requesters = holders.bounded()?;
+            if let Some(call) = &mut provenance.call {
+                attach_approval(call, approval);
+                if is_paid {
+                    call.cost = None;
+                }
+            }
         }
-        if let Some(approval) = approval
-            && let Some(call) = &mut Arc::make_mut(&mut provenance).call
-        {
-            // Reuse the approval's salt, so that both events show the same hash.
-            let salt = approval.call.as_ref().map_or(call.call.salt, |it| it.salt);
-            Arc::make_mut(&mut call.call).salt = salt;
-            call.approval = Some((approval.id, approval.reviews.iter().map(|it| it.by).collect()));
-            call.cost = call.cost.filter(|_| !is_paid);
-        }
+
         let (granted, reply) = record(Granted { provenance, earlier_events })?;
         facts.push(granted);
         Ok(Decision::all(self.agent.tenant, facts, reply))
@@ -274,6 +303,7 @@ impl Granting<'_> {
         if let ThrottleCheck::Exceeded(by) = self.throttles(state, at, checked)? {
             return self.deny(state, at, checked, DenialReason::Throttled(by));
         }
+
         match self.evaluation.result.decision {
             PolicyDecision::Allow(_) => Err(invalid("evaluation", "grants the request")),
             PolicyDecision::Deny(rule) => self.deny(state, at, checked, DenialReason::Policy(rule)),
@@ -284,6 +314,7 @@ impl Granting<'_> {
                 {
                     return self.deny(state, at, checked, reason);
                 }
+
                 match &new.call {
                     Some(call) if !call.is_reviewable() => {
                         let reason = DenialReason::NotAllowed(Rejected::Arguments);
@@ -293,6 +324,7 @@ impl Granting<'_> {
                     Some(call) if call.arguments.is_none() => return Err(Rejection::Stale(())),
                     Some(_) | None => {}
                 }
+
                 text::filled("public_url", public_url, limits::ISSUER_MAX_CHARS)?;
                 let url = format!("{public_url}/approvals/{}", new.id);
                 approval::request(state, at, Approval { url, ..new }, &checked.provenance)
@@ -332,22 +364,46 @@ impl Granting<'_> {
     }
 }
 
+/// Adds the provenance of the approval's reviewers to `requesters`.
+fn with_reviewers(
+    requesters: &SecretHolders,
+    approval: &Approval,
+) -> Result<SecretHolders, Rejection> {
+    let mut holders = requesters.clone();
+    for review in &approval.reviews {
+        holders = holders.and_provenance_of(&review.secret_holders);
+    }
+    holders.bounded()
+}
+
+/// Records the approval that a call consumed.
+fn attach_approval(facts: &mut CallFacts, approval: &Approval) {
+    // Reuse the approval's salt, so that both events show the same hash.
+    if let Some(approved) = &approval.call {
+        Arc::make_mut(&mut facts.call).salt = approved.salt;
+    }
+
+    let reviewers = approval.reviews.iter().map(|review| review.by).collect();
+    facts.approval = Some((approval.id, reviewers));
+}
+
 pub(super) fn check_scope(scope: &[String]) -> Result<(), Rejection> {
     if scope.is_empty() || scope.len() > limits::SCOPES_MAX {
         return Err(invalid("scope", format!("must have 1 to {} scopes", limits::SCOPES_MAX)));
     }
-    for (place, one) in scope.iter().enumerate() {
-        if !scope::is_valid(one) {
-            let most = limits::SCOPE_MAX_BYTES;
+
+    for (index, name) in scope.iter().enumerate() {
+        if !scope::is_valid(name) {
+            let max = limits::SCOPE_MAX_BYTES;
             let message = format!(
                 "is not a valid scope: use dot-separated names of visible ASCII \
                  characters other than \", \\, comma and *, optionally ending in a * segment, up \
-                 to {most} bytes"
+                 to {max} bytes"
             );
-            return Err(text::invalid_scope("scope", one, &message));
+            return Err(text::invalid_scope("scope", name, &message));
         }
-        if scope[..place].contains(one) {
-            return Err(text::invalid_scope("scope", one, "is a duplicate"));
+        if scope[..index].contains(name) {
+            return Err(text::invalid_scope("scope", name, "is a duplicate"));
         }
     }
     Ok(())

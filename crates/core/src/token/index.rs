@@ -23,7 +23,7 @@ use crate::{
 const LAST_ID: TokenId = TokenId::from_ulid(u128::MAX);
 
 /// Converts `at` to the whole seconds used in token records.
-fn passed(at: Millis) -> u32 {
+fn to_seconds(at: Millis) -> u32 {
     u32::try_from(at / 1000).unwrap_or(u32::MAX)
 }
 
@@ -84,19 +84,27 @@ impl Tokens {
 
     /// Returns expired tokens that are still listed, earliest first.
     pub(crate) fn expired(&self, at: Millis) -> impl Iterator<Item = TokenId> {
-        let until = (passed(at), LAST_ID).max(self.expired_through);
-        let listed = self.by_expiry.rank(&self.expired_through)..;
-        let expired =
-            self.by_expiry.range(listed).skip_while(|(key, ())| **key == self.expired_through);
-        expired.map_while(move |(key, ())| (*key <= until).then_some(key.1))
+        let until = (to_seconds(at), LAST_ID).max(self.expired_through);
+        let start = self.by_expiry.rank(&self.expired_through);
+
+        self.by_expiry
+            .range(start..)
+            .map(|(key, ())| *key)
+            .skip_while(|key| *key == self.expired_through)
+            .take_while(move |key| *key <= until)
+            .map(|(_, id)| id)
     }
 
     /// Returns the tokens whose records can be removed, earliest first.
     pub(crate) fn removable(&self, at: Millis) -> impl Iterator<Item = TokenId> {
         // No record expires at second 0, so saturating to 0 selects nothing.
-        let until = passed(at.saturating_sub(limits::EXPIRY_MARGIN_S * 1000));
-        let records = self.by_expiry.range(0..);
-        records.map_while(move |(key, ())| (*key <= (until, LAST_ID)).then_some(key.1))
+        let until = to_seconds(at.saturating_sub(limits::EXPIRY_MARGIN_S * 1000));
+
+        self.by_expiry
+            .iter()
+            .map(|(key, ())| *key)
+            .take_while(move |(expires_at, _)| *expires_at <= until)
+            .map(|(_, id)| id)
     }
 
     /// Inserts a record, or updates its token's state.
@@ -105,6 +113,7 @@ impl Tokens {
             record.live = live;
             return;
         }
+
         self.records.insert(live.id, TokenRecord::new(hash, live));
         self.by_expiry.insert((live.expires_at, live.id), ());
         self.counts.add(tenant, 1);
@@ -123,6 +132,7 @@ impl Tokens {
             record.access = Some(Self::intern(&mut self.accesses, access));
             record.intent.clone_from(&details.intent);
         }
+
         self.lists.insert(tenant, record.live, record.context.as_deref(), bytes_of(record));
     }
 
@@ -141,12 +151,15 @@ impl Tokens {
     }
 
     /// Interns a new record's access.
-    fn intern(known: &mut OrdMap<Arc<TokenAccess>, u64>, access: TokenAccess) -> Arc<TokenAccess> {
-        let (shared, records) = match known.get_key_value(&access) {
+    fn intern(
+        interned: &mut OrdMap<Arc<TokenAccess>, u64>,
+        access: TokenAccess,
+    ) -> Arc<TokenAccess> {
+        let (shared, records) = match interned.get_key_value(&access) {
             Some((shared, records)) => (Arc::clone(shared), *records),
             None => (Arc::new(access), 0),
         };
-        known.insert(Arc::clone(&shared), records + 1);
+        interned.insert(Arc::clone(&shared), records + 1);
         shared
     }
 
@@ -172,18 +185,21 @@ impl Tokens {
         else {
             return;
         };
+
         if let Some(context) = context {
             self.relations.remove(tenant, id, &context);
         }
         self.revoked_at.remove(&id);
         self.consumed.remove(&id);
         self.by_expiry.remove(&(live.expires_at, id));
+
         self.counts.subtract(tenant, 1);
         self.memory.subtract(
             tenant.org,
             Writer::new(live.agent, charge.person),
             charge.bytes.into(),
         );
+
         if let Some(access) = access {
             match self.accesses.get(&access) {
                 Some(records @ 2..) => self.accesses.insert(access, records - 1),
@@ -203,8 +219,10 @@ impl Tokens {
 /// Ignores the access of unlisted records, which may or may not be present.
 impl PartialEq for Tokens {
     fn eq(&self, other: &Self) -> bool {
-        let state = |record: &TokenRecord| (record.hash, record.live);
-        self.iter().map(state).eq(other.iter().map(state))
+        let ours = self.iter().map(|record| (record.hash, record.live));
+        let theirs = other.iter().map(|record| (record.hash, record.live));
+
+        ours.eq(theirs)
             && self.revoked_at == other.revoked_at
             && self.consumed == other.consumed
             && self.expired_through == other.expired_through
@@ -218,8 +236,10 @@ impl Eq for Tokens {}
 
 /// Returns the bytes a live token is charged against its tenant's quota.
 pub(super) fn bytes_of(token: &TokenRecord) -> u64 {
-    let of_origin = |context| codec::encoded_len(context) as u64 + limits::ITEM_INDEX_BYTES;
     let texts = codec::encoded_len(&(&token.access, &token.intent)) as u64;
-    let own = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;
-    own + token.context.as_ref().map_or(0, of_origin)
+    let mut bytes = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;
+    if let Some(context) = &token.context {
+        bytes += codec::encoded_len(context) as u64 + limits::ITEM_INDEX_BYTES;
+    }
+    bytes
 }

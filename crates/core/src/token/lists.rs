@@ -42,7 +42,9 @@ pub(super) struct Dependency {
 
 impl Dependency {
     pub(super) fn of(context: Option<&TokenContext>) -> Option<Self> {
-        let (parent, on_behalf_of) = (context?.parent(), context?.on_behalf_of);
+        let context = context?;
+        let parent = context.parent();
+        let on_behalf_of = context.on_behalf_of;
         (parent.is_some() || on_behalf_of.is_some()).then_some(Self { parent, on_behalf_of })
     }
 }
@@ -79,30 +81,33 @@ impl ListsBuilder {
         if self.agents.len() <= agent {
             self.agents.resize_with(agent + 1, Vec::new);
         }
+
         let lists = &mut self.agents[agent];
-        let known = lists.iter().rposition(|list| list.first.signing_key == token.signing_key);
-        let place = known.unwrap_or_else(|| {
+        let existing = lists.iter().rposition(|list| list.first.signing_key == token.signing_key);
+        let index = existing.unwrap_or_else(|| {
             lists.push(AgentList { first: token, tenant, ids: TreeBuilder::default(), bytes: 0 });
             lists.len() - 1
         });
-        lists[place].bytes += bytes;
+
+        lists[index].bytes += bytes;
         // The caller rejects ids that are not ascending.
-        let _ = lists[place].ids.push(token.id, ());
+        let _ = lists[index].ids.push(token.id, ());
         let _ = self.tenants.entry((token.signing_key, tenant)).or_default().push(token.id, ());
     }
 
     pub(super) fn finish(self) -> TokenLists {
         let mut keys: BTreeMap<u32, KeyLists> = BTreeMap::new();
         for AgentList { first, tenant, ids, bytes } in self.agents.into_iter().flatten() {
-            let (of_key, tokens) =
-                (keys.entry(first.signing_key).or_default(), LiveIds::from(ids.finish()));
-            of_key.tokens.add(tenant, tokens.len() as u64);
-            of_key.bytes.add(tenant, bytes);
-            of_key.agents.insert(first.agent, List { tokens, bytes });
+            let key_lists = keys.entry(first.signing_key).or_default();
+            let tokens = LiveIds::from(ids.finish());
+            key_lists.tokens.add(tenant, tokens.len() as u64);
+            key_lists.bytes.add(tenant, bytes);
+            key_lists.agents.insert(first.agent, List { tokens, bytes });
         }
         for ((signing_key, tenant), ids) in self.tenants {
             keys.entry(signing_key).or_default().tenants.insert(tenant, ids.finish().into());
         }
+
         TokenLists {
             keys: keys.into_iter().map(|(number, lists)| (number, Arc::new(lists))).collect(),
         }
@@ -119,17 +124,17 @@ pub struct TokenLists {
 impl TokenLists {
     /// Returns the bytes charged for `tenant`'s live tokens. O(signing keys).
     pub fn bytes_of_tenant(&self, tenant: Tenant) -> u64 {
-        self.keys.values().map(|of_key| of_key.bytes.get(&tenant)).sum()
+        self.keys.values().map(|key_lists| key_lists.bytes.get(&tenant)).sum()
     }
 
     /// Returns the number of live tokens in the cluster. O(signing keys).
     pub fn total(&self) -> u64 {
-        self.keys.values().map(|of_key| of_key.tokens.total()).sum()
+        self.keys.values().map(|key_lists| key_lists.tokens.total()).sum()
     }
 
     /// Returns the number of live tokens of `tenant`. O(signing keys).
     pub fn live_of_tenant(&self, tenant: Tenant) -> u64 {
-        self.keys.values().map(|of_key| of_key.tokens.get(&tenant)).sum()
+        self.keys.values().map(|key_lists| key_lists.tokens.get(&tenant)).sum()
     }
 
     /// Returns the number of live tokens of `agent`. O(signing keys).
@@ -139,15 +144,16 @@ impl TokenLists {
 
     /// Whether the token is listed.
     pub fn contains(&self, token: &LiveToken) -> bool {
-        let of_key = self.keys.get(&token.signing_key);
-        let list = of_key.and_then(|of_key| of_key.agents.get(&token.agent));
-        list.is_some_and(|list| list.tokens.contains(&token.id))
+        self.keys
+            .get(&token.signing_key)
+            .and_then(|key_lists| key_lists.agents.get(&token.agent))
+            .is_some_and(|list| list.tokens.contains(&token.id))
     }
 
     /// Returns the id of every live token, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = TokenId> {
-        let lists = self.keys.values().flat_map(|of_key| of_key.tenants.values());
-        merge(lists.map(|ids| ids.iter().map(|id| (Reverse(id), ())))).map(|(id, ())| id.0)
+        let lists = self.keys.values().flat_map(|key_lists| key_lists.tenants.values());
+        merge(lists.map(|ids| ids.iter().map(|id| (Reverse(id), ())))).map(|(Reverse(id), ())| id)
     }
 
     /// Returns `agent`'s tokens, or else all of `tenant`'s, that are older than `after`, newest
@@ -161,7 +167,9 @@ impl TokenLists {
     ) -> impl Iterator<Item = TokenId> {
         let lists = match agent {
             Some(agent) => self.of_agent(agent).collect(),
-            None => self.keys.values().filter_map(|of_key| of_key.tenants.get(&tenant)).collect(),
+            None => {
+                self.keys.values().filter_map(|key_lists| key_lists.tenants.get(&tenant)).collect()
+            }
         };
         live_ids::newest(lists, after, offset)
     }
@@ -172,15 +180,20 @@ impl TokenLists {
         tenant: Tenant,
         agent: Option<AgentId>,
     ) -> impl Iterator<Item = (&Dependency, u64)> {
-        let [first, last] = [0, u8::MAX].map(|byte| (tenant, agent.unwrap_or(AgentId([byte; 16]))));
-        let of_agents =
-            self.keys.values().flat_map(move |of_key| of_key.dependent.range(first..=last));
-        of_agents.flat_map(|(_, counts)| counts.iter())
+        let first = (tenant, agent.unwrap_or(AgentId([0; 16])));
+        let last = (tenant, agent.unwrap_or(AgentId([u8::MAX; 16])));
+
+        self.keys
+            .values()
+            .flat_map(move |key_lists| key_lists.dependent.range(first..=last))
+            .flat_map(|(_, counts)| counts.iter())
     }
 
     fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &LiveIds> {
-        let lists = self.keys.values().filter_map(move |of_key| of_key.agents.get(&agent));
-        lists.map(|list| &list.tokens)
+        self.keys
+            .values()
+            .filter_map(move |key_lists| key_lists.agents.get(&agent))
+            .map(|list| &list.tokens)
     }
 
     /// Adds a token charged at `bytes`.
@@ -194,15 +207,17 @@ impl TokenLists {
         if self.contains(&token) {
             return;
         }
-        let of_key = Arc::make_mut(self.keys.entry(token.signing_key).or_default());
-        let list = of_key.agents.entry(token.agent).or_default();
+
+        let key_lists = Arc::make_mut(self.keys.entry(token.signing_key).or_default());
+        let list = key_lists.agents.entry(token.agent).or_default();
         list.tokens.insert(token.id);
         list.bytes += bytes;
-        of_key.tenants.entry(tenant).or_default().insert(token.id);
-        of_key.tokens.add(tenant, 1);
-        of_key.bytes.add(tenant, bytes);
+
+        key_lists.tenants.entry(tenant).or_default().insert(token.id);
+        key_lists.tokens.add(tenant, 1);
+        key_lists.bytes.add(tenant, bytes);
         if let Some(dependency) = Dependency::of(context) {
-            of_key.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
+            key_lists.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
         }
     }
 
@@ -214,37 +229,48 @@ impl TokenLists {
         context: Option<&TokenContext>,
         bytes: u64,
     ) {
-        let Some(of_key) = self.keys.get_mut(&token.signing_key).map(Arc::make_mut) else { return };
-        let Some(list) = of_key.agents.get_mut(&token.agent) else { return };
+        let Some(key_lists) = self.keys.get_mut(&token.signing_key).map(Arc::make_mut) else {
+            return;
+        };
+        let Some(list) = key_lists.agents.get_mut(&token.agent) else { return };
+
         list.tokens.remove(&token.id);
         list.bytes -= bytes;
         if list.tokens.len() == 0 {
-            of_key.agents.remove(&token.agent);
+            key_lists.agents.remove(&token.agent);
         }
-        if let Some(ids) = of_key.tenants.get_mut(&tenant) {
+        if let Some(ids) = key_lists.tenants.get_mut(&tenant) {
             ids.remove(&token.id);
         }
+
         if let Some(dependency) = Dependency::of(context)
-            && let Some(counts) = of_key.dependent.get_mut(&(tenant, token.agent))
+            && let Some(counts) = key_lists.dependent.get_mut(&(tenant, token.agent))
         {
             counts.subtract(dependency, 1);
             if counts.total() == 0 {
-                of_key.dependent.remove(&(tenant, token.agent));
+                key_lists.dependent.remove(&(tenant, token.agent));
             }
         }
+
         self.subtract(tenant, token.signing_key, 1, bytes);
     }
 
     /// Removes all tokens of `agent`: O(signing keys).
     pub(crate) fn remove_agent(&mut self, tenant: Tenant, agent: AgentId) {
-        let with_list = self.keys.iter().filter(|(_, of_key)| of_key.agents.contains_key(&agent));
-        let numbers: Vec<u32> = with_list.map(|(number, _)| *number).collect();
+        let numbers: Vec<u32> = self
+            .keys
+            .iter()
+            .filter(|(_, key_lists)| key_lists.agents.contains_key(&agent))
+            .map(|(number, _)| *number)
+            .collect();
+
         for number in numbers {
-            let Some(of_key) = self.keys.get_mut(&number).map(Arc::make_mut) else { continue };
-            let Some(list) = of_key.agents.remove(&agent) else { continue };
-            of_key.dependent.remove(&(tenant, agent));
+            let Some(key_lists) = self.keys.get_mut(&number).map(Arc::make_mut) else { continue };
+            let Some(list) = key_lists.agents.remove(&agent) else { continue };
+
+            key_lists.dependent.remove(&(tenant, agent));
             let tokens = list.tokens.len() as u64;
-            if let Some(ids) = of_key.tenants.get_mut(&tenant) {
+            if let Some(ids) = key_lists.tenants.get_mut(&tenant) {
                 ids.remove_all(list.tokens);
             }
             self.subtract(tenant, number, tokens, list.bytes);
@@ -258,13 +284,14 @@ impl TokenLists {
 
     /// Subtracts removed tokens from the counts and drops empty lists.
     fn subtract(&mut self, tenant: Tenant, signing_key: u32, tokens: u64, bytes: u64) {
-        let Some(of_key) = self.keys.get_mut(&signing_key).map(Arc::make_mut) else { return };
-        of_key.tokens.subtract(tenant, tokens);
-        of_key.bytes.subtract(tenant, bytes);
-        if of_key.tokens.get(&tenant) == 0 {
-            of_key.tenants.remove(&tenant);
+        let Some(key_lists) = self.keys.get_mut(&signing_key).map(Arc::make_mut) else { return };
+        key_lists.tokens.subtract(tenant, tokens);
+        key_lists.bytes.subtract(tenant, bytes);
+
+        if key_lists.tokens.get(&tenant) == 0 {
+            key_lists.tenants.remove(&tenant);
         }
-        if of_key.agents.is_empty() {
+        if key_lists.agents.is_empty() {
             self.keys.remove(&signing_key);
         }
     }

@@ -67,25 +67,37 @@ impl LiveIds {
         self.ids.rank(id) - self.ended.iter().map(|ended| ended.rank(id)).sum::<usize>()
     }
 
+    /// Returns the id at `index`, whether it is live or tombstoned.
+    fn id_at(&self, index: usize) -> Option<TokenId> {
+        self.ids.nth(index).map(|(id, ())| *id)
+    }
+
+    /// Returns the newest of the `count` oldest live ids.
+    fn last_of(&self, count: usize) -> Option<TokenId> {
+        self.nth(count.checked_sub(1)?)
+    }
+
     /// Returns the live id at `position`, counted from the oldest.
     fn nth(&self, position: usize) -> Option<TokenId> {
-        let id_at = |place| self.ids.nth(place).map(|(id, ())| *id);
         if self.ended.is_empty() {
-            return id_at(position);
+            return self.id_at(position);
         }
         if position >= self.len() {
             return None;
         }
+
         // Find the last index with exactly `position` live ids below it.
-        let (mut least, mut most) = (position, self.ids.len() - 1);
-        while least < most {
-            let middle = least + (most - least).div_ceil(2);
-            match self.rank(&id_at(middle)?) <= position {
-                true => least = middle,
-                false => most = middle - 1,
+        let mut low = position;
+        let mut high = self.ids.len() - 1;
+        while low < high {
+            let middle = low + (high - low).div_ceil(2);
+            if self.rank(&self.id_at(middle)?) <= position {
+                low = middle;
+            } else {
+                high = middle - 1;
             }
         }
-        id_at(least)
+        self.id_at(low)
     }
 }
 
@@ -110,23 +122,28 @@ pub(super) fn newest(
     after: Option<TokenId>,
     offset: usize,
 ) -> impl Iterator<Item = TokenId> {
-    let following = |set: &&LiveIds| after.map_or_else(|| set.len(), |after| set.rank(&after));
-    let older = sets.iter().map(following).sum::<usize>().saturating_sub(offset);
+    let candidates: usize = match after {
+        Some(after) => sets.iter().map(|set| set.rank(&after)).sum(),
+        None => sets.iter().map(|set| set.len()).sum(),
+    };
+    let older = candidates.saturating_sub(offset);
+
     // How many ids in each set remain to be skipped or returned.
-    let mut left: Vec<usize> = match sets[..] {
+    let mut remaining: Vec<usize> = match sets[..] {
         [_] => vec![older],
         _ => {
             let end = first_with_below(&sets, older);
             sets.iter().map(|set| set.rank(&end)).collect()
         }
     };
-    let last = |set: &LiveIds, left: usize| set.nth(left.checked_sub(1)?);
-    let mut next: Vec<_> = sets.iter().zip(&left).map(|(set, left)| last(set, *left)).collect();
+
+    let mut next: Vec<_> =
+        sets.iter().zip(&remaining).map(|(set, count)| set.last_of(*count)).collect();
     std::iter::from_fn(move || {
-        let set = (0..next.len()).max_by_key(|set| next[*set])?;
-        let id = next[set]?;
-        left[set] -= 1;
-        next[set] = last(sets[set], left[set]);
+        let index = (0..next.len()).max_by_key(|index| next[*index])?;
+        let id = next[index]?;
+        remaining[index] -= 1;
+        next[index] = sets[index].last_of(remaining[index]);
         Some(id)
     })
 }

@@ -124,8 +124,8 @@ impl RequestRef<'_> {
     ///
     /// [`Rejection::NotFound`] if the agent does not exist.
     pub fn parties(self, state: &State) -> Result<Parties, Rejection> {
-        let agent = state.agents.get(&self.agent());
-        let agent = agent.ok_or(Rejection::NotFound(ResourceKind::Agent(())))?;
+        let agent =
+            state.agents.get(&self.agent()).ok_or(Rejection::NotFound(ResourceKind::Agent(())))?;
 
         let mut parties = Parties::of_agent(Arc::clone(agent));
         match self {

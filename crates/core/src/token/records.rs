@@ -204,7 +204,7 @@ impl TokenRecord {
         let held = self.access.as_ref().map_or(&[][..], |access| &access.scope);
         requested
             .iter()
-            .filter(|wanted| !held.iter().any(|own| scope::covers(own, wanted)))
+            .filter(|name| !held.iter().any(|held| scope::covers(held, name)))
             .cloned()
             .collect()
     }

@@ -1,4 +1,5 @@
-//! Records requests that were rejected outside the policies, so that a probing agent leaves a trace.
+//! Records requests that were rejected outside the policies, so that a probing agent leaves a
+//! trace.
 
 use std::sync::Arc;
 
@@ -37,6 +38,7 @@ impl Decide for RecordRejection {
         if state.denials.reply_to(&self.id).is_some() {
             return Ok(Decision::unchanged(()));
         }
+
         check_active(state, agent)?;
         if !request.scope().is_empty() {
             check_scope(request.scope())?;
@@ -46,9 +48,9 @@ impl Decide for RecordRejection {
             RequestRef::Call(request) => {
                 let mut provenance = request.check(state, at, agent, None)?.provenance;
                 // The event names only the call's own approval, whose history explains the denial.
-                let own = request.approval.filter(|id| state.is_approval_of(request, *id));
+                let approval = request.approval.filter(|id| state.is_approval_of(request, *id));
                 Arc::make_mut(&mut provenance).attributes.approval_id =
-                    own.map(|id| id.to_string());
+                    approval.map(|id| id.to_string());
                 provenance
             }
             RequestRef::Token(request) => {

@@ -28,8 +28,8 @@ pub enum Relation {
 pub(super) struct RelationIndex(Tree<(Relation, TokenId)>);
 
 fn relations(tenant: Tenant, context: &TokenContext) -> impl Iterator<Item = Relation> {
-    let person = context.on_behalf_of.map(|it| Relation::Person(tenant, it.person));
-    let grant = context.on_behalf_of.and_then(|it| it.grant).map(Relation::Grant);
+    let person = context.on_behalf_of.map(|authority| Relation::Person(tenant, authority.person));
+    let grant = context.on_behalf_of.and_then(|authority| authority.grant).map(Relation::Grant);
     let relations =
         [context.parent().map(Relation::Parent), context.root().map(Relation::Root), person, grant];
     relations.into_iter().flatten()
@@ -56,6 +56,6 @@ impl RelationIndex {
     ) -> impl Iterator<Item = TokenId> {
         let first = self.0.rank(&(relation, TokenId([0; 16])));
         let after = self.0.rank(&(relation, after.unwrap_or(TokenId([u8::MAX; 16]))));
-        (first..after).rev().filter_map(|place| self.0.nth(place).map(|((_, id), ())| *id))
+        (first..after).rev().filter_map(|index| self.0.nth(index).map(|((_, id), ())| *id))
     }
 }

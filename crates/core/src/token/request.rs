@@ -60,24 +60,25 @@ impl TokenRequest {
         self.source.has_consent() && self.call.is_none()
     }
 
-    /// Whether the token is single-use, per the request or any of its approval rules, or because the person
-    /// must approve each use of a scope. Such a token is opaque, so that offline verifiers cannot
-    /// accept it.
+    /// Whether the token is single-use, per the request or any of its approval rules, or because
+    /// the person must approve each use of a scope. Such a token is opaque, so that offline
+    /// verifiers cannot accept it.
     pub fn is_single_use(&self, state: &State, tenant: Tenant, evaluation: &Evaluation) -> bool {
-        let is_requested = self.single_use || self.call.is_some();
+        if self.single_use || self.call.is_some() {
+            return true;
+        }
+
         let parent = self.source.basis.parent().and_then(|id| state.tokens.get(&id));
         if parent.is_some_and(|parent| !parent.missing_scopes(&self.scope).is_empty()) {
             return true;
         }
-        let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
-            return is_requested;
-        };
 
-        let rules = rules.as_slice().iter().filter_map(|place| state.policies.rule(tenant, *place));
-        let mut effects = rules.map(|(rule, _)| &rule.effect);
-        is_requested
-            || effects
-                .any(|effect| matches!(effect, Effect::RequireApproval(terms) if terms.single_use))
+        let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
+            return false;
+        };
+        rules.as_slice().iter().filter_map(|place| state.policies.rule(tenant, *place)).any(
+            |(rule, _)| matches!(&rule.effect, Effect::RequireApproval(terms) if terms.single_use),
+        )
     }
 
     /// Returns the requested lifetime, shortened if the token is bound to a call.

@@ -28,7 +28,8 @@ pub(crate) struct RestoredTokens<I> {
     /// Accesses by index, with reference counts.
     accesses: Vec<(Arc<TokenAccess>, u64)>,
     records: TreeBuilder<TokenId, TokenRecord>,
-    /// The memory of tokens on behalf of people. The rest is summed per agent first, which is faster.
+    /// The memory of tokens on behalf of people. The rest is summed per agent first, which is
+    /// faster.
     memory: TokenMemory,
     /// Whether the last block was partial, so no more may follow.
     has_ended: bool,
@@ -114,13 +115,13 @@ impl<I: Indexer> RestoredTokens<I> {
             records: 0,
             own_bytes: 0,
         });
-        let (accesses, records, has_ended) = Default::default();
+
         Ok(Self {
             agents: agents.collect(),
-            accesses,
-            records,
+            accesses: Vec::new(),
+            records: TreeBuilder::default(),
             memory: TokenMemory::default(),
-            has_ended,
+            has_ended: false,
             indexer: I::start()?,
         })
     }
@@ -132,19 +133,28 @@ impl<I: Indexer> RestoredTokens<I> {
     ///
     /// If the block is out of order.
     pub(crate) fn add(&mut self, block: &TokenBlock) -> Result<(), &'static str> {
-        if std::mem::replace(&mut self.has_ended, block.tokens.len() < SNAPSHOT_BLOCK_TOKENS) {
+        if self.has_ended {
             return Err("tokens after the last block of tokens");
         }
-        let (mut new, mut indexed) =
-            (block.accesses.iter(), Vec::with_capacity(block.tokens.len()));
+        self.has_ended = block.tokens.len() < SNAPSHOT_BLOCK_TOKENS;
+
+        let mut new_accesses = block.accesses.iter();
+        let mut indexed = Vec::with_capacity(block.tokens.len());
         for (fingerprint, token) in block.fingerprints().zip(&block.tokens) {
-            if token.listed.as_ref().is_some_and(|it| it.access as usize == self.accesses.len()) {
-                self.accesses.extend(new.next().map(|access| (Arc::clone(access), 0)));
+            if let Some(listed) = &token.listed
+                && listed.access as usize == self.accesses.len()
+                && let Some(access) = new_accesses.next()
+            {
+                self.accesses.push((Arc::clone(access), 0));
             }
             indexed.push(self.add_token(fingerprint, token)?);
         }
         self.indexer.add(indexed);
-        new.next().map_or(Ok(()), |_| Err("an access that no token has"))
+
+        if new_accesses.next().is_some() {
+            return Err("an access that no token has");
+        }
+        Ok(())
     }
 
     fn add_token(
@@ -173,9 +183,11 @@ impl<I: Indexer> RestoredTokens<I> {
             let shared = self.accesses.get_mut(*access as usize);
             let (access, records) = shared.ok_or("a token with an unknown access")?;
             *records += 1;
-            (record.issued_at, record.access) = (*issued_at, Some(Arc::clone(access)));
+            record.issued_at = *issued_at;
+            record.access = Some(Arc::clone(access));
             record.intent.clone_from(intent);
         }
+
         let bytes = token.listed.is_some().then(|| bytes_of(&record));
         self.records
             .push(id, record)
@@ -194,7 +206,9 @@ impl<I: Indexer> RestoredTokens<I> {
             *counts.entry(holder.tenant).or_default() += holder.records;
             self.memory.add(holder.tenant.org, Writer::Agent(holder.id), holder.own_bytes);
         }
-        let (records, numbered) = (self.records.finish(), self.accesses.len());
+
+        let records = self.records.finish();
+        let access_count = self.accesses.len();
         let TokenIndexes { by_expiry, lists } = self.indexer.finish();
         state.tokens = Tokens {
             expired_through: state.tokens.expired_through,
@@ -205,10 +219,13 @@ impl<I: Indexer> RestoredTokens<I> {
             memory: self.memory,
             ..Tokens::default()
         };
-        counts.into_iter().for_each(|(tenant, count)| state.tokens.counts.add(tenant, count));
-        match state.tokens.accesses.len() == numbered {
-            true => Ok(()),
-            false => Err("an access that occurs twice"),
+        for (tenant, count) in counts {
+            state.tokens.counts.add(tenant, count);
         }
+
+        if state.tokens.accesses.len() != access_count {
+            return Err("an access that occurs twice");
+        }
+        Ok(())
     }
 }

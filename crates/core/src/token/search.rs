@@ -62,32 +62,47 @@ impl State {
         now: Seconds,
         span: Span<TokenId>,
     ) -> Found<TokenId, TokenDetails> {
-        let (agent, most) = (search.agent, limits::SEARCHED_MAX_ITEMS);
+        let agent = search.agent;
+        let max = limits::SEARCHED_MAX_ITEMS;
         if agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant)) {
             return span.cut(std::iter::empty(), 0);
         }
+
         let live = |id: &TokenId| self.token(tenant, *id).filter(|token| token.expires_at > now);
         if *search != (TokenSearch { agent, ..TokenSearch::default() }) {
-            let find = |id: &TokenId| live(id).filter(|token| self.meets(token, search));
-            return span.search(|after| self.candidates(tenant, search, after), most, find);
+            return span.search(
+                |after| self.candidates(tenant, search, after),
+                max,
+                |id| live(id).filter(|token| self.meets(token, search)),
+            );
         }
+
         let lists = &self.tokens.lists;
-        let listed =
-            agent.map_or_else(|| lists.live_of_tenant(tenant), |it| lists.live_of_agent(it));
-        let (ended, is_exact) = self.count_ended(tenant, agent, now, most, most);
+        let listed = match agent {
+            Some(agent) => lists.live_of_agent(agent),
+            None => lists.live_of_tenant(tenant),
+        };
+        let (ended, is_exact) = self.count_ended(tenant, agent, now, max, max);
+
         // The lists can skip to an offset directly, but the result is only correct if no listed
         // token was revoked through its context.
         let skipped = if ended == 0 && is_exact { span.offset } else { 0 };
         let rest = lists.newest(tenant, agent, span.after, skipped);
         let span = Span { offset: span.offset - skipped, ..span };
-        let found = span.scan(rest, most, live, listed.saturating_sub(ended));
-        Found { searched: found.searched.or((!is_exact).then_some(most as u64)), ..found }
+
+        let mut page = span.scan(rest, max, live, listed.saturating_sub(ended));
+        if !is_exact {
+            page.searched.get_or_insert(max as u64);
+        }
+        page
     }
 
     /// Returns the records of all of the tenant's tokens that are not revoked or expired at `now`.
     pub fn live_tokens(&self, tenant: Tenant, now: Seconds) -> impl Iterator<Item = &TokenRecord> {
         let listed = self.tokens.lists.newest(tenant, None, None, 0);
-        listed.filter_map(|id| self.tokens.get(&id)).filter(move |it| !self.has_ended(it, now))
+        listed
+            .filter_map(|id| self.tokens.get(&id))
+            .filter(move |token| !self.has_ended(token, now))
     }
 
     /// Counts the agent's tokens that a revocation at `now` would invalidate. If they have more
@@ -112,22 +127,24 @@ impl State {
         tenant: Tenant,
         agent: Option<AgentId>,
         now: Seconds,
-        most_contexts: usize,
-        most_targets: usize,
+        max_contexts: usize,
+        max_targets: usize,
     ) -> (u64, bool) {
         let mut dependencies = self.tokens.lists.dependencies(tenant, agent);
         let mut ended = 0;
-        for (dependency, tokens) in dependencies.by_ref().take(most_contexts) {
+        for (dependency, tokens) in dependencies.by_ref().take(max_contexts) {
             if self.has_dependency_ended(dependency, now) {
                 ended += tokens;
             }
         }
 
         let mut earlier = self.listed_before_target_revocation(tenant, agent);
-        for token in earlier.by_ref().take(most_targets).filter_map(|id| self.tokens.get(&id)) {
+        for token in earlier.by_ref().take(max_targets).filter_map(|id| self.tokens.get(&id)) {
             let is_counted = Dependency::of(token.context.as_deref())
                 .is_some_and(|dependency| self.has_dependency_ended(&dependency, now));
-            ended += u64::from(!is_counted && self.is_target_revoked(token));
+            if !is_counted && self.is_target_revoked(token) {
+                ended += 1;
+            }
         }
 
         (ended, dependencies.next().is_none() && earlier.next().is_none())
@@ -170,8 +187,9 @@ impl State {
                 let Some(ids) = self.chains_of(tenant, subject) else {
                     return Box::new(self.tokens.lists.newest(tenant, None, after, 0));
                 };
-                let is_older = move |id: &TokenId| after.is_none_or(|after| *id < after);
-                return Box::new(ids.into_iter().rev().filter(is_older));
+                let older =
+                    ids.into_iter().rev().filter(move |id| after.is_none_or(|after| *id < after));
+                return Box::new(older);
             }
             (None, None, None, Some(TokenSubject::Agent(_)) | None) => {
                 return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
@@ -186,13 +204,15 @@ impl State {
         if self.agents.tenant_of(agent) != Some(tenant) {
             return Some(Vec::new());
         }
-        let own = self.tokens.lists.newest(tenant, Some(agent), None, 0);
-        let mut all =
-            own.flat_map(|id| self.tokens.relations.newest(Relation::Root(id), None).chain([id]));
-        let mut ids: Vec<TokenId> = all.by_ref().take(limits::SEARCHED_MAX_ITEMS).collect();
-        if all.next().is_some() {
+
+        let roots = self.tokens.lists.newest(tenant, Some(agent), None, 0);
+        let mut chains =
+            roots.flat_map(|id| self.tokens.relations.newest(Relation::Root(id), None).chain([id]));
+        let mut ids: Vec<TokenId> = chains.by_ref().take(limits::SEARCHED_MAX_ITEMS).collect();
+        if chains.next().is_some() {
             return None;
         }
+
         ids.sort_unstable();
         ids.dedup();
         Some(ids)
@@ -201,10 +221,8 @@ impl State {
     fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
         let Some(record) = self.tokens.get(&token.id) else { return false };
         let delegation_chain = record.delegation_chain();
-        let is = |wanted: Option<TokenId>, found: Option<&TokenId>| {
-            wanted.is_none_or(|wanted| found == Some(&wanted))
-        };
-        let is_for = match search.subject {
+
+        let has_subject = match search.subject {
             None => true,
             Some(TokenSubject::Person(id)) => {
                 delegation_chain.on_behalf_of.is_some_and(|on_behalf_of| on_behalf_of.person == id)
@@ -214,41 +232,56 @@ impl State {
                     && delegation_chain.holders.first() == Some(&agent)
             }
         };
-        let grants = |wanted: &String| token.scope.iter().any(|own| scope::covers(own, wanted));
-        is_for
-            && search.target.iter().all(|it| normalized(it) == normalized(&token.target_service))
-            && search.scope.iter().all(grants)
+        let has_scope = search
+            .scope
+            .as_ref()
+            .is_none_or(|name| token.scope.iter().any(|held| scope::covers(held, name)));
+
+        has_subject
+            && has_scope
+            && search
+                .target
+                .as_ref()
+                .is_none_or(|target| normalized(target) == normalized(&token.target_service))
             && search.grant.is_none_or(|grant| delegation_chain.grant() == Some(grant))
             && search.agent.is_none_or(|agent| agent == token.agent)
-            && is(search.parent, delegation_chain.ancestors.last())
-            && is(search.root, delegation_chain.ancestors.first())
+            && search.parent.is_none_or(|parent| delegation_chain.ancestors.last() == Some(&parent))
+            && search.root.is_none_or(|root| delegation_chain.ancestors.first() == Some(&root))
     }
 
-    /// Counts the token's live descendants, up to `most`. Zero if the token was itself revoked
+    /// Counts the token's live descendants, up to `max`. Zero if the token was itself revoked
     /// through its context.
-    pub fn count_derived(&self, id: TokenId, now: Seconds, most: usize) -> usize {
-        if self.tokens.get(&id).is_none_or(|it| self.context_status(it) == EffectiveStatus::Ended) {
+    pub fn count_derived(&self, id: TokenId, now: Seconds, max: usize) -> usize {
+        if self
+            .tokens
+            .get(&id)
+            .is_none_or(|token| self.context_status(token) == EffectiveStatus::Ended)
+        {
             return 0;
         }
-        let is_live = |token: &TokenRecord| {
-            u64::from(token.live.expires_at) > now
-                && self.own_status(&token.live) != EffectiveStatus::Ended
-                && !self.is_target_revoked(token)
-        };
-        let (mut open, mut found, mut left) = (vec![id], 0, limits::SEARCHED_MAX_ITEMS);
-        while let Some(parent) = open.pop() {
-            for id in self.tokens.relations.newest(Relation::Parent(parent), None).take(left) {
-                left -= 1;
-                if !self.tokens.get(&id).is_some_and(is_live) {
+
+        let mut pending = vec![id];
+        let mut count = 0;
+        let mut budget = limits::SEARCHED_MAX_ITEMS;
+        while let Some(parent) = pending.pop() {
+            for id in self.tokens.relations.newest(Relation::Parent(parent), None).take(budget) {
+                budget -= 1;
+                let is_live = self.tokens.get(&id).is_some_and(|token| {
+                    u64::from(token.live.expires_at) > now
+                        && self.own_status(&token.live) != EffectiveStatus::Ended
+                        && !self.is_target_revoked(token)
+                });
+                if !is_live {
                     continue;
                 }
-                found += 1;
-                if found >= most {
-                    return found;
+
+                count += 1;
+                if count >= max {
+                    return count;
                 }
-                open.push(id);
+                pending.push(id);
             }
         }
-        found
+        count
     }
 }

@@ -23,27 +23,30 @@ pub(super) fn admit(
     signed: Option<&SignedRequest>,
 ) -> Result<Option<TokenEvent>, Rejection> {
     let Some(signed) = signed else {
-        return match agent.require_signature {
-            true => Err(Rejection::SignatureRequired(())),
-            false => Ok(None),
-        };
+        if agent.require_signature {
+            return Err(Rejection::SignatureRequired(()));
+        }
+        return Ok(None);
     };
     if signed.key_epoch != agent.key_epoch {
         return Err(Rejection::AgentKeyReplaced(()));
     }
+
     let now = at / 1000;
-    let from = signed.created_s.saturating_sub(limits::ISSUED_AT_SKEW_MAX_S);
+    let window_starts = signed.created_s.saturating_sub(limits::ISSUED_AT_SKEW_MAX_S);
     let window_ends = signed.created_s.saturating_add(limits::SIGNATURE_WINDOW_S);
-    let is_current = (from..=window_ends).contains(&now)
+    let is_current = (window_starts..=window_ends).contains(&now)
         && signed.expires_s.is_none_or(|end| now < end)
         && was_signed_after_restoration(state, signed);
     if !is_current {
         return Err(Rejection::SignatureOutsideWindow(now));
     }
+
     if state.nonces.is_used(agent.id, signed.nonce) {
         return Err(Rejection::NonceUsed(()));
     }
     check_room(state, agent)?;
+
     let latest = signed.created_s.saturating_add(limits::ASSERTION_TTL_MAX_S);
     let ends = signed.expires_s.map_or(window_ends, |end| window_ends.max(end.min(latest)));
     let until = ends.saturating_add(limits::NONCE_MARGIN_S).saturating_mul(1000);
@@ -72,15 +75,16 @@ pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> 
             agent_max,
         ));
     }
-    let own = Bound {
+
+    let tenant_bound = Bound {
         used: state.nonces.of_tenant.get(&agent.tenant),
         max: limits::NONCES_PER_TENANT_MAX,
         what: "signed requests in this environment in the last few minutes",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: state.nonces.used.len() as u64,
         max: cluster_max,
         what: "signed requests in the cluster in the last few minutes",
     };
-    shares::check(1, &own, &all)
+    shares::check(1, &tenant_bound, &cluster_bound)
 }

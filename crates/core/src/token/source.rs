@@ -146,13 +146,13 @@ impl Provenance {
         self.delegation_chain.on_behalf_of.map(|authority| authority.person)
     }
 
-    /// Starts with what `source` itself says.
+    /// Copies the fields that `source` provides, and leaves the rest empty.
     pub fn new(source: &TokenSource, delegation_chain: DelegationChain) -> Self {
         Self {
             grant: source.grant,
             client_auth: source.client_auth,
             issuer: source.issuer.clone(),
-            workload: source.workload.as_ref().map(|it| (it.issuer, it.subject.clone())),
+            workload: source.workload.as_ref().map(|proof| (proof.issuer, proof.subject.clone())),
             provider: None,
             delegation_chain,
             may_act: None,
@@ -163,7 +163,7 @@ impl Provenance {
         }
     }
 
-    /// Starts with a call made with an access token, which involves no grant and no client.
+    /// Like [`Self::new`], for a call made with an access token. It has no grant type or client.
     pub(super) fn of_call(delegation_chain: DelegationChain) -> Self {
         let source = TokenSource::new(GrantType::None, ClientAuth::None, String::new());
         Self::new(&source, delegation_chain)
@@ -189,19 +189,23 @@ impl Provenance {
     pub(crate) fn data(&self, ttl_s: Option<Seconds>) -> Data {
         let chain = &self.delegation_chain;
         let mut data = object(json!({ "subject": chain.subject() }));
+
         if self.bearer().is_none() {
             data.insert("client_auth".into(), self.client_auth.as_str().into());
             data.insert("grant_type".into(), self.grant_type().into());
         }
         if self.call.is_some() {
-            data.extend(Actor::chain(chain.actors()).map(|act| ("act".into(), json!(act))));
-            data.extend(chain.grant().map(|id| ("grant_id".into(), id.to_string().into())));
+            if let Some(act) = Actor::chain(chain.actors()) {
+                data.insert("act".into(), json!(act));
+            }
+            if let Some(grant) = chain.grant() {
+                data.insert("grant_id".into(), grant.to_string().into());
+            }
         }
-        data.extend(
-            self.attributes
-                .for_event(ttl_s)
-                .map(|attributes| ("request".into(), json!(attributes))),
-        );
+        if let Some(attributes) = self.attributes.for_event(ttl_s) {
+            data.insert("request".into(), json!(attributes));
+        }
+
         data
     }
 }

@@ -28,14 +28,17 @@ impl RequestRef<'_> {
     /// [`Rejection::Invalid`] on `target_service` or `scope`.
     pub fn check_call_is_specific(self) -> Result<(), Rejection> {
         if self.call().is_none() {
-            Ok(())
-        } else if self.target_service() == ANY_TARGET {
-            Err(invalid("target_service", "must name the resource that runs the call"))
-        } else if let Some(one) = self.scope().iter().find(|scope| scope.contains('*')) {
-            Err(invalid_scope("scope", one, "has a *; list the scopes that the call needs"))
-        } else {
-            Ok(())
+            return Ok(());
         }
+
+        if self.target_service() == ANY_TARGET {
+            return Err(invalid("target_service", "must name the resource that runs the call"));
+        }
+        if let Some(wildcard) = self.scope().iter().find(|scope| scope.contains('*')) {
+            let problem = "has a *; list the scopes that the call needs";
+            return Err(invalid_scope("scope", wildcard, problem));
+        }
+        Ok(())
     }
 
     /// Checks that a call's target is a resource of `tenant`.
@@ -54,9 +57,12 @@ impl RequestRef<'_> {
     pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
+        // A resource without a list accepts any tool.
         resource.tools.as_ref()?;
+
         match resource.callable_tool(&call.tool) {
-            Some(tool) => (!self.scope().contains(&tool.scope)).then_some(Rejected::Scope),
+            Some(tool) if self.scope().contains(&tool.scope) => None,
+            Some(_) => Some(Rejected::Scope),
             None => Some(Rejected::Tool),
         }
     }
@@ -83,8 +89,10 @@ impl RequestRef<'_> {
     pub fn for_log(self, state: &State, tenant: Tenant, opens_approval: bool) -> Request {
         match self {
             Self::Token(request) => {
-                let call = request.call.as_ref();
-                let call = call.map(|call| self.logged(call, state, tenant, opens_approval));
+                let call = request
+                    .call
+                    .as_ref()
+                    .map(|call| self.logged(call, state, tenant, opens_approval));
                 TokenRequest { call, ..request.clone() }.into()
             }
             Self::Call(request) => {
@@ -110,28 +118,38 @@ impl RequestRef<'_> {
         let Some(call) = self.call() else { return Ok(None) };
         call.check()?;
         self.check_call_is_specific()?;
-        let has_cost = |charge: &&Charge| {
-            let throttle = state.policies.rule_at(charge.rule).and_then(|rule| rule.throttle());
-            throttle.is_some_and(|throttle| throttle.cost.is_some())
-        };
-        let charges = evaluation.into_iter().flat_map(|it| &it.result.throttles).filter(has_cost);
+
         let grant = chain.grant().and_then(|id| state.grants.get(&id));
         Ok(Some(Box::new(CallFacts {
             call: Arc::clone(call),
             bearer: self.bearer(),
             client_name: grant.map(|grant| grant.client.name.clone()),
             is_client_unverified: grant.is_some_and(|grant| grant.client.is_registered()),
-            cost: charges.map(|charge| charge.cost.min(limits::JSON_INTEGER_MAX)).max(),
-            rule: evaluation.and_then(|it| it.result.decision.rule()),
+            cost: evaluation
+                .and_then(|evaluation| highest_cost(state, &evaluation.result.throttles)),
+            rule: evaluation.and_then(|evaluation| evaluation.result.decision.rule()),
             approval: None,
         })))
     }
 }
 
+/// Returns the highest charge to a throttle that has a `cost` expression.
+fn highest_cost(state: &State, charges: &[Charge]) -> Option<u64> {
+    charges
+        .iter()
+        .filter(|charge| {
+            let throttle = state.policies.rule_at(charge.rule).and_then(|rule| rule.throttle());
+            throttle.is_some_and(|throttle| throttle.cost.is_some())
+        })
+        .map(|charge| charge.cost.min(limits::JSON_INTEGER_MAX))
+        .max()
+}
+
 impl State {
     /// Whether the token is bound to a call whose tool has since been hidden or removed.
     pub(crate) fn is_tool_withdrawn(&self, token: &TokenRecord) -> bool {
-        let (Some(call), Some(access)) = (token.bound_call(), &token.access) else { return false };
+        let Some(call) = token.bound_call() else { return false };
+        let Some(access) = &token.access else { return false };
 
         let tenant = self.agents.tenant_of(token.live.agent);
         let resource = tenant.and_then(|tenant| self.resources.at(tenant, &access.target_service));
@@ -145,14 +163,16 @@ impl State {
         &self,
         chain: &DelegationChain,
     ) -> impl Iterator<Item = &Arc<Agent>> + use<'_> {
-        let others = chain.holders.iter().filter(|id| Some(*id) != chain.holders.last());
-        others.copied().collect::<BTreeSet<_>>().into_iter().filter_map(|id| self.agents.get(&id))
+        let last = chain.holders.last();
+        let others: BTreeSet<_> =
+            chain.holders.iter().copied().filter(|id| Some(id) != last).collect();
+        others.into_iter().filter_map(|id| self.agents.get(&id))
     }
 
     /// Hashes everything that policies can read of [`Self::delegators`], if there are any.
     pub fn delegators_digest(&self, chain: &DelegationChain) -> Option<Hash> {
-        let all: Vec<_> =
-            self.delegators(chain).map(|it| self.agents.policy_digest_of(it)).collect();
-        (!all.is_empty()).then(|| Sha256::digest(codec::encode(&all)))
+        let digests: Vec<_> =
+            self.delegators(chain).map(|agent| self.agents.policy_digest_of(agent)).collect();
+        (!digests.is_empty()).then(|| Sha256::digest(codec::encode(&digests)))
     }
 }
