@@ -29,9 +29,10 @@ impl RootOrganization {
 
     /// Returns a tenant's token issuer under the cluster issuer `base`.
     pub fn issuer(self, state: &State, tenant: Tenant, base: &str) -> String {
-        match self.tenant(state) == Some(tenant) {
-            true => base.trim_end_matches('/').to_owned(),
-            false => tenant.issuer(base),
+        if self.tenant(state) == Some(tenant) {
+            base.trim_end_matches('/').to_owned()
+        } else {
+            tenant.issuer(base)
         }
     }
 }

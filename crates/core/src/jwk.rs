@@ -17,32 +17,30 @@ pub(super) fn audited(keys: &[NamedKey]) -> Value {
 /// # Errors
 ///
 /// A validation error on the `jwks` field.
-pub(super) fn check(keys: &[NamedKey], most: usize) -> Result<(), Rejection> {
-    let is_bounded = |named: &NamedKey| {
-        let has_short_id = named.id.as_ref().is_none_or(|id| id.len() <= limits::JWK_ID_MAX_BYTES);
-        has_short_id
-            && match &named.key {
-                PublicKey::Ed25519(_) | PublicKey::P256(_) => true,
-                PublicKey::P384(Point { x, y }) => x.len() == P384_BYTES && y.len() == P384_BYTES,
-                PublicKey::Rsa(RsaKey { n, e }) => {
-                    limits::RSA_BYTES.contains(&n.len()) && (1..=8).contains(&e.len())
-                }
-            }
-    };
-    match keys.len() <= most && keys.iter().all(is_bounded) {
-        true => Ok(()),
-        false => {
-            Err(invalid("jwks", format!("must have at most {most} keys, each of a standard size")))
+pub(super) fn check(keys: &[NamedKey], max: usize) -> Result<(), Rejection> {
+    if keys.len() <= max && keys.iter().all(has_standard_size) {
+        return Ok(());
+    }
+    Err(invalid("jwks", format!("must have at most {max} keys, each of a standard size")))
+}
+
+fn has_standard_size(named: &NamedKey) -> bool {
+    if named.id.as_ref().is_some_and(|id| id.len() > limits::JWK_ID_MAX_BYTES) {
+        return false;
+    }
+
+    match &named.key {
+        PublicKey::Ed25519(_) | PublicKey::P256(_) => true,
+        PublicKey::P384(Point { x, y }) => x.len() == P384_BYTES && y.len() == P384_BYTES,
+        PublicKey::Rsa(RsaKey { n, e }) => {
+            limits::RSA_BYTES.contains(&n.len()) && (1..=8).contains(&e.len())
         }
     }
 }
 
-/// Returns whether there are at most `most` skipped keys, each with a short `kid` and a short
+/// Returns whether there are at most `max` skipped keys, each with a short `kid` and a short
 /// reason.
-pub(super) fn are_bounded(skipped: &[SkippedKey], most: usize) -> bool {
-    let is_bounded = |key: &SkippedKey| {
-        let texts = key.id.iter().chain([&key.reason]);
-        texts.map(String::len).all(|bytes| bytes <= limits::JWK_ID_MAX_BYTES)
-    };
-    skipped.len() <= most && skipped.iter().all(is_bounded)
+pub(super) fn are_bounded(skipped: &[SkippedKey], max: usize) -> bool {
+    let mut texts = skipped.iter().flat_map(|key| key.id.iter().chain([&key.reason]));
+    skipped.len() <= max && texts.all(|text| text.len() <= limits::JWK_ID_MAX_BYTES)
 }

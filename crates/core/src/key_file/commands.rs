@@ -44,10 +44,12 @@ impl Decide for ActivateKeyVersion {
     type Reply = KeyVersions;
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<KeyVersions> {
-        let (old, version) = (state.key_versions, self.version);
+        let old = state.key_versions;
+        let version = self.version;
         if version <= old.active || version < old.reserved || self.log_key.is_outdated(state) {
             return Ok(Decision::unchanged(old));
         }
+
         let versions = KeyVersions { active: version, reserved: version, rotated_at: Some(at) };
         // No limit may block recovery from a leak, so evict the oldest log key if the list is full.
         let log_keys = Arc::new(self.log_key.keys_after(state, at)?);
@@ -65,12 +67,15 @@ impl Decide for ResealSecrets {
     type Reply = ();
 
     fn decide(&self, _state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        let most = limits::RESEAL_BATCH_MAX;
-        if self.0.len() > most || self.0.iter().any(|it| it.new.len() != it.old.len()) {
-            let message = format!("must have at most {most} ciphertexts of unchanged length");
+        let Self(secrets) = self;
+        let max = limits::RESEAL_BATCH_MAX;
+        if secrets.len() > max || secrets.iter().any(|secret| secret.new.len() != secret.old.len())
+        {
+            let message = format!("must have at most {max} ciphertexts of unchanged length");
             return Err(text::invalid("sealed", message));
         }
-        let facts = self.0.iter().map(|it| Fact::from(KeyFileEvent::Resealed(it.clone())));
+
+        let facts = secrets.iter().map(|secret| KeyFileEvent::Resealed(secret.clone()).into());
         Ok(Decision::all(Tenant::SYSTEM, facts, ()))
     }
 }

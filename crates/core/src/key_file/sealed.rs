@@ -63,8 +63,14 @@ fn secrets_in(record: &mut Outcome) -> Vec<(SecretOwner, &mut Vec<u8>)> {
         }
         Outcome::Webhook(webhook) => {
             let Webhook { tenant, id, secret, previous, .. } = Arc::make_mut(webhook);
-            let all = previous.iter_mut().map(|it| &mut it.secret).chain([secret]);
-            all.map(|it| (SecretOwner::Webhook(*tenant, *id, it.version), &mut it.sealed)).collect()
+            previous
+                .iter_mut()
+                .map(|previous| &mut previous.secret)
+                .chain([secret])
+                .map(|secret| {
+                    (SecretOwner::Webhook(*tenant, *id, secret.version), &mut secret.sealed)
+                })
+                .collect()
         }
         Outcome::IdentityProvider(provider) => {
             let owner = SecretOwner::Provider(provider.id);
@@ -80,7 +86,8 @@ fn secrets_in(record: &mut Outcome) -> Vec<(SecretOwner, &mut Vec<u8>)> {
         Outcome::Grant(grant) => {
             let Grant { tenant, id, account, .. } = Arc::make_mut(grant);
             let Some(account) = account.as_mut().map(Arc::make_mut) else { return Vec::new() };
-            vec![(SecretOwner::Account(*tenant, *id, account.upstream), &mut account.sealed.0)]
+            let Sealed(bytes) = &mut account.sealed;
+            vec![(SecretOwner::Account(*tenant, *id, account.upstream), bytes)]
         }
         _ => Vec::new(),
     }
@@ -93,8 +100,12 @@ impl State {
         let grants = self.grants.values().filter(|grant| grant.account.is_some());
 
         std::iter::once(SecretLocation::LogKeys(()))
-            .chain(self.webhooks.values().map(|it| SecretLocation::Webhook(it.id)))
-            .chain(self.identity_providers.values().map(|it| SecretLocation::Provider(it.id)))
+            .chain(self.webhooks.values().map(|webhook| SecretLocation::Webhook(webhook.id)))
+            .chain(
+                self.identity_providers
+                    .values()
+                    .map(|provider| SecretLocation::Provider(provider.id)),
+            )
             .chain(resources.map(|resource| SecretLocation::Resource(resource.id)))
             .chain(grants.map(|grant| SecretLocation::Grant(grant.id)))
             .chain(self.replies.records.iter().map(|(id, _)| SecretLocation::Reply(*id)))
@@ -123,13 +134,15 @@ impl State {
     /// Replaces a ciphertext. Returns `None` if the secret was changed or deleted in the meantime.
     pub(super) fn reseal(&mut self, Resealed { location, old, new }: &Resealed) -> Option<()> {
         let mut record = self.record_at(*location)?;
-        let (_, sealed) = secrets_in(&mut record).into_iter().find(|(_, it)| **it == *old)?;
+        let (_, sealed) =
+            secrets_in(&mut record).into_iter().find(|(_, sealed)| **sealed == *old)?;
         sealed.clone_from(new);
+
         match (location, record) {
             (SecretLocation::Reply(id), record) => {
-                let mut kept = Arc::clone(self.replies.get(id)?);
-                Arc::make_mut(&mut kept).reply.outcome = codec::encode(&record);
-                self.replies.insert(*id, kept);
+                let mut stored = Arc::clone(self.replies.get(id)?);
+                Arc::make_mut(&mut stored).reply.outcome = codec::encode(&record);
+                self.replies.insert(*id, stored);
             }
             (_, Outcome::LogKeys(keys)) => self.log_keys = keys,
             (_, Outcome::Webhook(webhook)) => self.webhooks.insert(webhook),

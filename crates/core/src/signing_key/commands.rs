@@ -30,6 +30,7 @@ impl Decide for RegisterSigningKey {
         let Caller::Node(node) = caller else {
             return Err(Rejection::forbidden("only a node can register its own signing key"));
         };
+
         let keys = &state.signing_keys;
         if let Some(key) = keys.by_id(self.id) {
             let is_same = key.node == node && key.public_key == self.public_key;
@@ -41,6 +42,7 @@ impl Decide for RegisterSigningKey {
         if keys.len() >= limits::SIGNING_KEYS_MAX || keys.next_number == u32::MAX {
             return Err(Rejection::too_many("signing keys", limits::SIGNING_KEYS_MAX as u64));
         }
+
         let key = SigningKey {
             id: self.id,
             number: keys.next_number,
@@ -70,6 +72,7 @@ impl Decide for RetireSigningKey {
         if !old.can_sign() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         let key = SigningKey { retired_at: Some(at), ..SigningKey::clone(old) };
         Ok(Decision::storing(Tenant::SYSTEM, key, SigningKeyEvent::Retired))
     }
@@ -87,6 +90,7 @@ impl Decide for RevokeSigningKey {
         if old.revoked_at.is_some() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         let key = SigningKey { revoked_at: Some(at), ..SigningKey::clone(old) };
         Ok(Decision::storing(Tenant::SYSTEM, key, SigningKeyEvent::Revoked))
     }

@@ -54,8 +54,9 @@ impl Decide for CreateTrustedIssuer {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
-        let known = state.trusted_issuers.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
+        let existing = state.trusted_issuers.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
+
         let issuer = TrustedIssuer {
             id: self.id,
             tenant,
@@ -76,30 +77,38 @@ impl Decide for CreateTrustedIssuer {
             skipped_keys: self.skipped_keys.clone(),
             set_by: caller.holders_of_change(state, created_at).bounded_for_sharing()?,
         };
-        if let Some(known) = known {
-            let is_same = known.tenant == tenant && (known.epoch > 0 || **known == issuer);
-            return Decision::repeated(known, is_same, KIND);
+        if let Some(existing) = existing {
+            let is_same = existing.tenant == tenant && (existing.epoch > 0 || **existing == issuer);
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         check(&issuer)?;
         if state.trusted_issuers.list(&tenant).any(|other| other.issuer == issuer.issuer) {
             return Err(Rejection::Exists(KIND));
         }
-        let most = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
+        let max = limits::TRUSTED_ISSUERS_PER_TENANT_MAX;
         let used = state.trusted_issuers.count(&tenant);
-        Rejection::check_room(used, most, "trusted issuers in this environment")?;
+        Rejection::check_room(used, max, "trusted issuers in this environment")?;
+
         Ok(Decision::storing(tenant, issuer, TrustEvent::Created))
     }
 }
 
 fn check(issuer: &TrustedIssuer) -> Result<(), Rejection> {
-    let most = limits::ISSUER_MAX_CHARS;
+    let max = limits::ISSUER_MAX_CHARS;
     text::name("name", &issuer.name)?;
-    text::filled("issuer", &issuer.issuer, most)?;
+    text::filled("issuer", &issuer.issuer, max)?;
+
     if !(1..=limits::AUDIENCES_MAX).contains(&issuer.audiences.len()) {
         return Err(invalid("audiences", format!("must have 1 to {}", limits::AUDIENCES_MAX)));
     }
-    issuer.audiences.iter().try_for_each(|one| text::filled("audiences", one, most))?;
-    issuer.jwks_uri.iter().try_for_each(|url| text::filled("jwks_uri", url, most))?;
+    for audience in &issuer.audiences {
+        text::filled("audiences", audience, max)?;
+    }
+
+    if let Some(url) = &issuer.jwks_uri {
+        text::filled("jwks_uri", url, max)?;
+    }
     jwk::check(&issuer.keys, limits::TRUSTED_KEYS_MAX)?;
     if !jwk::are_bounded(&issuer.skipped_keys, limits::TRUSTED_KEYS_MAX) {
         return Err(invalid("jwks", "has too many unusable keys"));
@@ -107,11 +116,12 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Rejection> {
     if issuer.algorithms.is_empty() || issuer.algorithms.len() > Algorithm::ALL.len() {
         return Err(invalid("algorithms", "must have at least one entry and no duplicates"));
     }
-    let most = limits::FOREIGN_TOKEN_AGE_MAX_S;
-    match issuer.max_age_s {
-        1..=limits::FOREIGN_TOKEN_AGE_MAX_S => Ok(()),
-        _ => Err(invalid("max_age_seconds", format!("must be between 1 and {most}"))),
+
+    let max = limits::FOREIGN_TOKEN_AGE_MAX_S;
+    if !(1..=max).contains(&issuer.max_age_s) {
+        return Err(invalid("max_age_seconds", format!("must be between 1 and {max}")));
     }
+    Ok(())
 }
 
 /// Updates a trusted issuer. `None` leaves a field unchanged; `Some(None)` clears it.
@@ -159,6 +169,7 @@ impl Decide for UpdateTrustedIssuer {
             .trusted_issuers
             .find(caller.tenant()?, self.id)
             .ok_or(Rejection::NotFound(KIND))?;
+
         let mut new = TrustedIssuer::clone(old);
         let mut changed = Vec::new();
         set(&mut new.name, &self.name, "name", &mut changed);
@@ -174,18 +185,20 @@ impl Decide for UpdateTrustedIssuer {
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
+
         if let Some(field) = new.widened_field(old) {
             caller.check_can_vouch_for_agents(field)?;
             new.set_by =
                 caller.holders_of_change(state, at).and(&old.set_by).bounded_for_sharing()?;
         }
         check(&new)?;
+
         new.updated_at = at;
         new.epoch = old.epoch.checked_add(1).ok_or_else(|| {
             Rejection::too_many("updates to this trusted issuer", u32::MAX.into())
         })?;
-        Ok(Decision::storing(new.tenant, new, |it| {
-            TrustEvent::Updated(it, Arc::clone(old), changed)
+        Ok(Decision::storing(new.tenant, new, |new| {
+            TrustEvent::Updated(new, Arc::clone(old), changed)
         }))
     }
 }
@@ -221,8 +234,8 @@ impl Decide for AddIdentity {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
-        let known = state.identities.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
+        let existing = state.identities.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
         let identity = Identity {
             id: self.id,
             tenant,
@@ -232,24 +245,27 @@ impl Decide for AddIdentity {
             set_by: caller.holders_of_change(state, created_at).bounded()?,
             created_at,
         };
-        if let Some(known) = known {
-            return Decision::repeated(known, **known == identity, IDENTITY);
+        if let Some(existing) = existing {
+            return Decision::repeated(existing, **existing == identity, IDENTITY);
         }
+
         agent::find_unrevoked(state, caller, self.agent)?;
         if state.trusted_issuers.find(tenant, self.issuer).is_none() {
             return Err(Rejection::NotFound(KIND));
         }
         check_claims("claims", &self.claims)?;
-        let most = limits::IDENTITIES_PER_AGENT_MAX;
+
+        let max = limits::IDENTITIES_PER_AGENT_MAX;
         Rejection::check_room(
             state.identities.count(&self.agent),
-            most,
+            max,
             "identities for this agent",
         )?;
-        let most = limits::IDENTITIES_PER_ISSUER_MAX;
-        if state.identities.at_issuer.get(&self.issuer) >= most {
-            return Err(Rejection::too_many("identities at this trusted issuer", most));
+        let max = limits::IDENTITIES_PER_ISSUER_MAX;
+        if state.identities.at_issuer.get(&self.issuer) >= max {
+            return Err(Rejection::too_many("identities at this trusted issuer", max));
         }
+
         Ok(Decision::storing(tenant, identity, TrustEvent::IdentityAdded))
     }
 }
@@ -262,13 +278,14 @@ pub(crate) fn check_claims(
     if !(1..=limits::IDENTITY_CLAIMS_MAX).contains(&claims.len()) {
         return Err(invalid(field, format!("must have 1 to {}", limits::IDENTITY_CLAIMS_MAX)));
     }
+
     for (name, value) in claims {
         text::filled(field, name, limits::CLAIM_MAX_CHARS)?;
         if let ClaimValue::Text(value) = value {
             text::filled(field, value, limits::CLAIM_MAX_CHARS)?;
             if value.matches('*').count() > limits::CLAIM_STARS_MAX {
-                let most = limits::CLAIM_STARS_MAX;
-                return Err(invalid(field, format!("can have at most {most} * in each value")));
+                let max = limits::CLAIM_STARS_MAX;
+                return Err(invalid(field, format!("can have at most {max} * in each value")));
             }
         }
     }
@@ -287,9 +304,11 @@ impl Decide for RemoveIdentity {
 
     fn decide(&self, state: &State, _at: Millis, caller: Caller<'_>) -> Decided<Deleted> {
         let tenant = caller.tenant()?;
-        let identity = state.identities.find(self.agent, self.id);
-        let identity = identity.filter(|identity| identity.tenant == tenant);
-        let identity = identity.ok_or(Rejection::NotFound(IDENTITY))?;
+        let identity = state
+            .identities
+            .find(self.agent, self.id)
+            .filter(|identity| identity.tenant == tenant)
+            .ok_or(Rejection::NotFound(IDENTITY))?;
         Ok(Decision::one(tenant, TrustEvent::IdentityRemoved(Arc::clone(identity)), Deleted))
     }
 }

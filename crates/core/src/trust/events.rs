@@ -40,12 +40,14 @@ events! {
 
 fn data(issuer: &TrustedIssuer) -> Data {
     let algorithms = issuer.algorithms.iter().map(|algorithm| algorithm.as_str());
+    let audiences = issuer.audiences.iter().map(|audience| without_secrets(audience));
+
     object(json!({
         "trusted_issuer_id": issuer.id.to_string(),
         "name": issuer.name,
         "kind": issuer.kind.as_str(),
         "issuer": without_secrets(&issuer.issuer),
-        "audiences": issuer.audiences.iter().map(|one| without_secrets(one)).collect::<Vec<_>>(),
+        "audiences": audiences.collect::<Vec<_>>(),
         "jwks": jwk::audited(&issuer.keys),
         "jwks_uri": issuer.jwks_uri.as_deref().map(without_secrets),
         "algorithms": algorithms.collect::<Vec<_>>(),

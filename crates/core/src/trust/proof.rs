@@ -47,23 +47,24 @@ impl WorkloadProof {
         at: Millis,
         agent: &Agent,
     ) -> Result<&'a Arc<TrustedIssuer>, Rejection> {
-        let rejected = Rejection::ProofRejected(());
-        let issuer = state.trusted_issuers.find(agent.tenant, self.issuer);
-        let issuer = issuer.filter(|issuer| issuer.enabled && issuer.epoch == self.epoch);
-        let issuer = issuer.ok_or(rejected.clone())?;
+        let issuer = state
+            .trusted_issuers
+            .find(agent.tenant, self.issuer)
+            .filter(|issuer| issuer.enabled && issuer.epoch == self.epoch)
+            .ok_or(Rejection::ProofRejected(()))?;
+
         let identity = state.identities.find(agent.id, self.identity);
         let has_identity = identity.is_some_and(|identity| identity.issuer == self.issuer);
         let is_current = self.expires_s.saturating_add(limits::FOREIGN_SKEW_S) > at / 1000;
-        match has_identity
+        let may_be_replay = self.is_single_use(issuer)
+            && !is_unused(state, at, &self.nonce, self.issued_s, self.expires_s);
+
+        let is_valid = has_identity
             && is_current
             && self.suspended(state).is_none()
-            && (!self.is_single_use(issuer)
-                || is_unused(state, at, &self.nonce, self.issued_s, self.expires_s))
-            && self.subject.len() <= limits::SUBJECT_MAX_BYTES
-        {
-            true => Ok(issuer),
-            false => Err(rejected),
-        }
+            && !may_be_replay
+            && self.subject.len() <= limits::SUBJECT_MAX_BYTES;
+        if is_valid { Ok(issuer) } else { Err(Rejection::ProofRejected(())) }
     }
 
     /// Returns the issuer or identity if a restore has suspended it.
@@ -91,12 +92,12 @@ pub(crate) fn is_unused(
     issued_s: Option<Seconds>,
     expires_s: Seconds,
 ) -> bool {
-    let most = limits::SINGLE_USE_TTL_MAX_S + limits::FOREIGN_SKEW_S;
+    let max = limits::SINGLE_USE_TTL_MAX_S + limits::FOREIGN_SKEW_S;
     let is_new = state.restored.as_ref().is_none_or(|restored| {
         let restored_s = (restored.at / 1000).saturating_add(limits::FOREIGN_SKEW_S);
         issued_s.is_some_and(|issued_s| issued_s > restored_s)
     });
-    is_new && expires_s <= (at / 1000).saturating_add(most) && state.nonces.users.get(nonce) == 0
+    is_new && expires_s <= (at / 1000).saturating_add(max) && state.nonces.users.get(nonce) == 0
 }
 
 /// Returns how long to remember a single-use external token.
@@ -107,7 +108,10 @@ pub(crate) const fn remembered_until(expires_s: Seconds) -> Millis {
 impl State {
     /// Returns the parties who could have set up a workload that matches this identity.
     pub(crate) fn secret_holders_of(&self, identity: &Identity) -> SecretHolders {
-        let issuer = self.trusted_issuers.get(&identity.issuer);
-        issuer.iter().fold(identity.set_by.clone(), |all, issuer| all.and(&issuer.set_by))
+        let holders = identity.set_by.clone();
+        match self.trusted_issuers.get(&identity.issuer) {
+            Some(issuer) => holders.and(&issuer.set_by),
+            None => holders,
+        }
     }
 }

@@ -22,7 +22,6 @@ stored_tags! {
         1 => Workload = "workload",
         /// Tokens for workloads in a SPIFFE trust domain.
         2 => Spiffe = "spiffe",
-
     }
 }
 
@@ -69,8 +68,9 @@ impl TrustedIssuer {
     /// Returns the first field that makes this issuer accept a token `old` would reject, if any.
     pub(super) fn widened_field(&self, old: &Self) -> Option<&'static str> {
         fn has_more<T: PartialEq>(new: &[T], old: &[T]) -> bool {
-            new.iter().any(|one| !old.contains(one))
+            new.iter().any(|item| !old.contains(item))
         }
+
         // If no keys are stored, nodes fetch them.
         let starts_fetching = self.keys.is_empty() && !old.keys.is_empty();
         [

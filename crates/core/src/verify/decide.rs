@@ -106,10 +106,12 @@ pub fn decide<'a>(
     now_ms: u64,
     request: &VerifyRequest<'_>,
 ) -> Verdict<'a> {
-    decide_hit(view, now_ms, request).unwrap_or_else(|| {
-        let missed = explain_miss(&view.state, issuer, now_s(view, now_ms), request.token);
-        missed.unwrap_or_else(Verdict::Invalid)
-    })
+    if let Some(verdict) = decide_hit(view, now_ms, request) {
+        return verdict;
+    }
+
+    explain_miss(&view.state, issuer, now_s(view, now_ms), request.token)
+        .unwrap_or_else(Verdict::Invalid)
 }
 
 /// Verifies an issued token without checking its signature. Returns `None` if it is not in the
@@ -122,9 +124,12 @@ pub fn decide_hit<'a>(
     if request.token.len() > TOKEN_MAX_BYTES {
         return Some(Verdict::Invalid(Reason::Malformed));
     }
+
     let issued = view.state.tokens.find(&TokenFingerprint::of(request.token))?;
-    let result = check_issued(&view.state, issued, now_s(view, now_ms), request);
-    Some(result.map_or_else(Verdict::Invalid, Verdict::Valid))
+    match check_issued(&view.state, issued, now_s(view, now_ms), request) {
+        Ok(valid) => Some(Verdict::Valid(valid)),
+        Err(reason) => Some(Verdict::Invalid(reason)),
+    }
 }
 
 /// Returns the later of `now_ms` and the timestamp of the view's newest log entry, in seconds.
@@ -152,9 +157,34 @@ fn check_issued<'a>(
     now_s: u64,
     request: &VerifyRequest<'_>,
 ) -> Result<Valid<'a>, Reason> {
+    let agent = check_status(state, issued, now_s)?;
+    let access = check_conditions(state, issued, agent, request)?;
+    let is_unconsumed = check_action(state, issued, request)?;
+
+    Ok(Valid {
+        token_id: issued.live.id,
+        agent,
+        access,
+        intent: issued.intent.as_deref(),
+        issued_at: issued.issued_at.into(),
+        expires_at: issued.live.expires_at.into(),
+        delegation_chain: issued.context.is_some().then(|| issued.delegation_chain()),
+        may_act: issued.context.as_ref().and_then(|context| context.may_act),
+        on_approval: state.on_approval(issued),
+        is_unconsumed,
+    })
+}
+
+/// Checks that the token is not revoked, expired or paused, and returns its agent.
+fn check_status<'a>(
+    state: &'a State,
+    issued: &TokenRecord,
+    now_s: u64,
+) -> Result<&'a Agent, Reason> {
     let live = &issued.live;
     let key = state.signing_keys.get(&live.signing_key).ok_or(Reason::UnknownKey)?;
     let agent = state.agents.get(&live.agent).ok_or(Reason::AgentRevoked)?;
+
     let status = state.organizations.status(agent.tenant.org);
     let is_deleted = status == OrganizationStatus::Deleted;
     if key.revoked_at.is_some() || live.revoked || is_deleted {
@@ -164,6 +194,7 @@ fn check_issued<'a>(
     if status == OrganizationStatus::Suspended {
         return Err(Reason::OrganizationSuspended);
     }
+
     let context = state.context_status(issued);
     if context == EffectiveStatus::Ended {
         let is_own = state.is_target_revoked(issued);
@@ -172,45 +203,50 @@ fn check_issued<'a>(
     if u64::from(live.expires_at) <= now_s {
         return Err(Reason::Expired);
     }
+
     if agent.status == AgentStatus::Paused {
         return Err(Reason::AgentPaused);
     }
     if context == EffectiveStatus::Paused {
         return Err(Reason::OriginPaused);
     }
+    Ok(agent)
+}
+
+/// Checks the request's environment, organization, target and scopes, and returns the token's
+/// access.
+fn check_conditions<'a>(
+    state: &State,
+    issued: &'a TokenRecord,
+    agent: &Agent,
+    request: &VerifyRequest<'_>,
+) -> Result<&'a TokenAccess, Reason> {
     if request.environment.is_some_and(|required| required != agent.tenant.environment) {
         return Err(Reason::WrongEnvironment);
     }
     if request.organization.is_some_and(|required| required != agent.tenant.org) {
         return Err(Reason::WrongOrganization);
     }
+
     // `access` is only missing for tokens revoked before the state was loaded from a snapshot.
     let access = issued.access.as_ref().ok_or(Reason::Revoked)?;
     let target = &*access.target_service;
-    let is_target = || match request.target_service {
-        Some(own) => is_same(target, own),
-        None => !state.organizations.settings(agent.tenant).verify_requires_target,
-    };
-    if target != ANY_TARGET && !request.is_for_any_target && !is_target() {
-        return Err(Reason::WrongTarget);
+    if target != ANY_TARGET && !request.is_for_any_target {
+        let is_expected = match request.target_service {
+            Some(expected) => is_same(target, expected),
+            None => !state.organizations.settings(agent.tenant).verify_requires_target,
+        };
+        if !is_expected {
+            return Err(Reason::WrongTarget);
+        }
     }
-    let is_granted =
-        |required: &String| access.scope.iter().any(|one| scope::covers(one, required));
-    if !request.required_scope.iter().all(is_granted) {
-        return Err(Reason::InsufficientScope);
+
+    for required in request.required_scope {
+        if !access.scope.iter().any(|granted| scope::covers(granted, required)) {
+            return Err(Reason::InsufficientScope);
+        }
     }
-    Ok(Valid {
-        is_unconsumed: check_action(state, issued, request)?,
-        token_id: live.id,
-        agent,
-        access,
-        intent: issued.intent.as_deref(),
-        issued_at: issued.issued_at.into(),
-        expires_at: live.expires_at.into(),
-        delegation_chain: issued.context.is_some().then(|| issued.delegation_chain()),
-        on_approval: state.on_approval(issued),
-        may_act: issued.context.as_ref().and_then(|context| context.may_act),
-    })
+    Ok(access)
 }
 
 /// Checks a token's call and single-use status. Returns [`Valid::is_unconsumed`].
@@ -219,16 +255,22 @@ fn check_action(
     issued: &TokenRecord,
     request: &VerifyRequest<'_>,
 ) -> Result<bool, Reason> {
-    match (issued.is_single_use(), request.attempt) {
-        (true, None) => Err(Reason::SingleUse),
-        (false, Some(_)) => Err(Reason::NotSingleUse),
-        _ if issued.bound_call().map(|it| it.digest) != request.call => Err(Reason::WrongDetails),
-        (false, None) => Ok(false),
-        (true, Some(attempt)) => match state.tokens.consumed.get(&issued.live.id) {
-            Some(winner) if *winner != attempt => Err(Reason::Consumed),
-            None if state.is_tool_withdrawn(issued) => Err(Reason::WrongDetails),
-            winner => Ok(winner.is_none()),
-        },
+    if issued.is_single_use() && request.attempt.is_none() {
+        return Err(Reason::SingleUse);
+    }
+    if !issued.is_single_use() && request.attempt.is_some() {
+        return Err(Reason::NotSingleUse);
+    }
+    if issued.bound_call().map(|call| call.digest) != request.call {
+        return Err(Reason::WrongDetails);
+    }
+
+    let Some(attempt) = request.attempt else { return Ok(false) };
+    match state.tokens.consumed.get(&issued.live.id) {
+        Some(winner) if *winner == attempt => Ok(false),
+        Some(_) => Err(Reason::Consumed),
+        None if state.is_tool_withdrawn(issued) => Err(Reason::WrongDetails),
+        None => Ok(true),
     }
 }
 
@@ -254,11 +296,13 @@ fn explain_miss(
     if let Some(opaque) = OpaqueToken::parse(token) {
         return explain_opaque_miss(state, now_s, &opaque);
     }
+
     let parsed = authrai_token::parse(token).map_err(|_| Reason::Malformed)?;
     let key = signing_key(state, &parsed.kid)?;
     if !parsed.is_signed_by(&key.public_key) {
         return Err(Reason::BadSignature);
     }
+
     let agent =
         parsed.claims.client_id.parse::<AgentId>().ok().and_then(|id| state.agents.get(&id));
     let status = agent.map(|agent| state.organizations.status(agent.tenant.org));
@@ -271,6 +315,7 @@ fn explain_miss(
     if status == Some(OrganizationStatus::Suspended) {
         return Err(Reason::OrganizationSuspended);
     }
+
     if parsed.claims.exp <= now_s {
         return Err(Reason::Expired);
     }
@@ -296,7 +341,11 @@ fn explain_opaque_miss(
     if token.exp <= now_s {
         return Err(Reason::Expired);
     }
-    token.id.parse::<TokenId>().map(|_| Verdict::Unseen).map_err(|_| Reason::NotIssued)
+    if token.id.parse::<TokenId>().is_err() {
+        return Err(Reason::NotIssued);
+    }
+
+    Ok(Verdict::Unseen)
 }
 
 fn signing_key<'a>(state: &'a State, kid: &str) -> Result<&'a SigningKey, Reason> {
@@ -308,18 +357,21 @@ fn signing_key<'a>(state: &'a State, kid: &str) -> Result<&'a SigningKey, Reason
 /// in the view.
 fn could_be_issued_here(parsed: &ParsedToken<'_>, issuer: &str, agent: Option<&Agent>) -> bool {
     let Claims { iss, sub, client_id, aud, iat, exp, jti, org, .. } = &parsed.claims;
-    // One organization may use the cluster's root issuer.
-    let is_issuer = |agent: &Agent| iss == issuer || *iss == agent.tenant.issuer(issuer);
-    iss.starts_with(issuer)
+    let is_well_formed = iss.starts_with(issuer)
         && !aud.is_empty()
         && client_id.parse::<AgentId>().is_ok()
         && (sub.parse::<AgentId>().is_ok() || sub.parse::<PersonId>().is_ok())
         && jti.parse::<TokenId>().is_ok()
         && org.parse::<OrgId>().is_ok()
-        && exp.checked_sub(*iat).is_some_and(|ttl| (1..=TTL_MAX_S).contains(&ttl))
-        && agent.is_none_or(|agent| {
-            is_issuer(agent)
-                && *org == agent.tenant.org.to_string()
-                && parsed.prefix == agent.tenant.environment.prefix()
-        })
+        && exp.checked_sub(*iat).is_some_and(|ttl| (1..=TTL_MAX_S).contains(&ttl));
+    if !is_well_formed {
+        return false;
+    }
+    let Some(agent) = agent else { return true };
+
+    // One organization may use the cluster's root issuer.
+    let is_issuer = iss == issuer || *iss == agent.tenant.issuer(issuer);
+    is_issuer
+        && *org == agent.tenant.org.to_string()
+        && parsed.prefix == agent.tenant.environment.prefix()
 }
