@@ -29,13 +29,6 @@ pub struct CreateDomain {
 /// Validates a name. The node normalizes it beforehand, because Unicode rules change over time and
 /// replicas must agree.
 fn check_name(name: &str) -> Result<(), Rejection> {
-    let is_label = |label: &str| {
-        let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        (1..=limits::DOMAIN_LABEL_MAX_BYTES).contains(&label.len())
-            && label.bytes().all(inner)
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-    };
     let last = name.rsplit('.').next().unwrap_or_default();
     let is_name = name.len() <= limits::DOMAIN_NAME_MAX_BYTES
         && name.contains('.')
@@ -44,22 +37,33 @@ fn check_name(name: &str) -> Result<(), Rejection> {
     if is_name { Ok(()) } else { Err(invalid("domain", "is not a domain name")) }
 }
 
+fn is_label(label: &str) -> bool {
+    (1..=limits::DOMAIN_LABEL_MAX_BYTES).contains(&label.len())
+        && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        && !label.starts_with('-')
+        && !label.ends_with('-')
+}
+
 impl Decide for CreateDomain {
     type Reply = Arc<DnsDomain>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let org = caller.tenant()?.org;
         check_name(&self.name)?;
-        if let Some(known) = state.domains.get(&self.id) {
-            let same =
-                known.org == org && *known.name == *self.name && known.challenge == self.challenge;
-            return Decision::repeated(known, same, KIND);
+
+        if let Some(existing) = state.domains.get(&self.id) {
+            let is_same = existing.org == org
+                && *existing.name == *self.name
+                && existing.challenge == self.challenge;
+            return Decision::repeated(existing, is_same, KIND);
         }
-        if let Some(known) = state.domains.list(&org).find(|known| *known.name == *self.name) {
-            return Err(Rejection::DomainListed(known.id));
+
+        if let Some(other) = state.domains.list(&org).find(|other| *other.name == *self.name) {
+            return Err(Rejection::DomainListed(other.id));
         }
-        let most = limits::DOMAINS_PER_ORGANIZATION_MAX;
-        Rejection::check_room(state.domains.count(&org), most, "domains in this organization")?;
+        let max = limits::DOMAINS_PER_ORGANIZATION_MAX;
+        Rejection::check_room(state.domains.count(&org), max, "domains in this organization")?;
+
         let domain = DnsDomain {
             id: self.id,
             org,
@@ -128,11 +132,13 @@ impl Decide for RecordDomainCheck {
         if !self.seen.is_bounded() {
             return Err(invalid("seen", "has too many records, or records that are too long"));
         }
+
         let is_proved = self.seen.has_record(&old.txt_value());
         let holder = state.domains.holders.get(&old.name);
         if is_proved && holder.is_some_and(|holder| *holder != old.id) {
             return Err(Rejection::DomainHeld(()));
         }
+
         let mut new = DnsDomain {
             seen: Some(self.seen.clone()),
             last_check: Some(self.id),
@@ -144,12 +150,14 @@ impl Decide for RecordDomainCheck {
             (DomainStatus::Verified, true) | (DomainStatus::Failed, false) => DomainEvent::Checked,
             (DomainStatus::Pending | DomainStatus::Failed, true) => {
                 new.status = DomainStatus::Verified;
-                (new.verified_at, new.lost_at) = (Some(at), None);
+                new.verified_at = Some(at);
+                new.lost_at = None;
                 DomainEvent::Verified
             }
             (DomainStatus::Verified, false) => {
                 new.status = DomainStatus::Failed;
-                (new.verified_at, new.lost_at) = (None, Some(at));
+                new.verified_at = None;
+                new.lost_at = Some(at);
                 DomainEvent::Lost
             }
             (DomainStatus::Pending, false) => {
@@ -157,6 +165,7 @@ impl Decide for RecordDomainCheck {
                 DomainEvent::Failed
             }
         };
+
         Ok(Decision::storing(new.chain(), new, event))
     }
 }

@@ -61,11 +61,12 @@ impl TxtLookup {
     }
 
     pub(super) fn is_bounded(&self) -> bool {
-        let fits = |text: &String| {
-            text.chars().count() <= limits::DOMAIN_SEEN_MAX_CHARS
-                && !text.chars().any(char::is_control)
-        };
-        self.texts().len() <= limits::DOMAIN_SEEN_MAX && self.texts().iter().all(fits)
+        let texts = self.texts();
+        texts.len() <= limits::DOMAIN_SEEN_MAX
+            && texts.iter().all(|text| {
+                text.chars().count() <= limits::DOMAIN_SEEN_MAX_CHARS
+                    && !text.chars().any(char::is_control)
+            })
     }
 }
 
@@ -160,9 +161,12 @@ impl Domains {
         checked_by: Millis,
     ) -> impl Iterator<Item = ((Millis, DomainId), &Arc<DnsDomain>)> {
         use std::ops::Bound::{Excluded, Unbounded};
-        let due = self.table.due.range((Excluded(place), Unbounded));
-        due.take_while(move |(at, _)| *at <= checked_by)
-            .filter_map(|place| Some((*place, self.get(&place.1)?)))
+
+        self.table
+            .due
+            .range((Excluded(place), Unbounded))
+            .take_while(move |(at, _)| *at <= checked_by)
+            .filter_map(|&(at, id)| Some(((at, id), self.get(&id)?)))
     }
 
     pub(crate) fn insert(&mut self, domain: Arc<DnsDomain>) {
@@ -170,6 +174,7 @@ impl Domains {
         if domain.status == DomainStatus::Verified {
             self.holders.insert(Arc::clone(&domain.name), domain.id);
         }
+
         let org = domain.org;
         self.table.insert(domain);
         self.collect_verified(org);
@@ -187,9 +192,11 @@ impl Domains {
         let verified = self.list(&org).filter(|domain| domain.status == DomainStatus::Verified);
         let mut names: Vec<_> = verified.map(|domain| Arc::clone(&domain.name)).collect();
         names.sort_unstable();
-        match names.is_empty() {
-            true => self.verified.remove(&org),
-            false => self.verified.insert(org, names.into()),
-        };
+
+        if names.is_empty() {
+            self.verified.remove(&org);
+        } else {
+            self.verified.insert(org, names.into());
+        }
     }
 }

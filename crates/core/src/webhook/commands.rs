@@ -50,8 +50,8 @@ impl Decide for CreateWebhook {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let tenant = caller.tenant()?;
-        let known = state.webhooks.get(&self.id);
-        let created_at = known.map_or(at, |known| known.created_at);
+        let existing = state.webhooks.get(&self.id);
+        let created_at = existing.map_or(at, |existing| existing.created_at);
         let webhook = Webhook {
             id: self.id,
             tenant,
@@ -72,13 +72,15 @@ impl Decide for CreateWebhook {
             url_set_by: caller.holders_of_change(state, created_at).bounded()?,
             secret_set_by: caller.holders_of_new_secret(state, created_at),
         };
+
         check(&webhook)?;
         check_can_read_arguments(caller, &webhook)?;
-        if let Some(known) = known {
-            let changed_since = known.updated_at != created_at;
-            let is_same = known.tenant == tenant && (changed_since || **known == webhook);
-            return Decision::repeated(known, is_same, KIND);
+        if let Some(existing) = existing {
+            let changed_since = existing.updated_at != created_at;
+            let is_same = existing.tenant == tenant && (changed_since || **existing == webhook);
+            return Decision::repeated(existing, is_same, KIND);
         }
+
         self.selector.check(&state.resources, tenant)?;
         if state.retired_secrets.contains(&digest(&webhook.secret)) {
             return Err(Rejection::IdTaken(KIND));
@@ -86,6 +88,7 @@ impl Decide for CreateWebhook {
         check_retired_secrets(state, tenant.org)?;
         billing::check(state, at, tenant.org, Quota::Webhooks, billing::Allowance::WHOLE)?;
         check_room(state, tenant.org)?;
+
         let webhook = Arc::new(webhook);
         // Skip the chain's next event, which is this endpoint's own creation.
         let outbox = Outbox::starting_after(state.chain_end(tenant).saturating_add(1));
@@ -95,51 +98,59 @@ impl Decide for CreateWebhook {
 }
 
 fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let own = Bound {
+    let org_bound = Bound {
         used: state.webhooks.count_of(org) as u64,
         max: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
         what: "webhooks in this organization",
     };
-    let all = Bound {
+    let cluster_bound = Bound {
         used: state.webhooks.len() as u64,
         max: limits::WEBHOOKS_MAX as u64,
         what: "webhooks in the cluster",
     };
-    shares::check(1, &own, &all)
+
+    shares::check(1, &org_bound, &cluster_bound)
 }
 
 fn check(webhook: &Webhook) -> Result<(), Rejection> {
     let url = &webhook.url;
     if url.is_empty() || url.len() > limits::WEBHOOK_URL_MAX_BYTES {
-        let most = limits::WEBHOOK_URL_MAX_BYTES;
-        return Err(invalid("url", format!("must be 1 to {most} bytes")));
+        let max = limits::WEBHOOK_URL_MAX_BYTES;
+        return Err(invalid("url", format!("must be 1 to {max} bytes")));
     }
     if url.chars().any(char::is_control) {
         return Err(invalid("url", "contains a control character"));
     }
-    webhook.name.iter().try_for_each(|name| text::name("name", name))?;
+
+    if let Some(name) = &webhook.name {
+        text::name("name", name)?;
+    }
     text::description(webhook.description.as_deref())?;
     check_format(webhook)?;
     check_secret(&webhook.secret)?;
-    match is_valid_filter(&webhook.events) {
-        true => Ok(()),
-        false => Err(invalid("events", "must be audit event names, or \"*\" for all")),
+    if !is_valid_filter(&webhook.events) {
+        return Err(invalid("events", "must be audit event names, or \"*\" for all"));
     }
+    Ok(())
 }
 
 fn check_format(webhook: &Webhook) -> Result<(), Rejection> {
-    match webhook.format.is_chat() {
-        true if webhook.url != origin_only(&webhook.url) => Err(invalid("url", "must be sealed")),
-        true if webhook.events.contains(CHECKPOINT_NAME) => {
-            Err(invalid("events", "can include audit.checkpoint only in the standard format"))
+    if webhook.format.is_chat() {
+        if webhook.url != origin_only(&webhook.url) {
+            return Err(invalid("url", "must be sealed"));
         }
-        false if webhook.include_arguments => Err(invalid(
+        if webhook.events.contains(CHECKPOINT_NAME) {
+            let message = "can include audit.checkpoint only in the standard format";
+            return Err(invalid("events", message));
+        }
+    } else if webhook.include_arguments {
+        return Err(invalid(
             "include_arguments",
             "applies only to the slack and teams formats; standard messages have the audited \
              arguments",
-        )),
-        true | false => Ok(()),
+        ));
     }
+    Ok(())
 }
 
 /// Arguments come from approvals, and the audit log has only some of them.
@@ -209,15 +220,20 @@ impl UpdateWebhook {
         (selector, changed)
     }
 
-    /// Updates every field except the selector and the status, and returns the names of those that changed.
+    /// Updates every field except the selector and the status, and returns the names of those that
+    /// changed.
     fn change_fields(&self, webhook: &mut Webhook) -> Result<Vec<&'static str>, Rejection> {
         if self.sealed_url.is_some() != (webhook.format.is_chat() && self.url.is_some()) {
             return Err(invalid("url", "must be sealed if and only if it belongs to a chat"));
         }
         let next = webhook.secret.version.saturating_add(1);
-        if self.sealed_url.iter().any(|it| it.version != next && *it != webhook.secret) {
+        if let Some(sealed) = &self.sealed_url
+            && sealed.version != next
+            && *sealed != webhook.secret
+        {
             return Err(Rejection::WebhookSecretChanged(()));
         }
+
         let mut changed = Vec::new();
         set(&mut webhook.name, &self.name, "name", &mut changed);
         set(&mut webhook.url, &self.url, "url", &mut changed);
@@ -236,7 +252,8 @@ impl Decide for UpdateWebhook {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let old = find(state, caller, self.id)?;
         let outbox = state.webhooks.outbox(&old.id).ok_or(Rejection::NotFound(KIND))?;
-        let (end, position) = (state.chain_end(old.tenant), outbox.progress.position);
+        let end = state.chain_end(old.tenant);
+        let position = outbox.progress.position;
         let mut webhook = Webhook::clone(old);
 
         let (selector, mut changed) = self.change_selector(&old.selector);
@@ -257,13 +274,14 @@ impl Decide for UpdateWebhook {
         if changed.contains(&"url") {
             webhook.url_set_by = caller.holders_of_change(state, at).bounded()?;
         }
+
         let mut facts: Vec<Fact> = Vec::new();
         if !changed.is_empty() {
             webhook.updated_at = at;
-            facts.push(
-                WebhookEvent::Updated(Arc::new(webhook.clone()), Arc::clone(old), changed).into(),
-            );
+            let event = WebhookEvent::Updated(Arc::new(webhook.clone()), Arc::clone(old), changed);
+            facts.push(event.into());
         }
+
         let end = end.saturating_add(facts.len() as u64);
         // Lifting a restore's suspension re-enables the webhook, so an explicit disable must still
         // be recorded while it is suspended.
@@ -272,12 +290,12 @@ impl Decide for UpdateWebhook {
             Some(true) if webhook.disabled.is_some() => {
                 webhook.url_set_by = caller.holders_of_revived(state, at, webhook.url_set_by)?;
                 // The endpoint does not receive the event that enables it.
-                let (through, pruned) = (end.saturating_add(1), state.chain(old.tenant).pruned.seq);
+                let through = end.saturating_add(1);
+                let pruned = state.chain(old.tenant).pruned.seq;
                 let (enabled, outbox) = webhook.enabled(outbox, at, through, pruned);
                 webhook = enabled;
-                facts.push(
-                    WebhookEvent::Enabled(Arc::new(webhook.clone()), Arc::new(outbox)).into(),
-                );
+                let event = WebhookEvent::Enabled(Arc::new(webhook.clone()), Arc::new(outbox));
+                facts.push(event.into());
             }
             Some(false) if webhook.disabled.is_none() || is_suspended => {
                 webhook.disable(DisabledReason::Requested, at, end, position);
@@ -285,6 +303,7 @@ impl Decide for UpdateWebhook {
             }
             Some(_) | None => {}
         }
+
         Ok(Decision::all(webhook.tenant, facts, Arc::new(webhook)))
     }
 }
@@ -309,6 +328,7 @@ impl Decide for RotateWebhookSecret {
                 "a Slack or Teams webhook has no signing secret; replace its url instead",
             ));
         }
+
         check_secret(&self.secret)?;
         if old.secret == self.secret {
             return Ok(Decision::unchanged(Arc::clone(old)));
@@ -316,6 +336,7 @@ impl Decide for RotateWebhookSecret {
         if self.secret.version != old.secret.version.saturating_add(1) {
             return Err(Rejection::WebhookSecretChanged(()));
         }
+
         text::grace(self.grace_s)?;
         let previous = (self.grace_s > 0).then(|| PreviousSigningSecret {
             secret: old.secret.clone(),

@@ -85,21 +85,26 @@ impl Decide for RecordDeliveries {
             if !seen.insert(progress.webhook) {
                 return Err(invalid("endpoints", "contains a duplicate endpoint"));
             }
-            let known = state.webhooks.get(&progress.webhook);
-            let known = known.zip(state.webhooks.outbox(&progress.webhook));
+
             // The endpoint may have been deleted.
-            let Some((webhook, old)) = known else { continue };
+            let Some(webhook) = state.webhooks.get(&progress.webhook) else { continue };
+            let Some(old) = state.webhooks.outbox(&progress.webhook) else { continue };
+
             let chain = webhook.tenant;
             let chain_end = state.chain_end(chain);
             let mut outbox = progress.add_to(old, at, chain_end);
             if progress.wants_checkpoint && outbox.takes_checkpoint(webhook, chain_end) {
                 outbox.queue_checkpoint(state.chain(chain).head.clone(), at);
             }
+
             let disabled = disable(webhook, &outbox, at, chain_end);
-            let recorded = (outbox != **old)
-                .then(|| WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox)));
-            let facts = recorded.into_iter().chain(disabled);
-            events.extend(facts.map(|fact| Event::new(chain, fact)));
+            if outbox != **old {
+                let recorded = WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox));
+                events.push(Event::new(chain, recorded));
+            }
+            if let Some(disabled) = disabled {
+                events.push(Event::new(chain, disabled));
+            }
         }
         Ok(Decision::of(events, ()))
     }
@@ -110,18 +115,10 @@ impl EndpointProgress {
         if self.attempts.len() > limits::WEBHOOK_RECORD_ATTEMPTS_MAX {
             return Err(invalid("attempts", "has more attempts than one command can report"));
         }
-        let fits = |attempt: &DeliveryAttempt| {
-            let body = match &attempt.result {
-                AttemptResult::Failed(failure) => failure.body.as_ref().map_or(0, String::len),
-                AttemptResult::Delivered(_) => 0,
-            };
-            body <= limits::WEBHOOK_BODY_KEPT_BYTES
-                && attempt.event_name.len() <= limits::EVENT_NAME_MAX_BYTES
-        };
-        match self.attempts.iter().all(fits) {
-            true => Ok(()),
-            false => Err(invalid("attempts", "has a string that is too long to store")),
+        if !self.attempts.iter().all(DeliveryAttempt::is_bounded) {
+            return Err(invalid("attempts", "has a string that is too long to store"));
         }
+        Ok(())
     }
 
     fn add_to(&self, old: &Outbox, at: Millis, chain_end: u64) -> Outbox {
@@ -135,22 +132,33 @@ impl EndpointProgress {
 }
 
 impl DeliveryAttempt {
+    /// Whether the attempt's strings are short enough to store.
+    fn is_bounded(&self) -> bool {
+        let body_bytes = match &self.result {
+            AttemptResult::Failed(failure) => failure.body.as_ref().map_or(0, String::len),
+            AttemptResult::Delivered(_) => 0,
+        };
+        body_bytes <= limits::WEBHOOK_BODY_KEPT_BYTES
+            && self.event_name.len() <= limits::EVENT_NAME_MAX_BYTES
+    }
+
     fn add_to(&self, outbox: &mut Outbox, webhook: WebhookId, at: Millis) {
-        let before = match outbox.open.get(&self.seq) {
+        let earlier_attempts = match outbox.open.get(&self.seq) {
             Some(open) => open.attempts,
             None if outbox.is_finished(self.seq) => return,
             None => 0,
         };
         let is_replaced = self.seq == CHECKPOINT_SEQ
             && outbox.progress.checkpoint.as_ref().map(QueuedCheckpoint::id) != Some(self.event);
-        if is_replaced || before.checked_add(1) != Some(self.number) {
+        if is_replaced || earlier_attempts.checked_add(1) != Some(self.number) {
             return;
         }
+
         outbox.progress.ahead.insert(self.seq);
         let failed = matches!(self.result, AttemptResult::Failed(_));
         let was_open = outbox.open.remove(&self.seq).is_some();
         let has_room = was_open || outbox.open.len() < limits::WEBHOOK_OPEN_RETRIES_HARD_MAX;
-        let retry_at = self.retry_at.filter(|_| failed && has_room);
+        let retry_at = if failed && has_room { self.retry_at } else { None };
         if let Some(due_at) = retry_at {
             outbox.open.insert(self.seq, OpenRetry { attempts: self.number, due_at });
         }
@@ -158,8 +166,11 @@ impl DeliveryAttempt {
         let delivery = self.delivery(webhook, retry_at);
         // A lost event says nothing about the endpoint's health.
         if delivery.fault != Some(DeliveryError::EventLost) {
-            let progress = &mut outbox.progress;
-            progress.failing_since = failed.then(|| progress.failing_since.unwrap_or(at));
+            if failed {
+                outbox.progress.failing_since.get_or_insert(at);
+            } else {
+                outbox.progress.failing_since = None;
+            }
         }
         outbox.log_delivery(delivery);
     }
@@ -173,6 +184,7 @@ impl DeliveryAttempt {
                 (status, failure.status, Some(failure.fault), failure.body.clone())
             }
         };
+
         Delivery {
             id: delivery_id(webhook, self.event, self.seq),
             seq: self.seq,
@@ -207,6 +219,7 @@ fn disable(webhook: &Webhook, outbox: &Outbox, at: Millis, chain_end: u64) -> Op
     if webhook.disabled.is_some() || at < since.saturating_add(failing_max_ms) {
         return None;
     }
+
     let mut webhook = webhook.clone();
     webhook.disable(DisabledReason::Failing, at, chain_end, outbox.progress.position);
     Some(WebhookEvent::Disabled(Arc::new(webhook)))
@@ -226,27 +239,30 @@ impl Decide for RetryDelivery {
         let webhook = find(state, caller, self.webhook)?;
         let missing = Rejection::NotFound(ResourceKind::Delivery(()));
         let outbox = state.webhooks.outbox(&webhook.id).ok_or(missing.clone())?;
-        let known = outbox.delivery(self.delivery).ok_or(missing)?;
+        let old = outbox.delivery(self.delivery).ok_or(missing)?;
+
         if webhook.disabled.is_some() {
             return Err(Rejection::WebhookDisabled(()));
         }
         let first_seq = state.chain(webhook.tenant).first_seq();
-        if known.seq != CHECKPOINT_SEQ && known.seq < first_seq {
+        if old.seq != CHECKPOINT_SEQ && old.seq < first_seq {
             return Err(Rejection::EventPruned(first_seq));
         }
-        let most = limits::WEBHOOK_OPEN_RETRIES_MAX;
-        if !outbox.open.contains_key(&known.seq) && outbox.open.len() >= most {
-            return Err(Rejection::too_many("pending retries for this webhook", most as u64));
+        let max = limits::WEBHOOK_OPEN_RETRIES_MAX;
+        if !outbox.open.contains_key(&old.seq) && outbox.open.len() >= max {
+            return Err(Rejection::too_many("pending retries for this webhook", max as u64));
         }
+
         let delivery = Delivery {
             status: DeliveryStatus::Pending,
             next_attempt_at: Some(at),
-            ..Delivery::clone(known)
+            ..Delivery::clone(old)
         };
         let mut outbox = Outbox::clone(outbox);
         let open = OpenRetry { attempts: delivery.attempts, due_at: at };
         outbox.open.insert(delivery.seq, open);
         outbox.log_delivery(delivery.clone());
+
         let event = WebhookEvent::DeliveriesRecorded(webhook.id, Arc::new(outbox));
         Ok(Decision::one(webhook.tenant, event, Arc::new(delivery)))
     }

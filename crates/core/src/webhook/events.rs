@@ -103,6 +103,7 @@ impl WebhookEvent {
         {
             state.suspended_anchors.remove(&TrustAnchor::Webhook(webhook.id));
         }
+
         let webhooks = &mut state.webhooks;
         match self {
             Self::Created(webhook, outbox) | Self::Enabled(webhook, outbox) => {

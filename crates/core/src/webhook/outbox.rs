@@ -178,8 +178,10 @@ impl Outbox {
         }
         for delivery in self.log.iter_mut().filter(|delivery| lost.contains(&delivery.seq)) {
             let delivery = Arc::make_mut(delivery);
-            (delivery.status, delivery.next_attempt_at) = (DeliveryStatus::Failed, None);
+            delivery.status = DeliveryStatus::Failed;
+            delivery.next_attempt_at = None;
         }
+
         self.advance_to(pruned);
     }
 
@@ -199,8 +201,8 @@ impl Outbox {
 
     /// Removes event `seq`'s delivery from the recent list.
     pub(super) fn remove_delivery(&mut self, seq: u64) {
-        if let Some(place) = self.log.iter().position(|known| known.seq == seq) {
-            self.log.remove(place);
+        if let Some(index) = self.log.iter().position(|delivery| delivery.seq == seq) {
+            self.log.remove(index);
         }
     }
 
@@ -213,6 +215,7 @@ impl Outbox {
         while progress.ahead.remove(&progress.position.saturating_add(1)) {
             progress.position = progress.position.saturating_add(1);
         }
+
         progress.ahead = progress.ahead.split_off(&progress.position.saturating_add(1));
         while progress.ahead.len() > limits::WEBHOOK_AHEAD_KEPT_MAX {
             progress.ahead.pop_last();

@@ -154,6 +154,7 @@ impl Webhook {
         let enabled = self.disabled.is_none();
         let events = if enabled { Arc::clone(&self.events) } else { Arc::default() };
         self.past.push(PastFilter { events, selector: Arc::clone(&self.selector), through });
+
         if self.past.len() > limits::WEBHOOK_PAST_FILTERS_MAX {
             let oldest = self.past.remove(0);
             let merged = &mut self.past[0];
@@ -188,6 +189,7 @@ impl Webhook {
         let mut outbox = outbox.clone();
         outbox.progress.failing_since = None;
         outbox.skip_pruned(pruned);
+
         let mut webhook = self.clone();
         webhook.preserve_filter(through, outbox.progress.position);
         (Self { disabled: None, updated_at: at, missed, ..webhook }, outbox)
@@ -195,13 +197,18 @@ impl Webhook {
 
     /// Returns the range of events up to `last` that may be pending for this disabled endpoint.
     fn waiting_up_to(&self, outbox: &Outbox, last: u64) -> Option<(u64, u64)> {
-        let position = outbox.progress.position;
-        let chosen = self.past.iter().rfind(|past| !past.events.is_empty());
-        let unread = chosen.map(|past| past.through.min(last)).filter(|end| *end > position);
-        let retries = outbox.open_events().take_while(|seq| *seq <= last);
-        let ends = unread.into_iter().flat_map(|end| [position + 1, end]);
-        let waiting: BTreeSet<u64> = retries.chain(ends).collect();
-        waiting.first().copied().zip(waiting.last().copied())
+        let mut waiting: BTreeSet<u64> =
+            outbox.open_events().take_while(|seq| *seq <= last).collect();
+
+        if let Some(filter) = self.past.iter().rfind(|past| !past.events.is_empty()) {
+            let position = outbox.progress.position;
+            let end = filter.through.min(last);
+            if end > position {
+                waiting.extend([position + 1, end]);
+            }
+        }
+
+        Some((*waiting.first()?, *waiting.last()?))
     }
 
     /// Returns the secrets that sign messages at `at`, newest first.
@@ -224,8 +231,8 @@ impl Record for Webhook {
     }
 
     fn quota(&self) -> (OrgId, u64) {
-        let own = codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES;
-        (self.tenant.org, own + limits::OUTBOX_BYTES)
+        let bytes = codec::encoded_len(self) as u64 + limits::ITEM_INDEX_BYTES;
+        (self.tenant.org, bytes + limits::OUTBOX_BYTES)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Narrows an endpoint's events to some resources and some approvers.
 //!
-//! Each part applies only to the events that it can judge. An event that is about no resource passes
-//! `resources`, and one that is about no approval passes the other two.
+//! A filter ignores events that it does not apply to: events without a resource pass `resources`,
+//! and events without an approval pass the other two.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::{
     text::{self, invalid},
 };
 
-/// Which of the events that an endpoint subscribes to it receives.
+/// Filters the events that an endpoint subscribes to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Selector {
     /// `None` selects every resource, and targets that are not registered.
@@ -27,11 +27,11 @@ pub struct Selector {
     pub include_self_confirmations: bool,
 }
 
-/// What a [`Selector`] needs to know about an event.
+/// The event attributes that a [`Selector`] filters on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Topic {
-    /// The resources that the event is about, which are none for an unregistered target. `None` if
-    /// it has no particular target.
+    /// The resources that the event is about. Empty if its target is unregistered, and `None` if it
+    /// has no specific target.
     pub resources: Option<Vec<ResourceId>>,
     /// For an approval's event: who decides.
     pub deciders: Option<Deciders>,
@@ -50,16 +50,17 @@ impl Selector {
     /// Whether the endpoint receives an event about `topic`.
     pub fn selects(&self, topic: &Topic) -> bool {
         let selects_resource = match (&self.resources, &topic.resources) {
-            (Some(wanted), Some(resources)) => resources.iter().any(|id| wanted.contains(id)),
+            (Some(selected), Some(resources)) => resources.iter().any(|id| selected.contains(id)),
             (None, _) | (_, None) => true,
         };
         let selects_deciders = match &topic.deciders {
             Some(Deciders::Subject) => self.include_self_confirmations,
             Some(Deciders::Reviewers(groups)) => {
-                self.approver_groups.as_ref().is_none_or(|wanted| !wanted.is_disjoint(groups))
+                self.approver_groups.as_ref().is_none_or(|selected| !selected.is_disjoint(groups))
             }
             None => true,
         };
+
         selects_resource && selects_deciders
     }
 
@@ -104,19 +105,20 @@ impl Selector {
     }
 }
 
-fn check_count(field: &str, count: usize, most: usize) -> Result<(), Rejection> {
-    if (1..=most).contains(&count) {
+fn check_count(field: &str, count: usize, max: usize) -> Result<(), Rejection> {
+    if (1..=max).contains(&count) {
         return Ok(());
     }
-    Err(invalid(field, format!("must have 1 to {most} items")))
+    Err(invalid(field, format!("must have 1 to {max} items")))
 }
 
-/// Joins two lists in which `None` means everything. Too many items become everything.
+/// Returns the union of two sets, where `None` matches everything. A union of more than `max`
+/// items becomes `None`.
 fn either<T: Ord + Clone>(
     first: Option<&BTreeSet<T>>,
     second: Option<&BTreeSet<T>>,
-    most: usize,
+    max: usize,
 ) -> Option<BTreeSet<T>> {
     let both = first? | second?;
-    (both.len() <= most).then_some(both)
+    (both.len() <= max).then_some(both)
 }
