@@ -32,7 +32,8 @@ impl Glob {
     /// Parses a pattern. Every string is valid.
     pub fn new(text: &str) -> Self {
         let mut pieces = text.split('*').map(str::to_owned);
-        let (head, tail) = (pieces.next().unwrap_or_default(), pieces.next_back());
+        let head = pieces.next().unwrap_or_default();
+        let tail = pieces.next_back();
         Self { head, middle: pieces.filter(|piece| !piece.is_empty()).collect(), tail }
     }
 
@@ -66,6 +67,7 @@ impl Glob {
         let Some(stem) = scope.strip_suffix('*') else {
             return self.matches(scope);
         };
+
         match self.tail {
             // At least one character must follow the stem: `db.*` does not include `db.`.
             None => self.head.len() > stem.len() && self.head.starts_with(stem),
@@ -79,6 +81,7 @@ impl Glob {
         let Some(stem) = scope.strip_suffix('*') else {
             return self.matches(scope);
         };
+
         // The requested star can expand to anything, which only a trailing star can match. The stem
         // must therefore match the rest of the pattern.
         self.tail.as_deref() == Some("") && self.after_middle(stem).is_some()
@@ -87,11 +90,16 @@ impl Glob {
     /// Matches the head and then each middle piece at its first occurrence, and returns the rest of
     /// `text`.
     fn after_middle<'a>(&self, text: &'a str) -> Option<&'a str> {
-        self.middle.iter().try_fold(text.strip_prefix(self.head.as_str())?, |rest, piece| {
+        let mut rest = text.strip_prefix(self.head.as_str())?;
+        for piece in &self.middle {
             // `find` preprocesses the needle even when the haystack is too short to contain it.
-            let at = (piece.len() <= rest.len()).then(|| rest.find(piece.as_str()))??;
-            Some(&rest[at + piece.len()..])
-        })
+            if piece.len() > rest.len() {
+                return None;
+            }
+            let start = rest.find(piece.as_str())?;
+            rest = &rest[start + piece.len()..];
+        }
+        Some(rest)
     }
 }
 

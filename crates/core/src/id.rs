@@ -25,6 +25,7 @@ fn write_id(prefix: &str, id: [u8; 16]) -> ShortText {
     if prefix == "org" && id == OrgId::SYSTEM.0 {
         return ShortText::of([SYSTEM_TEXT.as_bytes()]);
     }
+
     let mut ulid = [0; ULID_LEN];
     Ulid::from_bytes(id).array_to_str(&mut ulid).make_ascii_lowercase();
     ShortText::of([prefix.as_bytes(), b"_", &ulid])
@@ -34,6 +35,7 @@ fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
     if prefix == "org" && text == SYSTEM_TEXT {
         return Some(OrgId::SYSTEM.0);
     }
+
     let text = text.strip_prefix(prefix)?.strip_prefix('_')?;
     let ulid = Ulid::from_string(text).ok()?;
     // The library also accepts uppercase letters and values over 128 bits.

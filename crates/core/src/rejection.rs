@@ -156,8 +156,8 @@ stored_enum! {
         15 => SignatureOutsideWindow(Seconds),
         /// The nonce was already used.
         16 => NonceUsed(()),
-        /// The policies, agent or tool changed since the approval was requested, or a reviewer is no
-        /// longer eligible.
+        /// The policies, agent or tool changed since the approval was requested, or a reviewer is
+        /// no longer eligible.
         17 => ApprovalStale(()),
         /// The approval has this status.
         18 => ApprovalWrongStatus(ApprovalStatus),
@@ -236,7 +236,7 @@ impl Rejection {
     }
 
     /// Checks that there is room for one more record. `what` describes the records.
-    pub(super) fn check_room(used: usize, most: usize, what: &str) -> Result<(), Self> {
-        if used < most { Ok(()) } else { Err(Self::too_many(what, most as u64)) }
+    pub(super) fn check_room(used: usize, max: usize, what: &str) -> Result<(), Self> {
+        if used < max { Ok(()) } else { Err(Self::too_many(what, max as u64)) }
     }
 }

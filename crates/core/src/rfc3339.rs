@@ -13,9 +13,12 @@ fn text(ms: u64) -> [u8; 23] {
     let ms = ms.min(LAST_MS);
     let at = OffsetDateTime::from_unix_timestamp((ms / 1000) as i64)
         .expect("a time from 1970 to the year 9999");
-    let (date, time) = (at.date(), at.time());
+    let date = at.date();
+    let time = at.time();
+    let year = date.year().unsigned_abs();
+    let ms = (ms % 1000) as u32;
+
     let mut text = *b"0000-00-00T00:00:00.000";
-    let (year, ms) = (date.year().unsigned_abs(), (ms % 1000) as u32);
     for (start, number) in [
         (0, year / 100),
         (2, year % 100),

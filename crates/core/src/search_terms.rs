@@ -12,7 +12,7 @@ impl SearchTerms {
 
     /// Returns whether each term occurs in one of `texts`, ignoring case.
     pub fn are_in(&self, texts: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
-        let texts: Vec<_> = texts.into_iter().map(|it| it.as_ref().to_lowercase()).collect();
+        let texts: Vec<_> = texts.into_iter().map(|text| text.as_ref().to_lowercase()).collect();
         self.0.iter().all(|term| texts.iter().any(|text| text.contains(term)))
     }
 }

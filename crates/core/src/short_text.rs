@@ -20,7 +20,8 @@ impl ShortText {
     /// If their total length exceeds the capacity.
     #[inline]
     pub(crate) fn of<const N: usize>(parts: [&[u8]; N]) -> Self {
-        let (mut bytes, mut len) = ([0; 32], 0);
+        let mut bytes = [0; 32];
+        let mut len = 0;
         for part in parts {
             bytes[len..len + part.len()].copy_from_slice(part);
             len += part.len();

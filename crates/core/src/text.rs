@@ -13,31 +13,31 @@ pub(super) fn invalid(field: &str, message: impl Into<String>) -> Rejection {
     Rejection::Invalid((field.to_owned(), message.into()))
 }
 
-/// Builds a validation error that names the `scope` in `field`. `fault` follows "which".
-pub(super) fn invalid_scope(field: &str, scope: &str, fault: &str) -> Rejection {
-    invalid(field, format!("includes {}, which {fault}", authrai_token::scope::shown(scope)))
+/// Builds the validation error "`field` includes `scope`, which `problem`".
+pub(super) fn invalid_scope(field: &str, scope: &str, problem: &str) -> Rejection {
+    invalid(field, format!("includes {}, which {problem}", authrai_token::scope::shown(scope)))
 }
 
-fn check(field: &str, text: &str, most_chars: usize) -> Result<(), Rejection> {
-    check_with(field, text, most_chars, char::is_control)
+fn check(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
+    check_with(field, text, max_chars, char::is_control)
 }
 
 /// Validates multi-line text.
-fn lines(field: &str, text: &str, most_chars: usize) -> Result<(), Rejection> {
-    check_with(field, text, most_chars, |c| c.is_control() && !matches!(c, '\n' | '\r'))
+fn lines(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
+    check_with(field, text, max_chars, |c| c.is_control() && !matches!(c, '\n' | '\r'))
 }
 
 fn check_with(
     field: &str,
     text: &str,
-    most_chars: usize,
+    max_chars: usize,
     is_rejected: impl Fn(char) -> bool,
 ) -> Result<(), Rejection> {
     let chars = text.chars().count();
-    if chars > most_chars {
+    if chars > max_chars {
         return Err(invalid(
             field,
-            format!("has {chars} characters, but the limit is {most_chars}"),
+            format!("has {chars} characters, but the limit is {max_chars}"),
         ));
     }
     if text.chars().any(is_rejected) {
@@ -46,12 +46,12 @@ fn check_with(
     Ok(())
 }
 
-/// Validates a non-blank single line of up to `most_chars` characters.
-pub(super) fn filled(field: &str, text: &str, most_chars: usize) -> Result<(), Rejection> {
+/// Validates a non-blank single line of up to `max_chars` characters.
+pub(super) fn filled(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
     if text.trim().is_empty() {
         return Err(invalid(field, "must not be empty"));
     }
-    check(field, text, most_chars)
+    check(field, text, max_chars)
 }
 
 /// Validates a name or owner: non-blank, up to [`limits::NAME_MAX_CHARS`] characters.
@@ -61,8 +61,8 @@ pub(super) fn name(field: &str, text: &str) -> Result<(), Rejection> {
 
 /// Checks a description: up to [`limits::DESCRIPTION_MAX_CHARS`] characters.
 pub(super) fn description(text: Option<&str>) -> Result<(), Rejection> {
-    let most = limits::DESCRIPTION_MAX_CHARS;
-    text.map_or(Ok(()), |text| lines("description", text, most))
+    let max = limits::DESCRIPTION_MAX_CHARS;
+    text.map_or(Ok(()), |text| lines("description", text, max))
 }
 
 /// Validates a model, model provider or framework name: one line of up to
@@ -100,21 +100,29 @@ pub(super) fn metadata_entry(key: &str, value: &str) -> Result<(), Rejection> {
 
 /// Validates a person's name and email address.
 pub(super) fn person(full_name: Option<&str>, email: Option<&str>) -> Result<(), Rejection> {
-    full_name.map_or(Ok(()), |text| name("name", text))?;
-    email.map_or(Ok(()), |text| filled("email", text, limits::EMAIL_MAX_CHARS))
+    if let Some(full_name) = full_name {
+        name("name", full_name)?;
+    }
+    if let Some(email) = email {
+        filled("email", email, limits::EMAIL_MAX_CHARS)?;
+    }
+    Ok(())
 }
 
-/// Validates up to `most` strings of 1 to `most_chars` characters each.
+/// Validates up to `max` strings of 1 to `max_chars` characters each.
 pub(super) fn list<'a>(
     field: &str,
     texts: impl IntoIterator<Item = &'a String>,
-    most: usize,
-    most_chars: usize,
+    max: usize,
+    max_chars: usize,
 ) -> Result<(), Rejection> {
-    texts.into_iter().enumerate().try_for_each(|(place, text)| match place < most {
-        true => filled(field, text, most_chars),
-        false => Err(invalid(field, format!("must have at most {most} entries"))),
-    })
+    for (index, text) in texts.into_iter().enumerate() {
+        if index >= max {
+            return Err(invalid(field, format!("must have at most {max} entries")));
+        }
+        filled(field, text, max_chars)?;
+    }
+    Ok(())
 }
 
 /// Validates up to [`limits::GROUPS_MAX`] group names.
@@ -135,18 +143,18 @@ pub(super) fn last_four(text: &str) -> Result<(), Rejection> {
 
 /// Validates a rotation grace period: up to [`limits::ROTATION_GRACE_MAX_S`].
 pub(super) fn grace(seconds: u64) -> Result<(), Rejection> {
-    let most = limits::ROTATION_GRACE_MAX_S;
-    if seconds > most {
-        return Err(invalid("grace_seconds", format!("must be at most {most}")));
+    let max = limits::ROTATION_GRACE_MAX_S;
+    if seconds > max {
+        return Err(invalid("grace_seconds", format!("must be at most {max}")));
     }
     Ok(())
 }
 
 /// Checks a request id: up to [`limits::REQUEST_ID_MAX_BYTES`] bytes.
 pub(super) fn request_id(text: &str) -> Result<(), Rejection> {
-    let most = limits::REQUEST_ID_MAX_BYTES;
-    if text.len() > most || text.chars().any(char::is_control) {
-        let message = format!("must be at most {most} bytes without control characters");
+    let max = limits::REQUEST_ID_MAX_BYTES;
+    if text.len() > max || text.chars().any(char::is_control) {
+        let message = format!("must be at most {max} bytes without control characters");
         return Err(invalid("request_id", message));
     }
     Ok(())

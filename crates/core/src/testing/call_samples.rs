@@ -32,7 +32,8 @@ pub fn call_rule(effect: Effect) -> Rule {
 
 /// Returns a daily budget of `limit` cents.
 pub fn budget(name: &str, limit: u64, per: Per) -> Rule {
-    let (name, cost) = (Some(name.into()), Some("call.arguments.cents".into()));
+    let name = Some(name.into());
+    let cost = Some("call.arguments.cents".into());
     let throttle = Throttle { name, cost, limit, schedule: Schedule::FromFirstCharge(86_400), per };
     Rule { resources: Some(vec![res(1)]), ..call_rule(Effect::Throttle(throttle)) }
 }

@@ -140,10 +140,12 @@ pub fn source() -> TokenSource {
 /// Returns the command that issues `token` in exchange for `parent`.
 pub fn exchanged(token: IssueToken, parent: TokenId) -> IssueToken {
     let grant = GrantType::TokenExchange;
-    token.with(|it| it.source = TokenSource { grant, basis: Basis::Exchange(parent), ..source() })
+    token.with(|request| {
+        request.source = TokenSource { grant, basis: Basis::Exchange(parent), ..source() }
+    })
 }
 
 /// Returns the command that issues a token that agent `may_act` can exchange.
 pub fn delegable(token: IssueToken, may_act: u128) -> IssueToken {
-    token.with(|it| it.source = TokenSource { may_act: Some(agent(may_act)), ..source() })
+    token.with(|request| request.source = TokenSource { may_act: Some(agent(may_act)), ..source() })
 }

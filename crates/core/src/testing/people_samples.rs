@@ -60,10 +60,9 @@ pub fn new_provider(n: u8) -> CreateIdentityProvider {
         accept_id_jag: true,
         ..ProviderSettings::default()
     };
-    let (id, issuer) = (idp(n.into()), format!("https://p{n}.example"));
     CreateIdentityProvider {
-        id,
-        issuer,
+        id: idp(n.into()),
+        issuer: format!("https://p{n}.example"),
         subject_claim: "sub".into(),
         settings,
         groups_can_approve_if_first: true,
@@ -160,14 +159,13 @@ pub fn new_scim_user(n: u128) -> PutScimUser {
 
 /// Builds a one-day consent for agent 1 to read resource 1, and to write with approval.
 pub fn new_consent(n: u128) -> Consent {
-    let (id, name) = (agent(1).to_string(), "Client".to_owned());
     Consent {
         id: grt(n),
         agent: agent(1),
         host: None,
         client: GrantClient {
-            id,
-            name,
+            id: agent(1).to_string(),
+            name: "Client".to_owned(),
             proof: ClientProof::Agent(()),
             redirect_uri: "app:/".into(),
         },
@@ -236,7 +234,8 @@ impl World {
 
     /// Returns account `n` at provider 1's current revision.
     pub fn account(&self, n: u128) -> Account {
-        let revision = self.state.identity_providers.get(&idp(1)).map_or(0, |it| it.revision);
+        let revision =
+            self.state.identity_providers.get(&idp(1)).map_or(0, |provider| provider.revision);
         Account { revision, ..account(n) }
     }
 
@@ -267,9 +266,10 @@ impl World {
     pub fn service_token(&self, n: u128, of: u128) -> IssueToken {
         let evaluation = self.evaluate(of, Vec::new(), PolicyDecision::Allow(None));
         let token = IssueToken { evaluation, ..new_token(n, of, self.state.clock / 1000, 300) };
-        hashed(
-            token.with(|it| (it.scope, it.target_service) = (texts(&["db.read"]), SERVICE.into())),
-        )
+        hashed(token.with(|request| {
+            request.scope = texts(&["db.read"]);
+            request.target_service = SERVICE.into();
+        }))
     }
 
     /// Returns `token` as if it was evaluated against the current policies and resources.
@@ -302,7 +302,7 @@ impl World {
     }
 
     fn on_behalf(&self, token: IssueToken, proof: Basis) -> IssueToken {
-        let mut token = token.with(|it| it.source.basis = proof);
+        let mut token = token.with(|request| request.source.basis = proof);
         token.evaluation.person = person_digest(&self.state, &token.request);
         token
     }
@@ -315,11 +315,14 @@ impl World {
 
     pub fn has_session(&self, n: u128) -> bool {
         let session = self.state.sessions.get(&ses(n));
-        session.is_some_and(|it| self.state.person_of(it, self.state.clock).is_some())
+        session.is_some_and(|session| self.state.person_of(session, self.state.clock).is_some())
     }
 
     pub fn has_grant(&self, n: u128) -> bool {
-        self.state.grants.get(&grt(n)).is_some_and(|it| self.state.is_live(it, self.state.clock))
+        self.state
+            .grants
+            .get(&grt(n))
+            .is_some_and(|grant| self.state.is_live(grant, self.state.clock))
     }
 }
 

@@ -42,17 +42,23 @@ pub fn has_shape(event: &Value) -> bool {
 }
 
 fn has_members(value: &Value, members: &[(&str, Type, bool)]) -> bool {
-    let is_known = |name: &String| members.iter().any(|(known, ..)| known == name);
-    value.as_object().is_some_and(|object| object.keys().all(is_known))
+    let Some(object) = value.as_object() else { return false };
+
+    object.keys().all(|key| members.iter().any(|(name, ..)| name == key))
         && members.iter().all(|(name, kind, is_required)| {
             value.get(name).map_or(!is_required, |member| has_type(member, *kind))
         })
 }
 
 fn is_change(change: &Value, field: &str, shape: &Shape) -> bool {
-    let kind = shape.members().into_iter().find(|member| member.0 == field).map(|it| it.1);
-    let has_values = |kind| has_members(change, &[("from", kind, true), ("to", kind, true)]);
-    *change == json!({}) || kind.is_some_and(has_values)
+    if *change == json!({}) {
+        return true;
+    }
+
+    let member = shape.members().into_iter().find(|(name, ..)| *name == field);
+    member.is_some_and(|(_, kind, _)| {
+        has_members(change, &[("from", kind, true), ("to", kind, true)])
+    })
 }
 
 fn has_type(value: &Value, kind: Type) -> bool {
@@ -68,7 +74,7 @@ fn has_type(value: &Value, kind: Type) -> bool {
             changes.iter().all(|(field, change)| is_change(change, field, shape))
         }),
         Type::List(item) => {
-            value.as_array().is_some_and(|all| all.iter().all(|it| has_type(it, *item)))
+            value.as_array().is_some_and(|values| values.iter().all(|value| has_type(value, *item)))
         }
         Type::Nullable(inner) => value.is_null() || has_type(value, *inner),
         Type::Optional(inner) => has_type(value, *inner),

@@ -111,7 +111,8 @@ pub fn update_key(n: u128, name: Option<&str>, enabled: Option<bool>) -> Action 
 }
 
 pub fn rotate_key(n: u128, secret: u8, grace_s: u64) -> Action {
-    let (secret_hash, last_four) = (hash(secret), "new4".into());
+    let secret_hash = hash(secret);
+    let last_four = "new4".into();
     Action::RotateApiKey(RotateApiKey { id: key(n), secret_hash, last_four, grace_s })
 }
 
