@@ -195,7 +195,7 @@ impl<M: Machine> Handle<M> {
 
     /// Returns why the newest snapshot, local or received, was rejected, or `None` if it replaced
     /// the previous one.
-    pub fn snapshot_refused(&self) -> Option<String> {
+    pub fn snapshot_rejected(&self) -> Option<String> {
         self.core.snapshots.refused()
     }
 

@@ -69,7 +69,7 @@ pub use base::machine::{
     Applied, Checker, LogPosition, Machine, Record, RetainedRange, Undecodable, Unproposable,
 };
 pub use base::metrics::{
-    LEASE_REFUSALS_METRIC, REVOKE_WAIT_SECONDS_METRIC, SNAPSHOTS_REFUSED_METRIC,
+    LEASE_REJECTIONS_METRIC, REVOKE_WAIT_SECONDS_METRIC, SNAPSHOTS_REJECTED_METRIC,
 };
 pub use base::skip::{ParseSkipEntryError, SkipEntry, Unappliable};
 pub use base::start_error::StartError;

@@ -36,7 +36,7 @@ pub struct Status {
     /// The last index that the newest snapshot covers.
     pub snapshot_index: Option<u64>,
     /// Why the newest snapshot was rejected, or `None` if it replaced the previous one.
-    pub snapshot_refused: Option<String>,
+    pub snapshot_rejected: Option<String>,
     /// The size of the newest snapshot.
     pub snapshot_bytes: u64,
     /// The size of the store that contains the log.
@@ -44,7 +44,7 @@ pub struct Status {
     /// The lease time remaining in milliseconds, or 0 without a lease.
     pub lease_left_ms: u64,
     /// Why the leader rejected the last lease request, or `None` if it was granted.
-    pub lease_refused: Option<Reason>,
+    pub lease_rejected: Option<Reason>,
     /// The active state machine version.
     pub version: u32,
     /// The journal scrubber's results.
@@ -105,11 +105,11 @@ impl<M: Machine> Handle<M> {
             purged_index: core.log.purged().map(|id| id.index()),
             applied_index: own.applied_index,
             snapshot_index: core.snapshots.last_index(),
-            snapshot_refused: core.snapshots.refused(),
+            snapshot_rejected: core.snapshots.refused(),
             snapshot_bytes: core.snapshots.newest_bytes(),
             store_bytes: core.store.size_bytes(),
             lease_left_ms: own.lease_left_ms,
-            lease_refused: own.lease_refused,
+            lease_rejected: own.lease_rejected,
             version: cluster.version,
             scrub: core.scrub.report(),
             removed: cluster.removed.iter().copied().collect(),

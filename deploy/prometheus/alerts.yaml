@@ -61,8 +61,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is lagging behind the log"
           description: Its disk or network is too slow.
-      - alert: AuthraiSnapshotRefused
-        expr: increase(authrai_snapshots_refused_total[1h]) > 0
+      - alert: AuthraiSnapshotRejected
+        expr: increase(authrai_snapshots_rejected_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot read its snapshot back"

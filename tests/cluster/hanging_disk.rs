@@ -87,7 +87,7 @@ async fn a_leader_whose_vote_is_needed_keeps_granting_leases_while_its_disk_hang
     });
     until_true("the end of a write, and the report of the leader's fault", async || {
         follower.get("/readyz/verify").await.expect(200);
-        write.is_finished() && reason(&follower).await == "leader_refuses_writes"
+        write.is_finished() && reason(&follower).await == "leader_rejects_writes"
     })
     .await;
     for (flags, succeeds) in [(&["--verify"][..], true), (&[], false)] {

@@ -40,8 +40,8 @@ async fn every_series_exists_from_the_start() {
         r#"authrai_verdicts_total{verdict="revoked"} 0"#,
         r#"authrai_connections_shed_total{reason="stalled"} 0"#,
         r#"authrai_webhook_attempts_total{outcome="delivered"} 0"#,
-        r#"authrai_lease_refusals_total{reason="diverged"} 0"#,
-        "authrai_snapshots_refused_total 0",
+        r#"authrai_lease_rejections_total{reason="diverged"} 0"#,
+        "authrai_snapshots_rejected_total 0",
         "authrai_revoke_wait_seconds_count ",
     ] {
         assert!(page.contains(series), "{series}");

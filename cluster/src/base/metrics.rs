@@ -11,25 +11,25 @@ use metrics::{counter, histogram};
 pub const REVOKE_WAIT_SECONDS_METRIC: &str = "authrai_revoke_wait_seconds";
 /// Lease requests that were rejected or got no response, by `reason`. Counted by the requesting
 /// node.
-pub const LEASE_REFUSALS_METRIC: &str = "authrai_lease_refusals_total";
+pub const LEASE_REJECTIONS_METRIC: &str = "authrai_lease_rejections_total";
 
 /// Snapshots that failed the read-back check and therefore did not replace the previous one.
-pub const SNAPSHOTS_REFUSED_METRIC: &str = "authrai_snapshots_refused_total";
+pub const SNAPSHOTS_REJECTED_METRIC: &str = "authrai_snapshots_rejected_total";
 
 /// The `reason` label for a lease request that got no response.
 const UNANSWERED: &str = "unanswered";
 
 /// Registers every series, so that a rate includes the first event.
-pub(crate) fn register(lease_refusals: impl IntoIterator<Item = &'static str>) {
-    for reason in lease_refusals.into_iter().chain([UNANSWERED]) {
-        counter!(LEASE_REFUSALS_METRIC, "reason" => reason).increment(0);
+pub(crate) fn register(lease_rejections: impl IntoIterator<Item = &'static str>) {
+    for reason in lease_rejections.into_iter().chain([UNANSWERED]) {
+        counter!(LEASE_REJECTIONS_METRIC, "reason" => reason).increment(0);
     }
-    counter!(SNAPSHOTS_REFUSED_METRIC).increment(0);
+    counter!(SNAPSHOTS_REJECTED_METRIC).increment(0);
     let _ = histogram!(REVOKE_WAIT_SECONDS_METRIC);
 }
 
-pub(crate) fn snapshot_refused() {
-    counter!(SNAPSHOTS_REFUSED_METRIC).increment(1);
+pub(crate) fn snapshot_rejected() {
+    counter!(SNAPSHOTS_REJECTED_METRIC).increment(1);
 }
 
 pub(crate) fn revoke_waited(waited: Duration) {
@@ -37,7 +37,7 @@ pub(crate) fn revoke_waited(waited: Duration) {
 }
 
 /// Counts a rejected lease request, or one that got no response if `reason` is `None`.
-pub(crate) fn lease_refused(reason: Option<&'static str>) {
+pub(crate) fn lease_rejected(reason: Option<&'static str>) {
     let reason = reason.unwrap_or(UNANSWERED);
-    counter!(LEASE_REFUSALS_METRIC, "reason" => reason).increment(1);
+    counter!(LEASE_REJECTIONS_METRIC, "reason" => reason).increment(1);
 }

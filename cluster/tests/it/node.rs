@@ -228,13 +228,13 @@ async fn an_unreadable_snapshot_replaces_neither_its_predecessor_nor_the_log() {
         handle.propose(command, DEADLINE).await.expect("commits");
     }
     // Both an automatic and a requested snapshot fail.
-    until("an error", || handle.snapshot_refused().is_some()).await;
+    until("an error", || handle.snapshot_rejected().is_some()).await;
     let requested = handle.snapshot_now().await;
     let Err(Unavailable::SnapshotRejected { detail }) = requested else { panic!("{requested:?}") };
     assert!(detail.contains("cannot be read back"), "{detail}");
     let status = handle.status();
     assert_eq!(status.snapshot_index, before);
-    assert_eq!(status.snapshot_refused, Some(detail));
+    assert_eq!(status.snapshot_rejected, Some(detail));
     assert!(status.purged_index <= before, "the log was purged up to {:?}", status.purged_index);
     assert_eq!(handle.not_ready(), None);
     // No write is lost.

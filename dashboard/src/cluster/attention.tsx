@@ -29,7 +29,7 @@ const button = (label: string, onClick: () => void) => (
 );
 
 function ofNode({
-  node: { id, not_ready, not_ready_detail, snapshot_refused, renewing, audit_gaps, certificates, disk_forecast },
+  node: { id, not_ready, not_ready_detail, snapshot_rejected, renewing, audit_gaps, certificates, disk_forecast },
 }: Cluster) {
   const fullIn = disk_forecast?.full_in_seconds ?? Number.POSITIVE_INFINITY;
   const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < serverNow() + NOTICE_S * 1_000);
@@ -42,9 +42,9 @@ function ofNode({
         {not_ready_detail}
       </Item>
     ),
-    snapshot_refused && (
+    snapshot_rejected && (
       <Item key="snapshot">
-        <b>Node {id} cannot read back its snapshot</b>, so its log keeps growing: {snapshot_refused}
+        <b>Node {id} cannot read back its snapshot</b>, so its log keeps growing: {snapshot_rejected}
       </Item>
     ),
     audit_gaps.length > 0 && (

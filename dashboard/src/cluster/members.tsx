@@ -13,10 +13,10 @@ type Member = Schema<"ClusterMember">;
 
 const UNKNOWN = <span className="dimmed">unknown</span>;
 
-function lease({ lease_left_ms, lease_refused }: Member) {
+function lease({ lease_left_ms, lease_rejected }: Member) {
   if (lease_left_ms === null) return UNKNOWN;
   if (lease_left_ms > 0) return `${number(lease_left_ms)} ms`;
-  return <span className="danger">none{lease_refused && `: ${words(lease_refused)}`}</span>;
+  return <span className="danger">none{lease_rejected && `: ${words(lease_rejected)}`}</span>;
 }
 
 /** Returns the longest round-trip time to another voter. */

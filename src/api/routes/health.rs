@@ -60,7 +60,7 @@ struct Readiness {
     #[schema(examples("ready"))]
     status: &'static str,
     /// Conditions that an operator should resolve before the node becomes unready. Usually empty.
-    /// `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
+    /// `snapshot_rejected`: the node cannot read back its latest snapshot. It keeps the previous
     /// snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
     /// time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
     /// expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk
@@ -108,7 +108,7 @@ async fn readyz(State(app): State<App>) -> ApiResult<Json<Readiness>> {
         let warnings = warnings
             .into_iter()
             .map(check)
-            .chain(snapshot_refused(&app))
+            .chain(snapshot_rejected(&app))
             .chain(audit_gap(&app))
             .collect();
         return Ok(Json(Readiness { status: "ready", warnings }));
@@ -147,13 +147,13 @@ fn audit_gap(app: &App) -> Option<Check> {
     has_gap.then(|| Check { code: "audit_gap", detail: detail.into() })
 }
 
-fn snapshot_refused(app: &App) -> Option<Check> {
+fn snapshot_rejected(app: &App) -> Option<Check> {
     let detail = "The node cannot read back its latest snapshot. It keeps the previous snapshot \
                   and the whole log, so the log grows. Watch the free disk space, and run a \
                   version of AuthRAI that can write the snapshot. See the node's log or `GET \
                   /v1/cluster` for the reason, and docs/recovery.md.";
-    let rejected = app.handle.snapshot_refused();
-    rejected.map(|_| Check { code: "snapshot_refused", detail: detail.into() })
+    let rejected = app.handle.snapshot_rejected();
+    rejected.map(|_| Check { code: "snapshot_rejected", detail: detail.into() })
 }
 
 const MISSED_ROTATION: &str = "This node missed a key file rotation, so it cannot create a \

@@ -227,7 +227,7 @@ async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
         if let Some(why) = member["not_ready"].as_str() {
             out.push_str(&format!("{:>5}  not ready: {why}\n", ""));
         }
-        if let Some(why) = member["lease_refused"].as_str() {
+        if let Some(why) = member["lease_rejected"].as_str() {
             out.push_str(&format!("{:>5}  no lease: {why}\n", ""));
         }
     }

@@ -299,7 +299,7 @@ async fn get_with_lease(caller: &Caller, path: &str) -> TestResponse {
 /// Returns the node's applied index and latest snapshot index.
 async fn indexes(operator: &Caller) -> (u64, Option<u64>) {
     let node = get_with_lease(operator, "/v1/cluster").await.expect(200)["node"].clone();
-    assert_eq!(node["snapshot_refused"], Value::Null, "{node}");
+    assert_eq!(node["snapshot_rejected"], Value::Null, "{node}");
     (node["applied_index"].as_u64().expect("a number"), node["snapshot_index"].as_u64())
 }
 

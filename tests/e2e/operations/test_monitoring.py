@@ -28,7 +28,7 @@ FIRING = {
     "AuthraiServerErrors": ('authrai_http_requests_total{status="500"}', "0+9x60"),
     "AuthraiNodeBehind": ('authrai_applied_index{instance="behind"}', "1x60"),
     "AuthraiAuditGap": ("authrai_audit_lost_events", "40x60"),
-    "AuthraiSnapshotRefused": ("authrai_snapshots_refused_total", "0+1x60"),
+    "AuthraiSnapshotRejected": ("authrai_snapshots_rejected_total", "0+1x60"),
     "AuthraiDiskAlmostFull": ("authrai_disk_free_bytes", "1x60"),
     "AuthraiDiskFillsUp": ("authrai_disk_full_in_seconds", "864000x60"),
     "AuthraiCapacityLow": ('authrai_capacity_used_bytes{kind="memory"}', "61x60"),

@@ -30,7 +30,7 @@ struct Conditions {
     clock: Option<ClockError>,
     has_leader: bool,
     has_lease: bool,
-    snapshot_refused: Option<String>,
+    snapshot_rejected: Option<String>,
     stuck: Option<(u64, u64)>,
     backfill: Option<Backfill>,
     rebuilding: bool,
@@ -42,7 +42,7 @@ struct Conditions {
 fn reasons(c: Conditions) -> impl Iterator<Item = NotReady> {
     // A lease requires a quorum, so it outweighs one voter's report.
     let removed_by = c.removed_by.filter(|_| !c.has_lease);
-    let snapshot_refused = c.snapshot_refused.filter(|_| !c.has_lease);
+    let snapshot_rejected = c.snapshot_rejected.filter(|_| !c.has_lease);
     let stuck = c.stuck.filter(|_| !c.has_lease);
     let found = [
         c.stopping.then_some(NotReady::Stopping),
@@ -55,7 +55,7 @@ fn reasons(c: Conditions) -> impl Iterator<Item = NotReady> {
         c.clock.map(NotReady::Clock),
         c.rebuilding.then_some(NotReady::Rebuilding),
         (!c.has_leader).then_some(NotReady::NoLeader),
-        snapshot_refused.map(NotReady::SnapshotRejected),
+        snapshot_rejected.map(NotReady::SnapshotRejected),
         stuck.map(|(applied_index, seconds)| NotReady::Stuck { applied_index, seconds }),
         c.backfill.filter(|_| !c.has_lease).map(NotReady::Backfilling),
         (!c.has_lease).then_some(NotReady::CatchingUp),
@@ -98,7 +98,7 @@ impl<M: Machine> Core<M> {
             clock,
             has_leader: leader.is_some() && (has_lease || !self.leasing.found_no_leader()),
             has_lease,
-            snapshot_refused: self.snapshots.refused_received(),
+            snapshot_rejected: self.snapshots.refused_received(),
             stuck: self.stalls.stuck(Instant::now()),
             backfill: *self.backfill.borrow(),
             rebuilding: self.is_rebuilding(),
@@ -178,7 +178,7 @@ mod tests {
             clock: Some(ClockError::Skewed),
             has_leader: false,
             has_lease: false,
-            snapshot_refused: Some("record 3".into()),
+            snapshot_rejected: Some("record 3".into()),
             stuck: Some((9, 20)),
             backfill: Some(backfill),
             rebuilding: true,
@@ -198,7 +198,7 @@ mod tests {
             (NotReady::Clock(ClockError::Skewed), |c| c.clock = None),
             (NotReady::Rebuilding, |c| c.rebuilding = false),
             (NotReady::NoLeader, |c| c.has_leader = true),
-            (NotReady::SnapshotRejected("record 3".into()), |c| c.snapshot_refused = None),
+            (NotReady::SnapshotRejected("record 3".into()), |c| c.snapshot_rejected = None),
             (NotReady::Stuck { applied_index: 9, seconds: 20 }, |c| c.stuck = None),
             (NotReady::Backfilling(backfill), |c| c.backfill = None),
             (NotReady::CatchingUp, |c| c.has_lease = true),
@@ -214,11 +214,11 @@ mod tests {
         assert_eq!(reasons(conditions.clone()).next(), None);
         // A lease proves that the node is neither behind nor stuck, and that its state agrees with
         // the leader's.
-        let snapshot_refused = Some("record 3".into());
+        let snapshot_rejected = Some("record 3".into());
         let leased = Conditions {
             removed_by: Some(2),
             diverged: true,
-            snapshot_refused,
+            snapshot_rejected,
             stuck: Some((9, 20)),
             ..conditions
         };

@@ -296,7 +296,7 @@ impl<M: Machine> Driver<M> {
                 false
             }
             Some(LeaseResponse::Refused { nonce, reason, .. }) => {
-                metrics::lease_refused(Some(reason.as_str()));
+                metrics::lease_rejected(Some(reason.as_str()));
                 let before = self.core.leasing.refused.swap(reason.into(), Ordering::Relaxed);
                 if reason == Reason::Diverged && before != u8::from(reason) {
                     tracing::error!(
@@ -310,7 +310,7 @@ impl<M: Machine> Driver<M> {
                 true
             }
             None => {
-                metrics::lease_refused(None);
+                metrics::lease_rejected(None);
                 true
             }
         };

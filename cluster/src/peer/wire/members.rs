@@ -252,7 +252,7 @@ pub struct StatusResponse {
     /// The lease time remaining in milliseconds, or 0 without a lease.
     pub lease_left_ms: u64,
     /// Why the last lease request was rejected, or `None` if it was granted.
-    pub lease_refused: Option<Reason>,
+    pub lease_rejected: Option<Reason>,
     /// The tag of the node's [`crate::NotReady`] reason, or 0 if it is ready.
     pub not_ready: u8,
     /// The newest state machine version that the node supports.

@@ -39,7 +39,7 @@ fn membership_message_encoding_is_stable() {
         (Role::Stopped, 5),
     ] {
         let diverged = Some(Reason::Diverged);
-        for (lease_refused, not_ready, why) in [
+        for (lease_rejected, not_ready, why) in [
             (None, 0, &[0, 0][..]),
             (diverged, 0, &[1, 7, 0]),
             (diverged, 13, &[1, 7, 13]),
@@ -51,7 +51,7 @@ fn membership_message_encoding_is_stable() {
                 last_log_index: 9,
                 applied_index: 8,
                 lease_left_ms: 7,
-                lease_refused,
+                lease_rejected,
                 not_ready,
                 newest_version: 6,
                 round_trip_max_ms: 200,

@@ -223,7 +223,7 @@ impl Snapshots {
              are kept. Please report this error: the log will grow until you run a version that \
              can write a snapshot"
         );
-        metrics::snapshot_refused();
+        metrics::snapshot_rejected();
         self.refused.send_replace(Some((detail, Instant::now())));
     }
 
@@ -247,7 +247,7 @@ impl Snapshots {
         };
         let detail = format!("the snapshot from node {sender}: {error}");
         tracing::error!(%detail, "rejected a received snapshot; the node keeps its own data");
-        metrics::snapshot_refused();
+        metrics::snapshot_rejected();
         self.received_refused.send_replace(Some(detail));
         None
     }

@@ -33,13 +33,13 @@ async fn a_diverged_node_gets_no_lease_and_the_others_continue() {
     propose_retrying(&cluster.handle(1), DIVERGES_AT).await;
     until("the lease expires", || cluster.verify(3).is_none()).await;
     until("a rejected lease request", || {
-        cluster.handle(3).status().lease_refused == Some(Reason::Diverged)
+        cluster.handle(3).status().lease_rejected == Some(Reason::Diverged)
     })
     .await;
     until_async("the other nodes report the reason", async || {
         let members = cluster.handle(2).members().await;
         let rejected =
-            members.iter().find(|m| m.id == 3).and_then(|m| m.status.as_ref()?.lease_refused);
+            members.iter().find(|m| m.id == 3).and_then(|m| m.status.as_ref()?.lease_rejected);
         rejected == Some(Reason::Diverged)
     })
     .await;
@@ -49,7 +49,7 @@ async fn a_diverged_node_gets_no_lease_and_the_others_continue() {
         assert!(cluster.verify(2).is_some());
         assert_eq!(cluster.verify(3), None, "a diverged node must not serve");
     }
-    assert_eq!(cluster.handle(1).status().lease_refused, None);
+    assert_eq!(cluster.handle(1).status().lease_rejected, None);
     assert_eq!(cluster.handle(3).staleness(), None, "nor may it serve stale reads");
     // A new node replaces the diverged one.
     cluster.handle(1).remove_member(3, DEADLINE).await.expect("removes");

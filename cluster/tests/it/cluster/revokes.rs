@@ -71,9 +71,9 @@ async fn voter_that_keeps_delaying_revocations_gets_no_lease_until_another_voter
     let leader = cluster.leader().await;
     let (slow, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let has_penalty =
-        |handle: &Handle<Counter>| handle.status().lease_refused == Some(Reason::Slow);
+        |handle: &Handle<Counter>| handle.status().lease_rejected == Some(Reason::Slow);
     for delay in 1..=3 {
-        let is_granted = || cluster.handle(slow).status().lease_refused.is_none();
+        let is_granted = || cluster.handle(slow).status().lease_rejected.is_none();
         until("a new lease", || is_granted() && cluster.verify(slow).is_some()).await;
         revoke_while_slow(&cluster, leader, slow).await;
         assert!(delay > 1 || !has_penalty(&cluster.handle(slow)), "a penalty for one delay");

@@ -175,11 +175,11 @@ async fn a_snapshot_that_a_node_cannot_restore_is_rejected_before_its_installati
     }
     let one = cluster.handle(1);
     until("the log is purged", || one.status().purged_index > Some(20)).await;
-    assert_eq!(one.snapshot_refused(), None, "the writer can read its own snapshot");
+    assert_eq!(one.snapshot_rejected(), None, "the writer can read its own snapshot");
     cluster.join(2, |_| {}).await.expect("joins");
     let two = cluster.handle(2);
     until("the rejection", || matches!(two.not_ready(), Some(NotReady::SnapshotRejected(_)))).await;
-    let why = two.snapshot_refused().expect("a reason");
+    let why = two.snapshot_rejected().expect("a reason");
     assert!(why.contains("node 1") && why.contains("cannot be restored here"), "{why}");
     assert_eq!((two.status().snapshot_index, two.applied_index()), (None, 0));
     // The node keeps running, and so does the leader.

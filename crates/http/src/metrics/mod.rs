@@ -11,8 +11,8 @@ mod requests;
 use std::{sync::LazyLock, time::Duration};
 
 use authrai_cluster::{
-    Handle, LEASE_REFUSALS_METRIC, NotReady, REVOKE_WAIT_SECONDS_METRIC, Role,
-    SNAPSHOTS_REFUSED_METRIC,
+    Handle, LEASE_REJECTIONS_METRIC, NotReady, REVOKE_WAIT_SECONDS_METRIC, Role,
+    SNAPSHOTS_REJECTED_METRIC,
 };
 use authrai_net::server::shed::{CONNECTIONS_SHED, ShedReason};
 use authrai_node::{
@@ -125,9 +125,9 @@ fn describe_cluster() {
         "Time from committing a revocation until no node can serve an older view, in seconds. \
          Leader only."
     );
-    describe_counter!(LEASE_REFUSALS_METRIC, "This node's rejected lease requests, by reason.");
+    describe_counter!(LEASE_REJECTIONS_METRIC, "This node's rejected lease requests, by reason.");
     describe_counter!(
-        SNAPSHOTS_REFUSED_METRIC,
+        SNAPSHOTS_REJECTED_METRIC,
         "Snapshots that failed read-back verification, so the previous one was kept."
     );
     describe_counter!(UNAVAILABLE, "Responses with 503 verification_unavailable.");
@@ -262,8 +262,8 @@ mod tests {
             requests::VERDICTS,
             UNAVAILABLE,
             REVOKE_WAIT_SECONDS_METRIC,
-            LEASE_REFUSALS_METRIC,
-            SNAPSHOTS_REFUSED_METRIC,
+            LEASE_REJECTIONS_METRIC,
+            SNAPSHOTS_REJECTED_METRIC,
             MAY_SERVE,
             LEASE_LEFT,
             AUDIT_LOST,

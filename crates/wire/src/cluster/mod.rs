@@ -101,7 +101,7 @@ pub struct ClusterMember {
     /// means that the member's state differs from the leader's. Such a member serves no requests
     /// until you replace it.
     #[schema(required)]
-    pub lease_refused: Option<schema::LeaseRefusal>,
+    pub lease_rejected: Option<schema::LeaseRefusal>,
     /// The latest state machine version that the member supports.
     #[schema(required, examples(1))]
     pub newest_version: Option<u32>,
@@ -131,7 +131,7 @@ impl ClusterMember {
     fn new(member: MemberStatus, longest: u64) -> Self {
         let status = member.status.as_ref();
         let round_trips = status.into_iter().flat_map(|status| &status.round_trips_us);
-        let lease_refused = status.and_then(|status| status.lease_refused);
+        let lease_rejected = status.and_then(|status| status.lease_rejected);
 
         Self {
             not_ready: member.not_ready().map(schema::NotReady),
@@ -144,7 +144,7 @@ impl ClusterMember {
             applied_index: status.map(|status| status.applied_index),
             lag: status.map(|status| longest.saturating_sub(status.applied_index)),
             lease_left_ms: status.map(|status| status.lease_left_ms),
-            lease_refused: lease_refused.map(|why| schema::LeaseRefusal(why.as_str())),
+            lease_rejected: lease_rejected.map(|why| schema::LeaseRefusal(why.as_str())),
             newest_version: status.map(|status| status.newest_version),
             round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
             round_trips: round_trips
@@ -290,7 +290,7 @@ pub struct ClusterNode {
     /// Why the node could not read back its latest snapshot, or null if it could. In that case it
     /// keeps the previous snapshot, and the log grows.
     #[schema(required)]
-    pub snapshot_refused: Option<String>,
+    pub snapshot_rejected: Option<String>,
     /// The size of the log and the audit journal on disk, in bytes.
     pub store_bytes: u64,
     /// The audit events that this node lost to disk damage, and that no other voter has supplied.
@@ -363,7 +363,7 @@ impl Cluster {
                 applied_index: status.applied_index,
                 snapshot_index: status.snapshot_index,
                 snapshot_bytes: status.snapshot_bytes,
-                snapshot_refused: status.snapshot_refused,
+                snapshot_rejected: status.snapshot_rejected,
                 store_bytes: status.store_bytes,
                 audit_gaps: Gap::all(&handle.journal().gaps()).map(AuditGap::from).collect(),
                 disk_free_bytes: host.disk_free_bytes,

@@ -2266,7 +2266,7 @@ export interface components {
              *     means that the member's state differs from the leader's. Such a member serves no requests
              *     until you replace it.
              */
-            lease_refused: components["schemas"]["LeaseRefusal"] | null;
+            lease_rejected: components["schemas"]["LeaseRefusal"] | null;
             /** @description The latest state machine version that the member supports. */
             newest_version: number | null;
             /**
@@ -2334,7 +2334,7 @@ export interface components {
              * @description Why the node could not read back its latest snapshot, or null if it could. In that case it
              *     keeps the previous snapshot, and the log grows.
              */
-            snapshot_refused: string | null;
+            snapshot_rejected: string | null;
             /** @description The size of the log and the audit journal on disk, in bytes. */
             store_bytes: number;
         };
@@ -4992,7 +4992,7 @@ export interface components {
         /** @enum {string} */
         NodeRole: "learner" | "follower" | "candidate" | "leader" | "stopped";
         /** @enum {string} */
-        NotReady: "stopping" | "disk_full" | "disk_failed" | "failed" | "damaged" | "removed" | "diverged" | "clock_jumped" | "clock_behind" | "clock_astray" | "no_leader" | "stuck" | "catching_up" | "snapshot_refused" | "leader_refuses_writes" | "disk_hangs" | "being_filled" | "time_stands" | "unreachable" | "no_signing_key" | "starting";
+        NotReady: "stopping" | "disk_full" | "disk_failed" | "failed" | "damaged" | "removed" | "diverged" | "clock_jumped" | "clock_behind" | "clock_astray" | "no_leader" | "stuck" | "catching_up" | "snapshot_rejected" | "leader_rejects_writes" | "disk_hangs" | "being_filled" | "time_stands" | "unreachable" | "no_signing_key" | "starting";
         /** @description Counts of requests that cannot be replayed. */
         NotReplayed: {
             /** @description Requests whose agent is revoked, paused or suspended. */
@@ -5994,7 +5994,7 @@ export interface components {
             status: string;
             /**
              * @description Conditions that an operator should resolve before the node becomes unready. Usually empty.
-             *     `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
+             *     `snapshot_rejected`: the node cannot read back its latest snapshot. It keeps the previous
              *     snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
              *     time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
              *     expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk

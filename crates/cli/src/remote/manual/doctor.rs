@@ -273,7 +273,7 @@ fn members(cluster: &Value) -> Vec<Check> {
                 format!("Start it, and check that {} is reachable.", text(&member["address"]));
             return Check::new(&what, "not responding", Some(remedy));
         }
-        if let Some(reason) = member["not_ready"].as_str().or(member["lease_refused"].as_str()) {
+        if let Some(reason) = member["not_ready"].as_str().or(member["lease_rejected"].as_str()) {
             let remedy =
                 "For details, run `authrai cluster status --url URL` with its URL.".to_owned();
             return Check::new(&what, reason, Some(remedy));

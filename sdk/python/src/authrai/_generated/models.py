@@ -1288,8 +1288,8 @@ NotReady = TypeAliasType(
         "no_leader",
         "stuck",
         "catching_up",
-        "snapshot_refused",
-        "leader_refuses_writes",
+        "snapshot_rejected",
+        "leader_rejects_writes",
         "disk_hangs",
         "being_filled",
         "time_stands",
@@ -4281,7 +4281,7 @@ class ClusterMember(Model):
     """The index of the last entry in the member's log."""
     lease_left_ms: int | None
     """The time remaining on the member's read lease, in milliseconds, or 0 if it has none."""
-    lease_refused: LeaseRefusal | None
+    lease_rejected: LeaseRefusal | None
     """
     Why the member's last lease request was rejected, or null if it was granted. `diverged`
     means that the member's state differs from the leader's. Such a member serves no requests
@@ -4352,7 +4352,7 @@ class ClusterNode(Model):
     """The size of the latest snapshot, in bytes."""
     snapshot_index: int | None
     """The index of the last entry in the latest snapshot, or null if there is no snapshot."""
-    snapshot_refused: str | None
+    snapshot_rejected: str | None
     """
     Why the node could not read back its latest snapshot, or null if it could. In that case it
     keeps the previous snapshot, and the log grows.
@@ -5508,7 +5508,7 @@ class Readiness(Model):
     warnings: list[Check]
     """
     Conditions that an operator should resolve before the node becomes unready. Usually empty.
-    `snapshot_refused`: the node cannot read back its latest snapshot. It keeps the previous
+    `snapshot_rejected`: the node cannot read back its latest snapshot. It keeps the previous
     snapshot and the whole log, so no data is lost, but the log grows. `time_stands`: cluster
     time is ahead of the nodes' clocks and is paused until they catch up, so short-lived tokens
     expire as soon as they are issued. `audit_gap`: audit events are unreadable because of disk
