@@ -196,7 +196,7 @@ impl<M: Machine> Handle<M> {
     /// Returns why the newest snapshot, local or received, was rejected, or `None` if it replaced
     /// the previous one.
     pub fn snapshot_rejected(&self) -> Option<String> {
-        self.core.snapshots.refused()
+        self.core.snapshots.rejected()
     }
 
     /// Returns a journal reader.

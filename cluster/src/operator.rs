@@ -25,7 +25,7 @@ use crate::peer::wire::members::{
 pub enum MemberError {
     /// The leader rejected the operation.
     #[error("the cluster rejected the change: {0}")]
-    Refused(Rejection),
+    Rejected(Rejection),
     /// No leader confirmed the operation in time. It may still take effect, and is safe to retry.
     #[error(
         "no leader confirmed the change in time, so its outcome is unknown; check with `authrai \
@@ -147,8 +147,8 @@ impl<M: Machine> Handle<M> {
             };
             match response {
                 Some(ChangeResponse::Done) => return Ok(()),
-                Some(ChangeResponse::Refused(refusal)) => {
-                    return Err(MemberError::Refused(refusal));
+                Some(ChangeResponse::Rejected(rejection)) => {
+                    return Err(MemberError::Rejected(rejection));
                 }
                 Some(ChangeResponse::Retry) | None => {}
             }

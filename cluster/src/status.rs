@@ -105,7 +105,7 @@ impl<M: Machine> Handle<M> {
             purged_index: core.log.purged().map(|id| id.index()),
             applied_index: own.applied_index,
             snapshot_index: core.snapshots.last_index(),
-            snapshot_rejected: core.snapshots.refused(),
+            snapshot_rejected: core.snapshots.rejected(),
             snapshot_bytes: core.snapshots.newest_bytes(),
             store_bytes: core.store.size_bytes(),
             lease_left_ms: own.lease_left_ms,

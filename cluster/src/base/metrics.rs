@@ -17,11 +17,11 @@ pub const LEASE_REJECTIONS_METRIC: &str = "authrai_lease_rejections_total";
 pub const SNAPSHOTS_REJECTED_METRIC: &str = "authrai_snapshots_rejected_total";
 
 /// The `reason` label for a lease request that got no response.
-const UNANSWERED: &str = "unanswered";
+const NO_RESPONSE: &str = "unanswered";
 
 /// Registers every series, so that a rate includes the first event.
 pub(crate) fn register(lease_rejections: impl IntoIterator<Item = &'static str>) {
-    for reason in lease_rejections.into_iter().chain([UNANSWERED]) {
+    for reason in lease_rejections.into_iter().chain([NO_RESPONSE]) {
         counter!(LEASE_REJECTIONS_METRIC, "reason" => reason).increment(0);
     }
     counter!(SNAPSHOTS_REJECTED_METRIC).increment(0);
@@ -38,6 +38,6 @@ pub(crate) fn revoke_waited(waited: Duration) {
 
 /// Counts a rejected lease request, or one that got no response if `reason` is `None`.
 pub(crate) fn lease_rejected(reason: Option<&'static str>) {
-    let reason = reason.unwrap_or(UNANSWERED);
+    let reason = reason.unwrap_or(NO_RESPONSE);
     counter!(LEASE_REJECTIONS_METRIC, "reason" => reason).increment(1);
 }

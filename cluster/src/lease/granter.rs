@@ -46,7 +46,7 @@ pub enum Action {
         /// The node that requested the lease.
         to: NodeId,
         /// The grant or rejection.
-        answer: LeaseResponse,
+        response: LeaseResponse,
     },
 }
 
@@ -189,7 +189,7 @@ impl Granter {
         };
         let served = epoch.round.map(|(_, served)| served).unwrap_or_default();
         let all = served.into_iter().chain(epoch.next);
-        all.map(|waiting| refusal(waiting.holder, waiting.nonce, Reason::NotLeader)).collect()
+        all.map(|waiting| rejection(waiting.holder, waiting.nonce, Reason::NotLeader)).collect()
     }
 
     /// Records that this node has applied and published the barrier entry of the epoch (`term`,
@@ -216,35 +216,35 @@ impl Granter {
         request: &Request,
     ) -> Vec<Action> {
         let Request { node, boot, nonce, published, .. } = *request;
-        let refuse = |reason| vec![refusal((from, boot), nonce, reason)];
+        let reject = |reason| vec![rejection((from, boot), nonce, reason)];
         if node != from || !self.members.contains(&from) {
-            return refuse(Reason::NotMember);
+            return reject(Reason::NotMember);
         }
         self.wall.record(node, request.wall_ms, wall_ms);
         let Some(epoch) = self.epoch.as_mut() else {
-            return refuse(Reason::NotLeader);
+            return reject(Reason::NotLeader);
         };
         if !epoch.barrier_applied {
-            return refuse(Reason::EpochStarting);
+            return reject(Reason::EpochStarting);
         }
         let holder = (node, boot);
         epoch.table.report(holder, published);
         epoch.penalties.count_delays(now, &self.voters);
         epoch.penalties.reported(node, published);
         if epoch.keeps_penalty(now, node, &self.voters) {
-            return refuse(Reason::Slow);
+            return reject(Reason::Slow);
         }
         if epoch.lags(now, published, &self.params) {
-            return refuse(Reason::Lagging);
+            return reject(Reason::Lagging);
         }
         if epoch.next.len() >= WAITING_REQUESTS_MAX {
-            return refuse(Reason::TooMany);
+            return reject(Reason::TooMany);
         }
         let mut grant = None;
         if self.rules.keep(Rule::RecordedFirst) {
             grant = epoch.table.record(now, holder);
             if grant.is_none() {
-                return refuse(Reason::TooMany);
+                return reject(Reason::TooMany);
             }
             epoch.table.report(holder, published);
         }
@@ -276,14 +276,14 @@ impl Granter {
                 if let Some(id) = grant {
                     epoch.table.withdraw(holder, id);
                 }
-                return refusal(holder, nonce, Reason::NoQuorum);
+                return rejection(holder, nonce, Reason::NoQuorum);
             };
             let Some(id) = grant.or_else(|| epoch.table.record(now, holder)) else {
-                return refusal(holder, nonce, Reason::TooMany);
+                return rejection(holder, nonce, Reason::TooMany);
             };
             epoch.table.set_commit(holder, id, commit);
             let grant = LeaseGrant { boot: holder.1, nonce, commit, time };
-            Action::LeaseResponse { to: holder.0, answer: LeaseResponse::Granted(grant) }
+            Action::LeaseResponse { to: holder.0, response: LeaseResponse::Granted(grant) }
         };
         let mut actions: Vec<_> = served.into_iter().map(response).collect();
         if let Some(commit) = commit {
@@ -346,7 +346,7 @@ impl Granter {
         }
         match earlier_ns.max(grants_ns) {
             0 => {
-                epoch.penalties.answered(index);
+                epoch.penalties.acknowledged(index);
                 RevokeDecision::Ready
             }
             left_ns => RevokeDecision::WaitUntil { left_ns: Some(left_ns), holders },
@@ -431,8 +431,8 @@ impl LeaderEpoch {
     }
 }
 
-fn refusal((to, boot): HolderId, nonce: u64, reason: Reason) -> Action {
-    Action::LeaseResponse { to, answer: LeaseResponse::Refused { boot, nonce, reason } }
+fn rejection((to, boot): HolderId, nonce: u64, reason: Reason) -> Action {
+    Action::LeaseResponse { to, response: LeaseResponse::Rejected { boot, nonce, reason } }
 }
 
 #[cfg(test)]

@@ -146,7 +146,7 @@ impl Holder {
 
     /// Drops the rejected request with this nonce. If the leader rejected the node itself or its
     /// state, stale reads are disabled until a later request is granted.
-    pub fn refused(&mut self, nonce: u64, reason: Reason) {
+    pub fn rejected(&mut self, nonce: u64, reason: Reason) {
         self.sent.retain(|(sent, _)| *sent != nonce);
         match reason {
             Reason::Diverged | Reason::NotMember => {

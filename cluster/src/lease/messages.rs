@@ -80,7 +80,7 @@ pub enum LeaseResponse {
     /// Encoded with tag 1.
     Granted(LeaseGrant),
     /// Encoded with tag 2.
-    Refused {
+    Rejected {
         /// The requester's boot id.
         boot: Boot,
         /// The request's nonce.
@@ -130,7 +130,7 @@ impl Serialize for LeaseResponse {
             LeaseResponse::Granted(LeaseGrant { boot, nonce, commit, time }) => {
                 StoredLeaseResponse { tag: 1, boot, nonce, detail: commit, time }
             }
-            LeaseResponse::Refused { boot, nonce, reason } => {
+            LeaseResponse::Rejected { boot, nonce, reason } => {
                 let detail = u8::from(reason).into();
                 StoredLeaseResponse { tag: 2, boot, nonce, detail, time: TimeBounds::default() }
             }
@@ -148,7 +148,7 @@ impl<'de> Deserialize<'de> for LeaseResponse {
             2 => {
                 let reason = u8::try_from(detail).map_err(D::Error::custom)?;
                 let reason = Reason::try_from(reason).map_err(D::Error::custom)?;
-                Ok(LeaseResponse::Refused { boot, nonce, reason })
+                Ok(LeaseResponse::Rejected { boot, nonce, reason })
             }
             other => Err(D::Error::custom(format_args!("unknown lease response tag {other}"))),
         }
@@ -206,7 +206,7 @@ mod tests {
             (8, Reason::Slow),
         ] {
             encodes_as(
-                &LeaseResponse::Refused { boot: Boot(2), nonce: 7, reason },
+                &LeaseResponse::Rejected { boot: Boot(2), nonce: 7, reason },
                 &[1, 2, 2, 7, tag, 0, 0],
             );
         }

@@ -18,7 +18,7 @@
 //!   reading; `false` means 503 `verification_unavailable`, unless the request accepts the age
 //!   returned by [`Gate::staleness`].
 //! - **Requests** ([`Holder::due_in_ns`]). Read the clock, call [`Holder::request`], then send the
-//!   request to the leader. Pass the response to [`Holder::granted`] or [`Holder::refused`]. When
+//!   request to the leader. Pass the response to [`Holder::granted`] or [`Holder::rejected`]. When
 //!   the leader changes, send a request immediately.
 //! - **Publication.** After a view is published, and before any proposer receives a reply, call
 //!   [`Holder::published`] and send the report immediately. An installed snapshot counts as an

@@ -82,7 +82,7 @@ impl Penalties {
     }
 
     /// Records that the revocation at `index` is no longer waiting.
-    pub(super) fn answered(&mut self, index: u64) {
+    pub(super) fn acknowledged(&mut self, index: u64) {
         self.waits.retain(|_, wait| wait.counted || wait.index > index);
     }
 
@@ -159,7 +159,7 @@ mod tests {
             self.penalties.awaited(self.now(), node, index);
             self.ms += ms;
             self.penalties.count_delays(self.now(), &BTreeSet::from([1, VOTER, 3]));
-            self.penalties.answered(index);
+            self.penalties.acknowledged(index);
         }
 
         /// Has `node` report a revocation after `ms`. Waits out its penalty and returns the length

@@ -294,7 +294,7 @@ fn check_skips(log: &LogShared, snapshot: Option<&LogId>, skips: &Skips) -> Resu
             Some(EntryPayload::Normal(Proposed::Command(command))) => {
                 skips.covers(entry.index, &command.bytes)?;
             }
-            Some(_) => skips.refuse_at(entry.index)?,
+            Some(_) => skips.reject_at(entry.index)?,
             None => {}
         }
     }

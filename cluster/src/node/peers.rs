@@ -87,7 +87,7 @@ impl<M: Machine> Core<M> {
             last_log_index: self.log.last_index(),
             applied_index: self.progress.published(),
             lease_left_ms: self.leasing.gate.left_ns(self.now()) / 1_000_000,
-            lease_rejected: self.leasing.refused(),
+            lease_rejected: self.leasing.rejected(),
             not_ready: self.reasons_not_ready().next().map_or(0, |reason| reason.tag()),
             newest_version: self.newest_version,
             round_trip_max_ms: self.timing.round_trip_max().as_millis() as u64,

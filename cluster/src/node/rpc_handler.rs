@@ -44,8 +44,8 @@ fn decode<T: Message>(from: Requester, message: &[u8]) -> Result<T, Rejected> {
     })
 }
 
-fn encode(answer: &impl Message) -> Result<Vec<u8>, Rejected> {
-    answer.to_wire().map_err(|error| {
+fn encode(response: &impl Message) -> Result<Vec<u8>, Rejected> {
+    response.to_wire().map_err(|error| {
         log_limited!(error, &error, "cannot encode a response to a peer", %error);
         Rejected
     })
@@ -93,7 +93,7 @@ fn check_sender(from: Requester, node: u64) -> Result<(), Rejected> {
 }
 
 impl<M: Machine> Service for Arc<Core<M>> {
-    async fn answer(
+    async fn respond(
         &self,
         from: Requester,
         rpc: Rpc,
@@ -115,9 +115,9 @@ impl<M: Machine> Service for Arc<Core<M>> {
             Rpc::Vote | Rpc::PreVote => {
                 let ask: RequestVote = decode(from, &message)?;
                 check_vote(from, self.own_term(), &ask.vote, &ask.last_log_id)?;
-                let answer =
+                let response =
                     if rpc == Rpc::Vote { raft.vote(ask).await } else { raft.pre_vote(ask).await };
-                encode(&answer.map_err(|_| Rejected)?)
+                encode(&response.map_err(|_| Rejected)?)
             }
             Rpc::TransferLeader => {
                 let transfer: Transfer = decode(from, &message)?;
@@ -129,8 +129,8 @@ impl<M: Machine> Service for Arc<Core<M>> {
             Rpc::Propose => self.propose(from, &message).await,
             Rpc::ReadIndex => {
                 let ReadIndex { wait_ms } = decode(from, &message)?;
-                let answer = self.read_index_here(until(wait_ms)).await;
-                encode(&answer.unwrap_or(ReadIndexResponse::NoQuorum))
+                let response = self.read_index_here(until(wait_ms)).await;
+                encode(&response.unwrap_or(ReadIndexResponse::NoQuorum))
             }
             // The granter checks whether the sender is a member.
             Rpc::Lease => {
@@ -291,13 +291,13 @@ impl<M: Machine> Core<M> {
 
         // The task completes even if the sender disconnects.
         let answering = runtime.spawn(async move {
-            let answer = handler.answer(from, bytes).await;
+            let response = handler.answer(from, bytes).await;
             drop(permit);
-            answer
+            response
         });
         match timeout_at(until(wait_ms), answering).await {
             Ok(Ok(None)) => Ok(QueryResponse::NotAccepted),
-            Ok(Ok(Some(answer))) => Ok(QueryResponse::Responded(answer)),
+            Ok(Ok(Some(response))) => Ok(QueryResponse::Responded(response)),
             Ok(Err(_)) | Err(_) => Err(Rejected),
         }
     }

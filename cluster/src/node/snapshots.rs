@@ -81,7 +81,7 @@ impl<M: Machine> Core<M> {
             if self.snapshots.last_index().is_some_and(|index| index >= target) {
                 return Ok(());
             }
-            if let Some(detail) = self.snapshots.recently_refused() {
+            if let Some(detail) = self.snapshots.recently_rejected() {
                 return Err(Unavailable::SnapshotRejected { detail });
             }
             // The engine ignores requests until it learns that its previous snapshot is complete,

@@ -20,7 +20,7 @@ impl<M: Machine> Core<M> {
     /// Activates the newest version that every member supports. Only the leader can do this.
     pub(crate) async fn activate_newest_version(&self) -> ChangeResponse {
         let Some(version) = self.common_version().await else {
-            return ChangeResponse::Refused(Rejection::VersionUnknown);
+            return ChangeResponse::Rejected(Rejection::VersionUnknown);
         };
         if version <= self.members.state().version {
             return ChangeResponse::Done;

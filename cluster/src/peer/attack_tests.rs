@@ -241,7 +241,7 @@ fn stored(sent: Vote, index: u64) -> AppendResponse {
 }
 
 impl Service for ScriptedPeer {
-    async fn answer(
+    async fn respond(
         &self,
         _: Requester,
         rpc: Rpc,

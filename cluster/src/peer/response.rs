@@ -70,7 +70,7 @@ impl Body for ResponseBody {
 struct ResponseProgress {
     next: u64,
     /// When each response last made progress.
-    answers: BTreeMap<u64, Instant>,
+    responses: BTreeMap<u64, Instant>,
 }
 
 /// A connection's partially sent responses.
@@ -92,7 +92,7 @@ impl UnsentResponses {
         let mut progress = self.progress();
         let number = progress.next;
         progress.next += 1;
-        progress.answers.insert(number, Instant::now());
+        progress.responses.insert(number, Instant::now());
         TrackedResponse { connection: self.clone(), number }
     }
 
@@ -100,7 +100,7 @@ impl UnsentResponses {
     pub(super) async fn stalled(&self) {
         loop {
             let now = Instant::now();
-            let oldest = self.progress().answers.values().min().copied().unwrap_or(now);
+            let oldest = self.progress().responses.values().min().copied().unwrap_or(now);
             if now.duration_since(oldest) >= PEER_STALL_MAX {
                 return;
             }
@@ -111,13 +111,13 @@ impl UnsentResponses {
 
 impl TrackedResponse {
     fn note_progress(&self) {
-        self.connection.progress().answers.insert(self.number, Instant::now());
+        self.connection.progress().responses.insert(self.number, Instant::now());
     }
 }
 
 impl Drop for TrackedResponse {
     fn drop(&mut self) {
-        self.connection.progress().answers.remove(&self.number);
+        self.connection.progress().responses.remove(&self.number);
     }
 }
 

@@ -66,7 +66,7 @@ pub(crate) struct Requester {
 pub(crate) trait Service: Send + Sync + 'static {
     /// Handles one message. Work that outlives the sender's connection must hold a clone of
     /// `permit`.
-    fn answer(
+    fn respond(
         &self,
         from: Requester,
         rpc: Rpc,
@@ -359,18 +359,18 @@ impl<S: Service> RunningServer<S> {
             let response = overloaded(rpc).ok_or(Rejected)?;
             return Ok(Response::new(ResponseBody::new(response, None)));
         };
-        let answer = match rpc {
+        let response = match rpc {
             Rpc::Snapshot => self.receive(from, body).await?,
             _ => {
                 let body = Limited::new(body, size).collect();
                 let body = timeout(limits::PEER_MESSAGE_MAX, body).await.map_err(|_| Rejected)?;
                 let message = body.map_err(|_| Rejected)?.to_bytes();
-                self.server.service.answer(from, rpc, message, &permit).instrument(span).await?
+                self.server.service.respond(from, rpc, message, &permit).instrument(span).await?
             }
         };
         // The proposal may have taken effect, so send its response even over budget.
-        let is_sent = permit.resize(answer.len()) || rpc == Rpc::Propose;
-        is_sent.then(|| Response::new(ResponseBody::new(answer, Some(permit)))).ok_or(Rejected)
+        let is_sent = permit.resize(response.len()) || rpc == Rpc::Propose;
+        is_sent.then(|| Response::new(ResponseBody::new(response, Some(permit)))).ok_or(Rejected)
     }
 
     async fn receive(&self, from: Requester, body: Body) -> Result<Vec<u8>, Rejected> {

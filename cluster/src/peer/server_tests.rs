@@ -38,7 +38,7 @@ const OWN: DirectoryId = 100;
 struct EchoRole;
 
 impl Service for EchoRole {
-    async fn answer(
+    async fn respond(
         &self,
         from: Requester,
         _: Rpc,
@@ -64,7 +64,7 @@ struct LargeResponses(Arc<AtomicUsize>);
 const LONG_BYTES: usize = 1 << 20;
 
 impl Service for LargeResponses {
-    async fn answer(
+    async fn respond(
         &self,
         from: Requester,
         _: Rpc,
@@ -85,7 +85,7 @@ impl Service for LargeResponses {
 struct HoldRecords(Arc<Barrier>);
 
 impl Service for HoldRecords {
-    async fn answer(
+    async fn respond(
         &self,
         _: Requester,
         rpc: Rpc,

@@ -266,7 +266,7 @@ impl<M: Machine> Apply<M> {
         {
             let (index, written_before) = (entry.log_id.index(), records.len());
             if !matches!(&entry.payload, EntryPayload::Normal(Proposed::Command(_))) {
-                self.skips.refuse_at(index)?;
+                self.skips.reject_at(index)?;
             }
             let (mut outcome, mut items) = (Outcome(None), 1);
             match entry.payload {
@@ -446,7 +446,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
     /// Returns `None` for a while after a snapshot is rejected, because an immediate retry would
     /// fail too.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder<M>> {
-        if !force && self.snapshots.recently_refused().is_some() {
+        if !force && self.snapshots.recently_rejected().is_some() {
             return None;
         }
         Some(self.get_snapshot_builder().await)

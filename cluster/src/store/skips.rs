@@ -51,7 +51,7 @@ impl Skips {
             let known = skips.recorded.get(&entry.index).copied();
             let known = known.or(skips.requested.insert(entry.index, entry.sha256));
             if known.is_some_and(|sha256| sha256 != entry.sha256) {
-                return Err(refused(entry, "a different command was given for the same index"));
+                return Err(rejected(entry, "a different command was given for the same index"));
             }
         }
         Ok(skips)
@@ -62,7 +62,7 @@ impl Skips {
         if entry.index > self.applied || self.recorded.contains_key(&entry.index) {
             return Ok(());
         }
-        Err(refused(entry, "this node has already applied this entry, or a later one"))
+        Err(rejected(entry, "this node has already applied this entry, or a later one"))
     }
 
     /// Returns whether to skip the command at `index`. A request with a different hash is an error.
@@ -71,13 +71,13 @@ impl Skips {
         if SkipEntry::of(index, command) == requested {
             return Ok(true);
         }
-        Err(refused(&requested, "the command at this index has a different hash"))
+        Err(rejected(&requested, "the command at this index has a different hash"))
     }
 
     /// Returns an error if a skip is requested for `index`, whose entry has no command.
-    pub(crate) fn refuse_at(&self, index: u64) -> Result<(), Fatal> {
+    pub(crate) fn reject_at(&self, index: u64) -> Result<(), Fatal> {
         let Some(requested) = self.entry_at(index) else { return Ok(()) };
-        Err(refused(&requested, "the entry at this index is not a command"))
+        Err(rejected(&requested, "the entry at this index is not a command"))
     }
 
     pub(super) fn entry_at(&self, index: u64) -> Option<SkipEntry> {
@@ -121,7 +121,7 @@ impl Skips {
 const PLACE: &str = "the skipped entries";
 const WRITING: &str = "writing the skipped entries";
 
-fn refused(entry: &SkipEntry, why: &'static str) -> Fatal {
+fn rejected(entry: &SkipEntry, why: &'static str) -> Fatal {
     Fatal::SkipRejected { entry: *entry, why }
 }
 

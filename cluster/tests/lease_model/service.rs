@@ -44,8 +44,8 @@ impl World {
             Body::LeaseResponse(LeaseResponse::Granted(grant)) => {
                 node.holder.granted(now, grant);
             }
-            Body::LeaseResponse(LeaseResponse::Refused { nonce, reason, .. }) => {
-                node.holder.refused(*nonce, *reason);
+            Body::LeaseResponse(LeaseResponse::Rejected { nonce, reason, .. }) => {
+                node.holder.rejected(*nonce, *reason);
             }
             Body::Report(report) => node.granter.report(now, from as u64, report),
             _ => {}
@@ -57,11 +57,11 @@ impl World {
             match action {
                 Action::ProposeBarrier { term, .. } => self.task(at, Task::ProposeBarrier(term)),
                 Action::StartRound(round) => self.task(at, Task::BeginRound(round)),
-                Action::LeaseResponse { to, answer } => {
-                    if matches!(answer, LeaseResponse::Refused { reason: Reason::Slow, .. }) {
+                Action::LeaseResponse { to, response } => {
+                    if matches!(response, LeaseResponse::Rejected { reason: Reason::Slow, .. }) {
                         self.check_penalty(at, to as usize);
                     }
-                    self.send(at, to as usize, Body::LeaseResponse(answer));
+                    self.send(at, to as usize, Body::LeaseResponse(response));
                 }
             }
         }

@@ -82,7 +82,7 @@ async fn prune(cluster: &Cluster, node: u64) {
 
 async fn revoke(cluster: &Cluster, node: u64) {
     let Some(key) = recent_key(cluster) else { return };
-    let everywhere = cluster.mutant() != Some(Mutant::RevokeAnsweredEarly);
+    let everywhere = cluster.mutant() != Some(Mutant::RevokeAcknowledgedEarly);
     let counts = ["revokes answered", "revokes refused"];
     if write(cluster, node, Command::Revoke { key }, everywhere, counts).await.is_some() {
         cluster.history().revoke_acked(key);

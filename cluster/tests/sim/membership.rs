@@ -193,7 +193,7 @@ fn changes_that_could_strand_an_absent_voter_are_rejected() {
                 handle.remove_member(3, DEADLINE).await,
             ]
         });
-        let rejected = Err(MemberError::Refused(MemberRejection::VoterAbsent));
+        let rejected = Err(MemberError::Rejected(MemberRejection::VoterAbsent));
         assert_eq!(changes.await, Some([rejected.clone(), rejected, Ok(())]));
     });
 }

@@ -56,7 +56,7 @@ pub enum Mutant {
     /// Verifications ignore a key's ancestors.
     AncestorsIgnored,
     /// Revocations are acknowledged as soon as they commit.
-    RevokeAnsweredEarly,
+    RevokeAcknowledgedEarly,
     /// No node follows this lease rule.
     WithoutRule(Rule),
 }
@@ -337,7 +337,7 @@ fn injected_bugs_are_found() {
         Mutant::SyncsDoNothing,
         Mutant::LeaseIgnored,
         Mutant::AncestorsIgnored,
-        Mutant::RevokeAnsweredEarly,
+        Mutant::RevokeAcknowledgedEarly,
         Mutant::WithoutRule(Rule::Expiry),
         Mutant::WithoutRule(Rule::WaitsForBelow),
         Mutant::WithoutRule(Rule::EpochStartWait),

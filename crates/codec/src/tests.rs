@@ -63,7 +63,7 @@ stored_tags! {
 
 stored_record! {
     #[derive(Debug, Clone, PartialEq)]
-    enum Answer
+    enum Response
     record {
         index: u64,
         #[serde(with = "super::tag_or_zero")]
@@ -90,9 +90,9 @@ fn every_kind_of_enum_is_stored_with_its_tag() {
         assert_eq!(CODEC.decode(bytes), Ok(item));
     }
     for (response, bytes) in [
-        (Answer::Nothing, [1, 1, 0, 0]),
-        (Answer::Number(5), [1, 2, 5, 0]),
-        (Answer::Both { index: 5, light: Light::Green }, [1, 3, 5, 4]),
+        (Response::Nothing, [1, 1, 0, 0]),
+        (Response::Number(5), [1, 2, 5, 0]),
+        (Response::Both { index: 5, light: Light::Green }, [1, 3, 5, 4]),
     ] {
         assert_eq!(CODEC.encode(&response).as_deref(), Ok(&bytes[..]));
         assert_eq!(CODEC.decode(&bytes), Ok(response));
@@ -105,9 +105,9 @@ fn unknown_tags_and_values_over_a_limit_do_not_decode() {
     assert!(malformed(CODEC.decode::<Light>(&[1, 5]).err()));
     assert!(malformed(CODEC.decode::<Tagged>(&[1, 8, 5]).err()));
     assert!(malformed(CODEC.decode::<Tagged>(&[1, 7]).err()));
-    assert!(malformed(CODEC.decode::<Answer>(&[1, 4, 0, 0]).err()));
-    assert!(malformed(CODEC.decode::<Answer>(&[1, 3, 5, 0]).err()), "a light is missing");
-    assert!(malformed(CODEC.decode::<Answer>(&[1, 3, 5, 7]).err()));
+    assert!(malformed(CODEC.decode::<Response>(&[1, 4, 0, 0]).err()));
+    assert!(malformed(CODEC.decode::<Response>(&[1, 3, 5, 0]).err()), "a light is missing");
+    assert!(malformed(CODEC.decode::<Response>(&[1, 3, 5, 7]).err()));
     assert_eq!(CODEC.decode::<Light>(&[]), Err(CodecError::Empty));
     let long = CODEC.encode_unlimited(&vec![0_u8; 32]);
     let too_long = CodecError::TooLong { bytes: 34, limit: 32 };

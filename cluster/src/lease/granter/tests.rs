@@ -40,12 +40,12 @@ fn ask(granter: &mut Granter, ms: u64, node: NodeId, nonce: u64) -> Vec<Action> 
 
 fn granted(node: NodeId, nonce: u64, commit: u64) -> Action {
     let grant = LeaseGrant { boot: Boot(node * 10), nonce, commit, time: TimeBounds::default() };
-    Action::LeaseResponse { to: node, answer: LeaseResponse::Granted(grant) }
+    Action::LeaseResponse { to: node, response: LeaseResponse::Granted(grant) }
 }
 
-fn refused(node: NodeId, nonce: u64, reason: Reason) -> Action {
-    let answer = LeaseResponse::Refused { boot: Boot(node * 10), nonce, reason };
-    Action::LeaseResponse { to: node, answer }
+fn rejected(node: NodeId, nonce: u64, reason: Reason) -> Action {
+    let response = LeaseResponse::Rejected { boot: Boot(node * 10), nonce, reason };
+    Action::LeaseResponse { to: node, response }
 }
 
 /// Grants `node` a lease at `ms` with the commit index `commit`.
@@ -77,24 +77,24 @@ fn report(granter: &mut Granter, node: NodeId, published: u64) {
 #[test]
 fn requests_are_rejected_with_a_reason() {
     let mut idle = granter();
-    assert_eq!(ask(&mut idle, 0, 2, 1), [refused(2, 1, Reason::NotLeader)]);
+    assert_eq!(ask(&mut idle, 0, 2, 1), [rejected(2, 1, Reason::NotLeader)]);
 
     let mut new = granter();
     new.lead(at(0), 5);
-    assert_eq!(ask(&mut new, 9_000, 2, 1), [refused(2, 1, Reason::EpochStarting)]);
+    assert_eq!(ask(&mut new, 9_000, 2, 1), [rejected(2, 1, Reason::EpochStarting)]);
     for (term, boot) in [(4, BOOT), (6, BOOT), (5, Boot(71))] {
         new.barrier_applied(term, boot);
         let response = ask(&mut new, 9_000, 2, 1);
-        assert_eq!(response, [refused(2, 1, Reason::EpochStarting)], "barrier of {term} {boot:?}");
+        assert_eq!(response, [rejected(2, 1, Reason::EpochStarting)], "barrier of {term} {boot:?}");
     }
     new.barrier_applied(5, BOOT);
     assert!(matches!(ask(&mut new, 9_000, 2, 1)[..], [Action::StartRound(_)]));
 
     let mut leader = leading();
-    assert_eq!(ask(&mut leader, 1, 4, 1), [refused(4, 1, Reason::NotMember)]);
+    assert_eq!(ask(&mut leader, 1, 4, 1), [rejected(4, 1, Reason::NotMember)]);
     let forged = Request { node: 3, ..request(2, 1) };
     let response = leader.request(at(1), 0, 2, &forged);
-    assert_eq!(response, [refused(2, 1, Reason::NotMember)], "a peer uses the id of another");
+    assert_eq!(response, [rejected(2, 1, Reason::NotMember)], "a peer uses the id of another");
 }
 
 #[test]
@@ -105,8 +105,8 @@ fn waiting_requests_share_the_next_round() {
     assert_eq!(ask(&mut granter, 2, 3, 1), []);
     assert_eq!(ask(&mut granter, 2, 9, 1), []);
     let actions = granter.round_done(at(3), TimeBounds::default(), first, Some(40));
-    let [answer, Action::StartRound(second)] = actions[..] else { panic!("{actions:?}") };
-    assert_eq!(answer, granted(2, 1, 40));
+    let [response, Action::StartRound(second)] = actions[..] else { panic!("{actions:?}") };
+    assert_eq!(response, granted(2, 1, 40));
     assert_eq!(
         granter.round_done(at(4), TimeBounds::default(), first, Some(41)),
         [],
@@ -123,7 +123,7 @@ fn failed_round_does_not_delay_revocations() {
     let [Action::StartRound(round)] = started[..] else { panic!("{started:?}") };
     assert_waits_for(&[], &mut granter, 2_001, 1);
     let actions = granter.round_done(at(2_001), TimeBounds::default(), round, None);
-    assert_eq!(actions, [refused(2, 1, Reason::NoQuorum)]);
+    assert_eq!(actions, [rejected(2, 1, Reason::NoQuorum)]);
     assert_eq!(wait(&mut granter, 2_001, 1), RevokeDecision::Ready);
 }
 
@@ -260,8 +260,8 @@ fn new_epoch_discards_grants_and_rejects_waiting_requests() {
     assert_eq!(granter.lead(at(2_001), 5), [], "the epoch is the same");
     let actions = granter.lead(at(2_001), 7);
     let expected = [
-        refused(2, 1, Reason::NotLeader),
-        refused(3, 1, Reason::NotLeader),
+        rejected(2, 1, Reason::NotLeader),
+        rejected(3, 1, Reason::NotLeader),
         Action::ProposeBarrier { term: 7, boot: BOOT },
     ];
     assert_eq!(actions, expected);
@@ -306,7 +306,7 @@ fn a_view_that_is_half_a_lease_old_gets_no_lease() {
     for (published, ms, lags) in rows {
         let lagging = Request { published, ..request(3, ms) };
         let response = granter.request(at(ms), 0, 3, &lagging);
-        let rejection = [refused(3, ms, Reason::Lagging)];
+        let rejection = [rejected(3, ms, Reason::Lagging)];
         assert_eq!(response == rejection, lags, "{published} at {ms}: {response:?}");
         if let [Action::StartRound(round)] = response[..] {
             granter.round_done(at(ms), TimeBounds::default(), round, None);
@@ -320,7 +320,7 @@ fn grants_per_holder_are_bounded() {
     for n in 0..GRANTS_PER_HOLDER_MAX as u64 {
         grant(&mut granter, 2_000 + n, 2, 1);
     }
-    assert_eq!(ask(&mut granter, 2_100, 2, 1), [refused(2, 1, Reason::TooMany)]);
+    assert_eq!(ask(&mut granter, 2_100, 2, 1), [rejected(2, 1, Reason::TooMany)]);
     let later = Request { published: 1, ..request(2, 1) };
     let response = granter.request(at(2_000 + WAIT_MS), 0, 2, &later);
     assert!(matches!(response[..], [Action::StartRound(_)]), "the first has expired: {response:?}");
@@ -376,7 +376,7 @@ fn renew(granter: &mut Granter, ms: u64, node: NodeId, index: u64) -> Option<Rea
         [Action::StartRound(round)] => {
             granter.round_done(at(ms), TimeBounds::default(), round, Some(index))
         }
-        [Action::LeaseResponse { answer: LeaseResponse::Refused { reason, .. }, .. }] => {
+        [Action::LeaseResponse { response: LeaseResponse::Rejected { reason, .. }, .. }] => {
             return Some(reason);
         }
         ref other => panic!("{other:?}"),

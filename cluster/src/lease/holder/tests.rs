@@ -127,7 +127,7 @@ fn response_counts_once_and_only_for_its_own_request_and_boot() {
     assert_eq!(holder.granted(at(20), &foreign), GrantResult::Unmatched);
     assert_eq!(holder.granted(at(20), &grant(99, 0)), GrantResult::Unmatched);
     assert!(!holder.gate().usable(at(20)));
-    holder.refused(second, Reason::NoQuorum);
+    holder.rejected(second, Reason::NoQuorum);
     assert_eq!(
         holder.granted(at(20), &grant(second, 0)),
         GrantResult::Unmatched,
@@ -202,9 +202,9 @@ fn rejected_node_serves_no_stale_reads_until_a_later_grant() {
         let [first, late, rejected, failed, last] = [1, 2, 3, 4, 5].map(|ms| ask(&mut holder, ms));
         holder.granted(at(10), &grant(first, 0));
         assert!(gate.staleness(at(5_000)).is_some());
-        holder.refused(rejected, reason);
+        holder.rejected(rejected, reason);
         holder.granted(at(10), &grant(late, 0));
-        holder.refused(failed, Reason::NoQuorum);
+        holder.rejected(failed, Reason::NoQuorum);
         assert_eq!(gate.staleness(at(5_000)), None, "{reason}");
         holder.granted(at(10), &grant(last, 0));
         assert!(gate.staleness(at(5_000)).is_some());

@@ -93,12 +93,12 @@ impl<M: Machine> Core<M> {
             damage: damage.map(|damage| damage.to_string()),
             removed: known.removed.contains(&id),
             removed_by: self.removed_by(),
-            diverged: self.leasing.refused() == Some(Reason::Diverged),
+            diverged: self.leasing.rejected() == Some(Reason::Diverged),
             disk_hangs: self.log.writing.hanging_secs(),
             clock,
             has_leader: leader.is_some() && (has_lease || !self.leasing.found_no_leader()),
             has_lease,
-            snapshot_rejected: self.snapshots.refused_received(),
+            snapshot_rejected: self.snapshots.rejected_received(),
             stuck: self.stalls.stuck(Instant::now()),
             backfill: *self.backfill.borrow(),
             rebuilding: self.is_rebuilding(),
@@ -126,13 +126,13 @@ impl<M: Machine> Core<M> {
 pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
     let (mut logged, mut rejected) = (None, None);
     loop {
-        let ((), refuses) =
+        let ((), rejection) =
             tokio::join!(sleep(READINESS_CHECK_INTERVAL), survey::ask_voters(&core));
         // A single report may be stale, so require two in a row.
-        let before = std::mem::replace(&mut rejected, refuses);
-        core.leader_rejects_writes.send_replace(refuses.filter(|_| refuses == before));
+        let before = std::mem::replace(&mut rejected, rejection);
+        core.leader_rejects_writes.send_replace(rejection.filter(|_| rejection == before));
         // A penalized or backfilling node is not stuck: it regains a lease without a restart.
-        let has_penalty = core.leasing.refused() == Some(Reason::Slow);
+        let has_penalty = core.leasing.rejected() == Some(Reason::Slow);
         let is_busy = has_penalty || core.backfill.borrow().is_some();
         let waits = core.leader().is_some() && !core.has_lease() && !is_busy;
         core.stalls.note(Instant::now(), core.progress.published(), waits);
@@ -185,7 +185,7 @@ mod tests {
             leader_rejects_writes: Some((2, "damaged")),
             paused_ms: Some(90_000),
         };
-        let refuses = NotReady::LeaderRejectsWrites { leader: 2, reason: "damaged" };
+        let rejection = NotReady::LeaderRejectsWrites { leader: 2, reason: "damaged" };
         type Fix = fn(&mut Conditions);
         let in_order: [(NotReady, Fix); 16] = [
             (NotReady::Stopping, |c| c.stopping = false),
@@ -202,7 +202,7 @@ mod tests {
             (NotReady::Stuck { applied_index: 9, seconds: 20 }, |c| c.stuck = None),
             (NotReady::Backfilling(backfill), |c| c.backfill = None),
             (NotReady::CatchingUp, |c| c.has_lease = true),
-            (refuses, |c| c.leader_rejects_writes = None),
+            (rejection, |c| c.leader_rejects_writes = None),
             (NotReady::ClusterTimePaused { ms: 90_000 }, |c| c.paused_ms = None),
         ];
         let mut expected: Vec<_> = in_order.iter().map(|(reason, _)| reason.clone()).collect();

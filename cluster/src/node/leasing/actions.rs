@@ -26,18 +26,18 @@ impl<M: Machine> Driver<M> {
             match action {
                 Action::ProposeBarrier { term, boot } => self.propose_barrier(term, boot),
                 Action::StartRound(round) => self.start_round(round),
-                Action::LeaseResponse { to, answer } if to == self.node => {
-                    self.handle_response(Some(answer));
+                Action::LeaseResponse { to, response } if to == self.node => {
+                    self.handle_response(Some(response));
                 }
-                Action::LeaseResponse { to, answer } => {
-                    log_penalty(to, &answer);
-                    let key = match &answer {
+                Action::LeaseResponse { to, response } => {
+                    log_penalty(to, &response);
+                    let key = match &response {
                         LeaseResponse::Granted(grant) => (to, grant.boot, grant.nonce),
-                        LeaseResponse::Refused { boot, nonce, .. } => (to, *boot, *nonce),
+                        LeaseResponse::Rejected { boot, nonce, .. } => (to, *boot, *nonce),
                     };
                     if let Some((waiting, _permit)) = self.pending.remove(&key) {
                         // If the peer has stopped waiting, its lease expires unused.
-                        let _ = waiting.send(answer);
+                        let _ = waiting.send(response);
                     }
                 }
             }
@@ -108,7 +108,7 @@ impl<M: Machine> Driver<M> {
 }
 
 fn log_penalty(node: NodeId, response: &LeaseResponse) {
-    if matches!(response, LeaseResponse::Refused { reason: Reason::Slow, .. }) {
+    if matches!(response, LeaseResponse::Rejected { reason: Reason::Slow, .. }) {
         log_limited!(
             warn,
             format_args!("node {node}"),

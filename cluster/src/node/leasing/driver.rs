@@ -127,16 +127,16 @@ impl<M: Machine> Driver<M> {
     fn handle_event(&mut self, event: Event) {
         let now = self.core.now();
         match event {
-            Event::Request { from, request, answer, permit } => {
+            Event::Request { from, request, response, permit } => {
                 // A correct node never reuses a nonce.
                 if let Entry::Vacant(free) = self.pending.entry((from, request.boot, request.nonce))
                 {
-                    free.insert((answer, permit));
+                    free.insert((response, permit));
                     self.handle_request(from, &request);
                 }
             }
             Event::Report { from, report, .. } => self.granter.report(now, from, &report),
-            Event::Responded(answer) => self.handle_response(answer),
+            Event::Responded(response) => self.handle_response(response),
             Event::Reported => {
                 self.reporting = false;
                 if let Some(report) = self.to_report.take() {
@@ -256,8 +256,8 @@ impl<M: Machine> Driver<M> {
         };
         let leads = self.granter.epoch().is_some();
         let actions = if leads && !agrees {
-            let answer = LeaseResponse::Refused { boot, nonce, reason: Reason::Diverged };
-            vec![Action::LeaseResponse { to: from, answer }]
+            let response = LeaseResponse::Rejected { boot, nonce, reason: Reason::Diverged };
+            vec![Action::LeaseResponse { to: from, response }]
         } else {
             self.granter.request(self.core.now(), self.core.timestamps.wall_ms(), from, request)
         };
@@ -288,16 +288,16 @@ impl<M: Machine> Driver<M> {
         // A node that has not applied anything yet does not know the leader's address.
         let members = self.cluster.membership.membership();
         let could_ask = self.leader.is_some_and(|leader| members.get_node(&leader).is_some());
-        self.core.leasing.unanswered.store(could_ask && response.is_none(), Ordering::Relaxed);
+        self.core.leasing.no_response.store(could_ask && response.is_none(), Ordering::Relaxed);
         let again = match response {
             Some(LeaseResponse::Granted(grant)) => {
                 self.holder.granted(now, &grant);
-                self.core.leasing.refused.store(0, Ordering::Relaxed);
+                self.core.leasing.rejected.store(0, Ordering::Relaxed);
                 false
             }
-            Some(LeaseResponse::Refused { nonce, reason, .. }) => {
+            Some(LeaseResponse::Rejected { nonce, reason, .. }) => {
                 metrics::lease_rejected(Some(reason.as_str()));
-                let before = self.core.leasing.refused.swap(reason.into(), Ordering::Relaxed);
+                let before = self.core.leasing.rejected.swap(reason.into(), Ordering::Relaxed);
                 if reason == Reason::Diverged && before != u8::from(reason) {
                     tracing::error!(
                         leader = self.leader,
@@ -306,7 +306,7 @@ impl<M: Machine> Driver<M> {
                          `authrai cluster replace`"
                     );
                 }
-                self.holder.refused(nonce, reason);
+                self.holder.rejected(nonce, reason);
                 true
             }
             None => {

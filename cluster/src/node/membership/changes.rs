@@ -65,20 +65,20 @@ impl<M: Machine> Core<M> {
             replaces: false,
         };
         if !is_address(&join.address) {
-            return JoinResponse::Refused(Rejection::InvalidAddress);
+            return JoinResponse::Rejected(Rejection::InvalidAddress);
         }
         if self.links.is_none() {
-            return JoinResponse::Refused(Rejection::NoPeers);
+            return JoinResponse::Rejected(Rejection::NoPeers);
         }
         let known = self.members.state();
         if known.removed.contains(&join.node) {
-            return JoinResponse::Refused(Rejection::Removed);
+            return JoinResponse::Rejected(Rejection::Removed);
         }
         if join.version < known.version {
-            return JoinResponse::Refused(Rejection::TooOld);
+            return JoinResponse::Rejected(Rejection::TooOld);
         }
         if !known.allows_role(join.node, join.directory, join.voter) {
-            return JoinResponse::Refused(Rejection::OtherRole);
+            return JoinResponse::Rejected(Rejection::OtherRole);
         }
         let membership = metrics.membership_config.membership();
         let desired = Member::new(join.address.clone(), join.directory);
@@ -160,11 +160,11 @@ impl<M: Machine> Core<M> {
         let Ok(_turn) = self.changes.try_lock() else { return ChangeResponse::Retry };
         let Admission { node, fingerprint, directory, voter } = admit.admission;
         if self.links.is_none() {
-            return ChangeResponse::Refused(Rejection::NoPeers);
+            return ChangeResponse::Rejected(Rejection::NoPeers);
         }
         let known = self.members.state();
         if known.removed.contains(&node) {
-            return ChangeResponse::Refused(Rejection::Removed);
+            return ChangeResponse::Rejected(Rejection::Removed);
         }
         let membership = metrics.membership_config.membership();
         let member = membership.get_node(&node);
@@ -175,15 +175,15 @@ impl<M: Machine> Core<M> {
             }
             Some(member) if member.directory != directory => {
                 if !admit.replace {
-                    return ChangeResponse::Refused(Rejection::IdTaken);
+                    return ChangeResponse::Rejected(Rejection::IdTaken);
                 }
                 if voter != known.is_or_will_be_voter(node) {
-                    return ChangeResponse::Refused(Rejection::OtherRole);
+                    return ChangeResponse::Rejected(Rejection::OtherRole);
                 }
                 if node == metrics.id
                     || self.ask_status(&Target::member(node, member)).await.is_ok()
                 {
-                    return ChangeResponse::Refused(Rejection::StillRunning);
+                    return ChangeResponse::Rejected(Rejection::StillRunning);
                 }
             }
             Some(_) | None => {}
@@ -193,9 +193,9 @@ impl<M: Machine> Core<M> {
             |other: &&WaitingNode| (other.fingerprint, other.directory) == (fingerprint, directory);
         match waiting.iter().find(is_admitted) {
             Some(admitted) if voter != admitted.voter => {
-                return ChangeResponse::Refused(Rejection::OtherRole);
+                return ChangeResponse::Rejected(Rejection::OtherRole);
             }
-            None if !waiting.is_empty() => return ChangeResponse::Refused(Rejection::OtherNode),
+            None if !waiting.is_empty() => return ChangeResponse::Rejected(Rejection::OtherNode),
             Some(_) | None => {}
         }
         let admitted = Admitted { fingerprint, directory, voter };
@@ -204,11 +204,11 @@ impl<M: Machine> Core<M> {
         }
         let full = known.admitted.len() >= ADMITTED_MAX_NODES;
         if full && !known.admitted.contains_key(&node) {
-            return ChangeResponse::Refused(Rejection::TooManyAdmitted);
+            return ChangeResponse::Rejected(Rejection::TooManyAdmitted);
         }
         let adds_voter = voter && !known.is_or_will_be_voter(node);
         if adds_voter && self.could_strand_a_voter(&metrics, node).await {
-            return ChangeResponse::Refused(Rejection::VoterAbsent);
+            return ChangeResponse::Rejected(Rejection::VoterAbsent);
         }
         self.write_admission(node, Some(admitted), admit.by.clone()).await
     }
@@ -311,7 +311,7 @@ impl<M: Machine> Core<M> {
         } else if known.admitted.contains_key(&node) {
             self.write_admission(node, None, String::new()).await
         } else {
-            ChangeResponse::Refused(Rejection::NoMember)
+            ChangeResponse::Rejected(Rejection::NoMember)
         }
     }
 
@@ -320,7 +320,7 @@ impl<M: Machine> Core<M> {
         let membership = metrics.membership_config.membership();
         let left: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != node).collect();
         if left.is_empty() {
-            return ChangeResponse::Refused(Rejection::LastVoter);
+            return ChangeResponse::Rejected(Rejection::LastVoter);
         }
         let mut available = 0;
         for voter in left.iter().filter(|voter| is_responsive(metrics, **voter)) {
@@ -330,12 +330,12 @@ impl<M: Machine> Core<M> {
             available += usize::from(can_vote);
         }
         if available * 2 <= left.len() {
-            return ChangeResponse::Refused(Rejection::QuorumLost);
+            return ChangeResponse::Rejected(Rejection::QuorumLost);
         }
         let known = self.members.state();
         let drops_voter = known.is_voter(node) && !known.is_being_replaced(node);
         if drops_voter && self.could_strand_a_voter(metrics, node).await {
-            return ChangeResponse::Refused(Rejection::VoterAbsent);
+            return ChangeResponse::Rejected(Rejection::VoterAbsent);
         }
         if node == self.identity.node {
             // A leader does not remove itself. The next leader does.
@@ -360,10 +360,10 @@ impl<M: Machine> Core<M> {
             return ChangeResponse::Done;
         }
         if metrics.membership_config.membership().get_node(&node).is_none() {
-            return ChangeResponse::Refused(Rejection::NoMember);
+            return ChangeResponse::Rejected(Rejection::NoMember);
         }
         if !can_lead(metrics, node) {
-            return ChangeResponse::Refused(Rejection::CannotLead);
+            return ChangeResponse::Rejected(Rejection::CannotLead);
         }
         if self.transfer_to(node).await { ChangeResponse::Done } else { ChangeResponse::Retry }
     }

@@ -42,35 +42,35 @@ pub(crate) async fn wait_until_member<M: Machine>(
     on_waiting: impl FnOnce(&WaitingNode),
 ) -> Result<(), StartError> {
     let mut on_waiting = Some(on_waiting);
-    let mut last_answer = Instant::now();
+    let mut last_response = Instant::now();
     let mut last_warning = None::<Instant>;
     let mut last_advice = None;
     while !core.has_joined() {
         match send_join(core, join_targets).await {
             Ok(JoinResponse::Learner | JoinResponse::Voter) => break,
-            Ok(JoinResponse::Refused(refusal)) => {
-                return Err(StartError::NotAdmitted { detail: refusal.to_string() });
+            Ok(JoinResponse::Rejected(rejection)) => {
+                return Err(StartError::NotAdmitted { detail: rejection.to_string() });
             }
             // There is no timeout on waiting for an operator.
             Ok(response @ (JoinResponse::Waiting | JoinResponse::WaitingToReplace)) => {
-                last_answer = Instant::now();
+                last_response = Instant::now();
                 if let Some(on_waiting) = on_waiting.take() {
                     let replaces = response == JoinResponse::WaitingToReplace;
                     on_waiting(&WaitingNode { replaces, ..core.desired.clone() });
                 }
             }
-            Ok(JoinResponse::Admitted) => last_answer = Instant::now(),
+            Ok(JoinResponse::Admitted) => last_response = Instant::now(),
             // `founding` reports what is missing.
             Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_) if core.may_found() => {}
             failed @ (Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_)) => {
                 let detail = failed.err().unwrap_or_else(|| BUSY.to_owned());
                 // DNS names and peers may come up a little later, for example when containers start
                 // together. Listed nodes may start in any order.
-                if last_answer.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
+                if last_response.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
                     return Err(StartError::NotAdmitted { detail });
                 }
                 // A leader is briefly busy with every change, including this node's own.
-                let is_brief = detail == BUSY && last_answer.elapsed() < JOIN_REMINDER;
+                let is_brief = detail == BUSY && last_response.elapsed() < JOIN_REMINDER;
                 if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
                     tracing::warn!("cannot join yet; retrying: {detail}");
                     last_warning = Some(Instant::now());
@@ -107,10 +107,10 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
         if fits {
             return;
         }
-        if let Ok(JoinResponse::Refused(refusal)) = send_join(&core, &join_targets).await
+        if let Ok(JoinResponse::Rejected(rejection)) = send_join(&core, &join_targets).await
             && !std::mem::replace(&mut rejected, true)
         {
-            tracing::warn!(%refusal, "the cluster rejected a membership request");
+            tracing::warn!(%rejection, "the cluster rejected a membership request");
         }
         // Check a new membership immediately; otherwise retry after a pause.
         let changed = timeout(JOIN_PAUSE, members.changed()).await;
@@ -153,7 +153,7 @@ async fn send_join<M: Machine>(
         }
         let cause = match response {
             Ok(JoinResponse::NotLeader(_)) => NO_LEADER.to_owned(),
-            Ok(answer) => return Ok(answer),
+            Ok(response) => return Ok(response),
             Err(CallError::NotSent(cause) | CallError::NoResponse(cause)) => cause,
             Err(error @ (CallError::TimedOut | CallError::Removed)) => error.to_string(),
         };
@@ -162,7 +162,7 @@ async fn send_join<M: Machine>(
     }
 
     if learners > 0 && learners == causes.len() {
-        return Ok(JoinResponse::Refused(Rejection::ThroughLearner));
+        return Ok(JoinResponse::Rejected(Rejection::ThroughLearner));
     }
     Err(causes.join("; "))
 }
@@ -183,7 +183,7 @@ async fn send_to<M: Machine>(
         response.inspect_err(|error| tracing::debug!(node = target.node, %error, "joining"));
     // The peer is authenticated by its certificate, so this response can be trusted.
     if matches!(response, Err(CallError::Removed)) {
-        return Ok(JoinResponse::Refused(Rejection::Removed));
+        return Ok(JoinResponse::Rejected(Rejection::Removed));
     }
     // A node with a lease knows the current membership, and needs no reports.
     if core.has_lease() {

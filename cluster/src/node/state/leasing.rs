@@ -28,7 +28,7 @@ pub(crate) enum Event {
     Request {
         from: NodeId,
         request: Request,
-        answer: oneshot::Sender<LeaseResponse>,
+        response: oneshot::Sender<LeaseResponse>,
         permit: Permit,
     },
     Report {
@@ -55,9 +55,9 @@ pub(crate) struct Leasing {
     /// The gate that every verification must pass.
     pub gate: Arc<Gate>,
     /// The tag of the last lease request's rejection reason, or 0 after a grant.
-    pub(in crate::node) refused: AtomicU8,
+    pub(in crate::node) rejected: AtomicU8,
     /// Whether the last lease request got no response.
-    pub(in crate::node) unanswered: AtomicBool,
+    pub(in crate::node) no_response: AtomicBool,
     permits: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
 }
 
@@ -65,20 +65,20 @@ impl Leasing {
     /// Creates the handle and the lease task's event receiver.
     pub(crate) fn new(gate: Arc<Gate>) -> (Leasing, mpsc::Receiver<Event>) {
         let (events, inbox) = mpsc::channel(LEASE_EVENTS_MAX);
-        let (refused, unanswered, permits) = Default::default();
-        (Leasing { events, gate, refused, unanswered, permits }, inbox)
+        let (rejected, no_response, permits) = Default::default();
+        (Leasing { events, gate, rejected, no_response, permits }, inbox)
     }
 
     /// Returns why the last lease request was rejected, or `None` if it was granted.
-    pub(crate) fn refused(&self) -> Option<Reason> {
-        Reason::try_from(self.refused.load(Ordering::Relaxed)).ok()
+    pub(crate) fn rejected(&self) -> Option<Reason> {
+        Reason::try_from(self.rejected.load(Ordering::Relaxed)).ok()
     }
 
     /// Returns whether the last lease request failed to reach a leader with a quorum. The engine
     /// keeps reporting a failed leader until there is a new one.
     pub(crate) fn found_no_leader(&self) -> bool {
-        matches!(self.refused(), Some(Reason::NotLeader | Reason::NoQuorum))
-            || self.unanswered.load(Ordering::Relaxed)
+        matches!(self.rejected(), Some(Reason::NotLeader | Reason::NoQuorum))
+            || self.no_response.load(Ordering::Relaxed)
     }
 
     /// Acquires a permit for an event from `from`, unless that node has too many pending.
@@ -92,8 +92,8 @@ impl Leasing {
     /// has too many pending requests.
     pub(crate) async fn request(&self, from: NodeId, request: Request) -> Option<LeaseResponse> {
         let permit = self.permit(from)?;
-        let (answer, answered) = oneshot::channel();
-        self.events.send(Event::Request { from, request, answer, permit }).await.ok()?;
+        let (response, answered) = oneshot::channel();
+        self.events.send(Event::Request { from, request, response, permit }).await.ok()?;
         answered.await.ok()
     }
 

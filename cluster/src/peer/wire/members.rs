@@ -33,7 +33,7 @@ stored_record! {
     record {
         leader: Option<(u64, String)>,
         #[serde(with = "codec::tag_or_zero")]
-        refusal: Option<Rejection>,
+        rejection: Option<Rejection>,
     }
     {
         /// The node is a learner.
@@ -44,7 +44,7 @@ stored_record! {
         3 => NotLeader(leader: Option<(u64, String)>),
         /// Another change is in progress, or there is no quorum. The sender should retry.
         4 => Busy,
-        5 => Refused(refusal: Rejection),
+        5 => Rejected(rejection: Rejection),
         /// The node is waiting for an operator to admit it.
         6 => Waiting,
         /// The id belongs to a member with a different data directory, and the node is waiting for
@@ -165,13 +165,13 @@ stored_record! {
     pub(crate) enum ChangeResponse
     record {
         #[serde(with = "codec::tag_or_zero")]
-        refusal: Option<Rejection>,
+        rejection: Option<Rejection>,
     }
     {
         1 => Done,
         /// The request had no lasting effect. The sender should retry, or contact the leader.
         2 => Retry,
-        3 => Refused(refusal: Rejection),
+        3 => Rejected(rejection: Rejection),
     }
 }
 

@@ -64,7 +64,7 @@ fn membership_message_encoding_is_stable() {
 
 #[test]
 fn rejection_tags_are_stable() {
-    for (refusal, tag) in [
+    for (rejection, tag) in [
         (Rejection::Removed, 1),
         (Rejection::IdTaken, 2),
         (Rejection::NoMember, 3),
@@ -82,8 +82,8 @@ fn rejection_tags_are_stable() {
         (Rejection::OtherRole, 15),
         (Rejection::VoterAbsent, 16),
     ] {
-        golden(&JoinResponse::Refused(refusal), &[1, 5, 0, tag]);
-        golden(&ChangeResponse::Refused(refusal), &[1, 3, tag]);
+        golden(&JoinResponse::Rejected(rejection), &[1, 5, 0, tag]);
+        golden(&ChangeResponse::Rejected(rejection), &[1, 3, tag]);
     }
 }
 

@@ -51,9 +51,9 @@ pub(crate) struct Snapshots {
     /// Held while replacing the newest snapshot, so that readers of `current` never wait for a sync.
     finalizing: Mutex<()>,
     /// Why and when the last locally written snapshot was rejected.
-    refused: watch::Sender<Option<(String, Instant)>>,
+    rejected: watch::Sender<Option<(String, Instant)>>,
     /// Why the last snapshot from a peer was rejected.
-    received_refused: watch::Sender<Option<String>>,
+    received_rejected: watch::Sender<Option<String>>,
 }
 
 #[derive(Clone)]
@@ -94,15 +94,15 @@ impl Snapshots {
         }
         complete.sort();
         let newest = complete.pop();
-        let (current, refused, received_refused) = Default::default();
+        let (current, rejected, received_rejected) = Default::default();
         let this = Snapshots {
             dir: dir.clone(),
             files,
             cluster,
             current,
             finalizing: Mutex::default(),
-            refused,
-            received_refused,
+            rejected,
+            received_rejected,
         };
         if let Some(path) = newest {
             let meta = this.read_meta(&path, data_dir)?;
@@ -209,7 +209,7 @@ impl Snapshots {
     }
 
     /// Logs and counts a snapshot that cannot be read back, and deletes its file.
-    fn refuse(&self, meta: &SnapshotMeta, detail: String) {
+    fn reject(&self, meta: &SnapshotMeta, detail: String) {
         let temp = self.path(meta, WRITING);
         if let Err(error) = self.files.remove_file(&temp) {
             tracing::warn!(
@@ -224,7 +224,7 @@ impl Snapshots {
              can write a snapshot"
         );
         metrics::snapshot_rejected();
-        self.refused.send_replace(Some((detail, Instant::now())));
+        self.rejected.send_replace(Some((detail, Instant::now())));
     }
 
     /// Verifies a snapshot from `sender` before any of it is used. Returns its retained ranges if
@@ -248,29 +248,29 @@ impl Snapshots {
         let detail = format!("the snapshot from node {sender}: {error}");
         tracing::error!(%detail, "rejected a received snapshot; the node keeps its own data");
         metrics::snapshot_rejected();
-        self.received_refused.send_replace(Some(detail));
+        self.received_rejected.send_replace(Some(detail));
         None
     }
 
     /// Clears the rejection of a received snapshot, because another one was installed.
     pub(crate) fn installed(&self) {
-        self.received_refused.send_replace(None);
+        self.received_rejected.send_replace(None);
     }
 
-    pub(crate) fn refused_received(&self) -> Option<String> {
-        self.received_refused.borrow().clone()
+    pub(crate) fn rejected_received(&self) -> Option<String> {
+        self.received_rejected.borrow().clone()
     }
 
     /// Returns why the last written or received snapshot was rejected.
-    pub(crate) fn refused(&self) -> Option<String> {
-        let written = self.refused.borrow().as_ref().map(|(detail, _)| detail.clone());
-        written.or_else(|| self.refused_received())
+    pub(crate) fn rejected(&self) -> Option<String> {
+        let written = self.rejected.borrow().as_ref().map(|(detail, _)| detail.clone());
+        written.or_else(|| self.rejected_received())
     }
 
     /// Returns why the last written snapshot was rejected, until a retry is allowed.
-    pub(crate) fn recently_refused(&self) -> Option<String> {
+    pub(crate) fn recently_rejected(&self) -> Option<String> {
         let is_recent = |(_, at): &&(String, Instant)| at.elapsed() < SNAPSHOT_RETRY_PAUSE;
-        self.refused.borrow().as_ref().filter(is_recent).map(|(detail, _)| detail.clone())
+        self.rejected.borrow().as_ref().filter(is_recent).map(|(detail, _)| detail.clone())
     }
 
     /// Creates an empty file, as a placeholder when there is no snapshot.
@@ -411,7 +411,7 @@ impl<M: Machine> Builder<M> {
         let temp = match written {
             Ok(temp) => temp,
             Err(detail) => {
-                blocking(|| self.snapshots.refuse(&self.meta, detail));
+                blocking(|| self.snapshots.reject(&self.meta, detail));
                 return Ok(false);
             }
         };
@@ -425,7 +425,7 @@ impl<M: Machine> Builder<M> {
         finalized.await.unwrap_or(Err(Fatal::Closed))?;
         let index = self.meta.last_log_id.map_or(0, |id| id.index());
         self.journal.needs.reduce_to(Retained::new(index, self.retained_ranges.clone()));
-        self.snapshots.refused.send_replace(None);
+        self.snapshots.rejected.send_replace(None);
         Ok(true)
     }
 }

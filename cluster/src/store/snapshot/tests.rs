@@ -224,14 +224,14 @@ async fn an_unreadable_snapshot_does_not_replace_the_previous_one() {
     let given = build(&mut machine).await.expect("does not fail");
     assert_eq!(given.meta.last_log_id, Some(entry(4).log_id));
     assert_eq!(names(dir.path()), good);
-    let rejected = machine.snapshots.refused().expect("the alarm is raised");
+    let rejected = machine.snapshots.rejected().expect("the alarm is raised");
     assert!(rejected.contains("cannot be read back"), "{rejected}");
     assert_eq!(machine.fatal.get(), None);
     // The next attempt has to wait. It succeeds once the state can be read back.
     assert!(machine.try_create_snapshot_builder(false).await.is_none());
     machine.machine.state.ids.remove(&crate::toy::UNREADABLE_ID);
     build(&mut machine).await.expect("builds");
-    assert_eq!(machine.snapshots.refused(), None);
+    assert_eq!(machine.snapshots.rejected(), None);
     assert_eq!(names(dir.path()), [format!("{:020}-1-1.snap", 8)]);
     store.close();
 }
@@ -244,7 +244,7 @@ async fn a_snapshot_that_cannot_be_written_does_not_stop_the_node() {
     // More ids than fit in a header.
     Arc::make_mut(&mut builder.state).removed = (0..200_000).map(|id| u64::MAX - id).collect();
     builder.build_snapshot().await.expect("does not fail");
-    let rejected = machine.snapshots.refused().expect("the alarm is raised");
+    let rejected = machine.snapshots.rejected().expect("the alarm is raised");
     assert!(rejected.contains("exceeds its limit"), "{rejected}");
     assert_eq!(machine.fatal.get(), None);
     assert!(names(dir.path()).is_empty());
@@ -307,9 +307,9 @@ async fn a_received_snapshot_is_checked_before_it_is_used() {
     let unreadable = fs::read(write_unchecked(&machine, &good.meta)).expect("reads");
     machine.snapshots.installed();
     assert!(!is_restorable(&machine, &unreadable));
-    let rejected = machine.snapshots.refused().expect("the alarm is raised");
+    let rejected = machine.snapshots.rejected().expect("the alarm is raised");
     assert!(rejected.contains("node 2") && rejected.contains("cannot be read back"), "{rejected}");
     machine.snapshots.installed();
-    assert_eq!(machine.snapshots.refused(), None);
+    assert_eq!(machine.snapshots.rejected(), None);
     store.close();
 }

@@ -49,7 +49,7 @@ async fn a_joining_node_waits_until_an_operator_admits_its_certificate_and_direc
         (Admission { voter: true, ..right }, MemberRejection::OtherRole),
     ] {
         let got = handle.admit_member(wrong, BY, DEADLINE).await;
-        assert_eq!(got, Err(MemberError::Refused(why)));
+        assert_eq!(got, Err(MemberError::Rejected(why)));
     }
     assert_eq!(handle.last_log_index(), before);
     handle.admit_member(right, BY, DEADLINE).await.expect("admits");
@@ -88,7 +88,7 @@ async fn learner_is_promoted_only_by_an_operator() {
     assert!(!handle.is_voter(2));
     let other = Admission { fingerprint: [7; 32], ..admission(&request) };
     let got = handle.admit_member(other, BY, DEADLINE).await;
-    assert_eq!(got, Err(MemberError::Refused(MemberRejection::OtherNode)));
+    assert_eq!(got, Err(MemberError::Rejected(MemberRejection::OtherNode)));
     // An operator can also promote the node through the node itself.
     handle.admit_member(admission(&request), BY, DEADLINE).await.expect("admits");
     until("the vote", || handle.is_voter(2)).await;

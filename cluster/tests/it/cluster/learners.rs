@@ -40,7 +40,7 @@ async fn learner_serves_verifications_but_never_a_view_that_predates_a_revocatio
     assert_eq!(cluster.handle(4).status().role, Role::Learner);
     // A learner cannot lead, but it can be removed.
     let got = cluster.handle(1).transfer_leader(4, DEADLINE).await;
-    assert!(matches!(got, Err(MemberError::Refused(_))), "{got:?}");
+    assert!(matches!(got, Err(MemberError::Rejected(_))), "{got:?}");
     cluster.handle(2).remove_member(4, DEADLINE).await.expect("removes");
     until("the lease expires", || cluster.verify(4).is_none()).await;
     until("no stale reads either", || cluster.handle(4).staleness().is_none()).await;

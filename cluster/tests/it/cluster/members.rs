@@ -47,7 +47,7 @@ async fn leadership_can_be_transferred_through_any_node() {
         propose(&cluster.handle(through), to).await;
     }
     let got = cluster.handle(1).transfer_leader(9, DEADLINE).await;
-    assert!(matches!(got, Err(MemberError::Refused(_))), "{got:?}");
+    assert!(matches!(got, Err(MemberError::Rejected(_))), "{got:?}");
     cluster.stop_all().await;
 }
 
@@ -185,6 +185,6 @@ async fn removal_that_would_leave_no_quorum_is_rejected() {
     until_async("the removal", async || handle.remove_member(leader, DEADLINE / 10).await.is_ok())
         .await;
     let got = handle.remove_member(other, DEADLINE).await;
-    assert!(matches!(got, Err(MemberError::Refused(_))), "the last voter was removed: {got:?}");
+    assert!(matches!(got, Err(MemberError::Rejected(_))), "the last voter was removed: {got:?}");
     cluster.stop_all().await;
 }

@@ -27,10 +27,10 @@ async fn replace(cluster: &mut Cluster, id: u64, voter: bool) {
     let request = request_of(&handle, id, true).await;
     assert_eq!(request.voter, voter, "the role that `cluster replace` confirms");
     let admitted = handle.admit_member(admission(&request), "operator", DEADLINE).await;
-    assert_eq!(admitted, Err(MemberError::Refused(MemberRejection::IdTaken)));
+    assert_eq!(admitted, Err(MemberError::Rejected(MemberRejection::IdTaken)));
     let other_role = Admission { voter: !voter, ..admission(&request) };
     let replaced = handle.replace_member(other_role, "operator", DEADLINE).await;
-    assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::OtherRole)));
+    assert_eq!(replaced, Err(MemberError::Rejected(MemberRejection::OtherRole)));
     handle.replace_member(admission(&request), "operator", DEADLINE).await.expect("replaces");
     cluster.set_running(id, joining.await.expect("ends").expect("joins"), machine);
     let own = cluster.handle(id);
@@ -112,7 +112,7 @@ async fn a_running_member_is_not_replaced() {
     for node in [1, 2] {
         let other = Admission { node, fingerprint: [7; 32], directory: 7, voter: true };
         let replaced = cluster.handle(1).replace_member(other, "operator", DEADLINE).await;
-        assert_eq!(replaced, Err(MemberError::Refused(MemberRejection::StillRunning)));
+        assert_eq!(replaced, Err(MemberError::Rejected(MemberRejection::StillRunning)));
     }
     cluster.stop_all().await;
 }

@@ -67,7 +67,7 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         let config = cluster.config(id, cluster.places[&id].address);
         if id == 2 {
             let got = cluster.handle(1).activate_newest_version(DEADLINE / 10).await;
-            let rejected = MemberError::Refused(MemberRejection::VersionUnknown);
+            let rejected = MemberError::Rejected(MemberRejection::VersionUnknown);
             assert_eq!(got, Err(rejected), "a member is down");
         }
         cluster.restart_on(id, config, newer()).await.expect("starts");

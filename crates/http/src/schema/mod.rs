@@ -201,7 +201,7 @@ schemas! {
     /// The ID of a data directory.
     DirectoryId(String) = matching("^[0-9a-f]{16}$", 16, "5f1d7a4c9be03d62");
     /// Why the leader rejected a lease request.
-    LeaseRefusal(Word) = words(lease::Reason::ALL.map(lease::Reason::as_str));
+    LeaseRejection(Word) = words(lease::Reason::ALL.map(lease::Reason::as_str));
     /// What a node's certificate is used for.
     CertificateOf(Word) = words(host::CERTIFICATES);
     /// Why a node is not ready.

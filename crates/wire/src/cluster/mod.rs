@@ -101,7 +101,7 @@ pub struct ClusterMember {
     /// means that the member's state differs from the leader's. Such a member serves no requests
     /// until you replace it.
     #[schema(required)]
-    pub lease_rejected: Option<schema::LeaseRefusal>,
+    pub lease_rejected: Option<schema::LeaseRejection>,
     /// The latest state machine version that the member supports.
     #[schema(required, examples(1))]
     pub newest_version: Option<u32>,
@@ -144,7 +144,7 @@ impl ClusterMember {
             applied_index: status.map(|status| status.applied_index),
             lag: status.map(|status| longest.saturating_sub(status.applied_index)),
             lease_left_ms: status.map(|status| status.lease_left_ms),
-            lease_rejected: lease_rejected.map(|why| schema::LeaseRefusal(why.as_str())),
+            lease_rejected: lease_rejected.map(|why| schema::LeaseRejection(why.as_str())),
             newest_version: status.map(|status| status.newest_version),
             round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
             round_trips: round_trips

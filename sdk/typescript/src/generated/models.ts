@@ -2266,7 +2266,7 @@ export interface components {
              *     means that the member's state differs from the leader's. Such a member serves no requests
              *     until you replace it.
              */
-            lease_rejected: components["schemas"]["LeaseRefusal"] | null;
+            lease_rejected: components["schemas"]["LeaseRejection"] | null;
             /** @description The latest state machine version that the member supports. */
             newest_version: number | null;
             /**
@@ -4229,7 +4229,7 @@ export interface components {
             thumbprint: string;
         };
         /** @enum {string} */
-        LeaseRefusal: "not_leader" | "taking_office" | "not_member" | "lagging" | "no_quorum" | "too_many" | "diverged" | "slow";
+        LeaseRejection: "not_leader" | "taking_office" | "not_member" | "lagging" | "no_quorum" | "too_many" | "diverged" | "slow";
         LiftSuspensionsParams: {
             /** @description Lifts the suspension of this agent. */
             agent_id?: string;
@@ -9036,7 +9036,7 @@ export type KeyFileRotatedData = components['schemas']['KeyFileRotatedData'];
 export type KeyFileRotatedMessage = components['schemas']['KeyFileRotatedMessage'];
 export type KeyFileRotation = components['schemas']['KeyFileRotation'];
 export type KeyNameData = components['schemas']['KeyNameData'];
-export type LeaseRefusal = components['schemas']['LeaseRefusal'];
+export type LeaseRejection = components['schemas']['LeaseRejection'];
 export type LiftSuspensionsParams = components['schemas']['LiftSuspensionsParams'];
 export type LimitsData = components['schemas']['LimitsData'];
 export type ListActivityParams = components['schemas']['ListActivityParams'];

@@ -253,7 +253,7 @@ fn member_not_changed(rejection: MemberRejection, node: u64) -> Problem {
 /// Returns the problem for a failed change, using `rejected` for rejections.
 fn change_failed(error: &MemberError, rejected: impl Fn(MemberRejection) -> Problem) -> Problem {
     match error {
-        MemberError::Refused(refusal) => rejected(*refusal),
+        MemberError::Rejected(refusal) => rejected(*refusal),
         MemberError::ShuttingDown => shutting_down(),
         MemberError::NoQuorum | MemberError::Fatal(_) => Code::NO_QUORUM.problem(
             "No leader completed the change in time, but it may still take effect. Check GET \

@@ -1111,8 +1111,8 @@ class KeyNameData(Model):
     thumbprint: str
 
 
-LeaseRefusal = TypeAliasType(
-    "LeaseRefusal",
+LeaseRejection = TypeAliasType(
+    "LeaseRejection",
     Literal[
         "not_leader",
         "taking_office",
@@ -4281,7 +4281,7 @@ class ClusterMember(Model):
     """The index of the last entry in the member's log."""
     lease_left_ms: int | None
     """The time remaining on the member's read lease, in milliseconds, or 0 if it has none."""
-    lease_rejected: LeaseRefusal | None
+    lease_rejected: LeaseRejection | None
     """
     Why the member's last lease request was rejected, or null if it was granted. `diverged`
     means that the member's state differs from the leader's. Such a member serves no requests
