@@ -66,11 +66,16 @@ pub(super) struct Offsets {
 
 impl Gate {
     pub(super) fn new(params: &Params) -> Gate {
-        let none = || AtomicI64::new(i64::MIN);
         let rules = params.rules;
         let margin_ppm =
             if rules.keep(Rule::StalenessCoversDrift) { params.margin_ppm() } else { 0 };
-        Gate { rules, margin_ppm, earliest_ms: none(), latest_ms: none(), ..Gate::default() }
+        Gate {
+            rules,
+            margin_ppm,
+            earliest_ms: AtomicI64::new(i64::MIN),
+            latest_ms: AtomicI64::new(i64::MIN),
+            ..Gate::default()
+        }
     }
 
     /// Returns whether this node holds a lease at `now`. A verification must read `now` after it
@@ -80,6 +85,7 @@ impl Gate {
     pub fn usable(&self, now: Reading) -> bool {
         let boottime_end_ns = self.boottime_end_ns.load(Ordering::Acquire);
         let raw_end_ns = self.raw_end_ns.load(Ordering::Acquire);
+
         if !self.rules.keep(Rule::Expiry) {
             return boottime_end_ns > 0;
         }
@@ -105,12 +111,12 @@ impl Gate {
     #[must_use]
     pub fn time_bounds(&self, now: Reading) -> TimeBounds {
         let boottime_ms = now.boottime_ns / 1_000_000;
-        let at = |offset_ms: i64| boottime_ms.saturating_add_signed(offset_ms);
         // A concurrent renewal may give us one bound from the old lease and one from the new. That
         // is safe, because both leases' bounds are valid.
         TimeBounds {
-            earliest_ms: at(self.earliest_ms.load(Ordering::Acquire)),
-            latest_ms: at(self.latest_ms.load(Ordering::Acquire)),
+            earliest_ms: boottime_ms
+                .saturating_add_signed(self.earliest_ms.load(Ordering::Acquire)),
+            latest_ms: boottime_ms.saturating_add_signed(self.latest_ms.load(Ordering::Acquire)),
         }
     }
 
@@ -126,6 +132,7 @@ impl Gate {
         if end.boottime_ns == 0 || end.raw_ns == 0 || self.is_rejected.load(Ordering::Acquire) {
             return None;
         }
+
         let measured_ns = now.longest_since(end);
         let margin_ns = measured_ns.div_ceil(1_000_000).saturating_mul(self.margin_ppm);
         let age_ns = measured_ns.saturating_add(margin_ns);
@@ -146,6 +153,7 @@ impl Gate {
         {
             return;
         }
+
         self.earliest_ms.store(offsets.earliest_ms, Ordering::Release);
         self.latest_ms.store(offsets.latest_ms, Ordering::Release);
         self.boottime_end_ns.store(end.boottime_ns, Ordering::Release);

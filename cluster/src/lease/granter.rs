@@ -165,6 +165,7 @@ impl Granter {
         if term < self.newest_term || self.epoch() == Some(term) {
             return Vec::new();
         }
+
         let mut actions = self.follow();
         self.newest_term = term;
         self.clear_wall_clocks();
@@ -178,6 +179,7 @@ impl Granter {
             next: Vec::new(),
             marks: VecDeque::new(),
         });
+
         actions.push(Action::ProposeBarrier { term, boot: self.boot });
         actions
     }
@@ -187,16 +189,23 @@ impl Granter {
         let Some(epoch) = self.epoch.take() else {
             return Vec::new();
         };
+
         let served = epoch.round.map(|(_, served)| served).unwrap_or_default();
-        let all = served.into_iter().chain(epoch.next);
-        all.map(|waiting| rejection(waiting.holder, waiting.nonce, Reason::NotLeader)).collect()
+        served
+            .into_iter()
+            .chain(epoch.next)
+            .map(|waiting| rejection(waiting.holder, waiting.nonce, Reason::NotLeader))
+            .collect()
     }
 
     /// Records that this node has applied and published the barrier entry of the epoch (`term`,
     /// `boot`).
     pub fn barrier_applied(&mut self, term: u64, boot: Boot) {
-        if let Some(epoch) = self.epoch.as_mut().filter(|epoch| epoch.term == term) {
-            epoch.barrier_applied |= boot == self.boot;
+        if let Some(epoch) = &mut self.epoch
+            && epoch.term == term
+            && boot == self.boot
+        {
+            epoch.barrier_applied = true;
         }
     }
 
@@ -220,6 +229,7 @@ impl Granter {
         if node != from || !self.members.contains(&from) {
             return reject(Reason::NotMember);
         }
+
         self.wall.record(node, request.wall_ms, wall_ms);
         let Some(epoch) = self.epoch.as_mut() else {
             return reject(Reason::NotLeader);
@@ -227,10 +237,12 @@ impl Granter {
         if !epoch.barrier_applied {
             return reject(Reason::EpochStarting);
         }
+
         let holder = (node, boot);
         epoch.table.report(holder, published);
         epoch.penalties.count_delays(now, &self.voters);
         epoch.penalties.reported(node, published);
+
         if epoch.keeps_penalty(now, node, &self.voters) {
             return reject(Reason::Slow);
         }
@@ -240,6 +252,7 @@ impl Granter {
         if epoch.next.len() >= WAITING_REQUESTS_MAX {
             return reject(Reason::TooMany);
         }
+
         let mut grant = None;
         if self.rules.keep(Rule::RecordedFirst) {
             grant = epoch.table.record(now, holder);
@@ -248,6 +261,7 @@ impl Granter {
             }
             epoch.table.report(holder, published);
         }
+
         let waiting = WaitingRequest { holder, nonce, grant };
         match &mut epoch.round {
             Some((_, served)) if !self.rules.keep(Rule::RoundAfterRequest) => served.push(waiting),
@@ -271,33 +285,26 @@ impl Granter {
         let Some((_, served)) = epoch.round.take_if(|(current, _)| *current == round) else {
             return Vec::new();
         };
-        let response = |WaitingRequest { holder, nonce, grant }| {
-            let Some(commit) = commit else {
-                if let Some(id) = grant {
-                    epoch.table.withdraw(holder, id);
-                }
-                return rejection(holder, nonce, Reason::NoQuorum);
-            };
-            let Some(id) = grant.or_else(|| epoch.table.record(now, holder)) else {
-                return rejection(holder, nonce, Reason::TooMany);
-            };
-            epoch.table.set_commit(holder, id, commit);
-            let grant = LeaseGrant { boot: holder.1, nonce, commit, time };
-            Action::LeaseResponse { to: holder.0, response: LeaseResponse::Granted(grant) }
-        };
-        let mut actions: Vec<_> = served.into_iter().map(response).collect();
+
+        let mut actions = Vec::with_capacity(served.len());
+        for request in served {
+            actions.push(epoch.respond(now, time, request, commit));
+        }
         if let Some(commit) = commit {
             epoch.mark(now, commit, &self.params);
         }
+
         actions.extend(self.start_round());
         actions
     }
 
     /// Handles a report. `from` is the authenticated sender.
     pub fn report(&mut self, now: Reading, from: NodeId, report: &Report) {
-        let Some(epoch) = self.epoch.as_mut().filter(|_| report.node == from) else {
+        let Some(epoch) = &mut self.epoch else { return };
+        if report.node != from {
             return;
-        };
+        }
+
         let holder = (report.node, report.boot);
         epoch.penalties.count_delays(now, &self.voters);
         if report.released {
@@ -324,16 +331,19 @@ impl Granter {
         if own_only && appended_by.node == self.node && appended_by.term > self.newest_term {
             return RevokeDecision::WaitUntil { left_ns: None, holders: Vec::new() };
         }
-        let own = |term| appended_by == EntryLeader { term, node: self.node };
-        let Some(epoch) = self.epoch.as_mut().filter(|epoch| own(epoch.term) || !own_only) else {
+        let Some(epoch) = &mut self.epoch else { return RevokeDecision::EpochEnded };
+        let epoch_leader = EntryLeader { term: epoch.term, node: self.node };
+        if own_only && appended_by != epoch_leader {
             return RevokeDecision::EpochEnded;
-        };
+        }
+
         let earlier_ns = if self.rules.keep(Rule::EpochStartWait) && !self.sole {
             epoch.table.left_ns(now, epoch.started)
         } else {
             0
         };
         let (holders, mut grants_ns) = epoch.table.blockers(now, index);
+
         // The leader is exempt: it cannot acknowledge a revocation that it has not applied anyway.
         for node in holders.iter().filter(|node| **node != self.node) {
             epoch.penalties.awaited(now, *node, index);
@@ -344,6 +354,7 @@ impl Granter {
         {
             grants_ns = 0;
         }
+
         match earlier_ns.max(grants_ns) {
             0 => {
                 epoch.penalties.acknowledged(index);
@@ -387,6 +398,7 @@ impl Granter {
         if epoch.round.is_some() || epoch.next.is_empty() {
             return Vec::new();
         }
+
         let round = Round(self.next_round);
         self.next_round += 1;
         epoch.round = Some((round, std::mem::take(&mut epoch.next)));
@@ -395,27 +407,58 @@ impl Granter {
 }
 
 impl LeaderEpoch {
+    /// Grants or rejects `request` after its read-index round. `commit` is `None` if the round
+    /// failed.
+    fn respond(
+        &mut self,
+        now: Reading,
+        time: TimeBounds,
+        request: WaitingRequest,
+        commit: Option<u64>,
+    ) -> Action {
+        let WaitingRequest { holder, nonce, grant } = request;
+        let Some(commit) = commit else {
+            if let Some(id) = grant {
+                self.table.withdraw(holder, id);
+            }
+            return rejection(holder, nonce, Reason::NoQuorum);
+        };
+
+        let Some(id) = grant.or_else(|| self.table.record(now, holder)) else {
+            return rejection(holder, nonce, Reason::TooMany);
+        };
+        self.table.set_commit(holder, id, commit);
+
+        let (to, boot) = holder;
+        let grant = LeaseGrant { boot, nonce, commit, time };
+        Action::LeaseResponse { to, response: LeaseResponse::Granted(grant) }
+    }
+
     /// Returns whether `node` is penalized. A voter's penalty is lifted as soon as another voter is
     /// unable to serve verifications, so penalties never make an outage worse.
     fn keeps_penalty(&mut self, now: Reading, node: NodeId, voters: &BTreeSet<NodeId>) -> bool {
         if !self.penalties.has_penalty(now, node) {
             return false;
         }
-        let has_failed = |other: NodeId| {
-            !self.table.has_grant(now, other) || self.penalties.has_penalty(now, other)
-        };
+
         let is_needed = voters.contains(&node)
-            && voters.iter().any(|other| *other != node && has_failed(*other));
+            && voters.iter().any(|other| *other != node && !self.can_serve(now, *other));
         if is_needed {
             self.penalties.lift_penalty(node);
         }
         !is_needed
     }
 
+    fn can_serve(&self, now: Reading, node: NodeId) -> bool {
+        self.table.has_grant(now, node) && !self.penalties.has_penalty(now, node)
+    }
+
     /// Returns whether a holder's view lacks an entry committed half a lease ago.
     fn lags(&self, now: Reading, published: u64, params: &Params) -> bool {
-        let old = |(at, _): &&(Reading, u64)| now.shortest_since(*at) >= params.lag_max_ns();
-        self.marks.iter().rev().find(old).is_some_and(|(_, commit)| published < *commit)
+        self.marks
+            .iter()
+            .rfind(|(at, _)| now.shortest_since(*at) >= params.lag_max_ns())
+            .is_some_and(|(_, commit)| published < *commit)
     }
 
     /// Records a commit index and its time. Only the newest mark older than the allowed lag is ever

@@ -14,7 +14,7 @@ use super::gate::{Gate, Offsets};
 use super::messages::{LeaseGrant, Reason, Report, Request};
 use super::params::{HOLDER_PENDING_MAX, Params};
 use super::rules::{Rule, Rules};
-use crate::base::clock::Reading;
+use crate::base::clock::{Reading, signed};
 use crate::base::ids::{Boot, NodeId};
 
 /// The result of processing a grant.
@@ -105,6 +105,7 @@ impl Holder {
         if self.closed {
             return None;
         }
+
         let nonce = self.next_nonce;
         self.next_nonce += 1;
         if self.sent.len() == HOLDER_PENDING_MAX {
@@ -112,6 +113,7 @@ impl Holder {
         }
         self.sent.push_back((nonce, now));
         self.last_sent = Some(now);
+
         let Holder { node, boot, published, digest, .. } = *self;
         Some(Request { node, boot, nonce, published, digest, wall_ms })
     }
@@ -121,21 +123,26 @@ impl Holder {
         if self.closed {
             return GrantResult::Closed;
         }
-        let place = self.sent.iter().position(|(nonce, _)| *nonce == grant.nonce);
-        let place = place.filter(|_| grant.boot == self.boot);
-        let Some((_, requested)) = place.and_then(|place| self.sent.remove(place)) else {
+        if grant.boot != self.boot {
+            return GrantResult::Unmatched;
+        }
+        let position = self.sent.iter().position(|(nonce, _)| *nonce == grant.nonce);
+        let Some((_, requested)) = position.and_then(|position| self.sent.remove(position)) else {
             return GrantResult::Unmatched;
         };
+
         let at = if self.rules.keep(Rule::MeasuredFromRequest) { requested } else { now };
         if now.longest_since(at) >= self.params.length_ns() && self.rules.keep(Rule::Expiry) {
             return GrantResult::Expired;
         }
+
         let offsets = self.offsets(requested, now, grant);
         let lease = WaitingLease { at, commit: grant.commit, offsets };
         if lease.commit <= self.published || !self.rules.keep(Rule::CaughtUp) {
             self.open(lease);
             return GrantResult::Usable;
         }
+
         let length_ns = self.params.length_ns();
         self.waiting.retain(|old| now.longest_since(old.at) < length_ns);
         if self.waiting.len() < HOLDER_PENDING_MAX {
@@ -173,6 +180,7 @@ impl Holder {
             self.waiting.retain(|lease| !newest.at.not_before(lease.at));
             self.open(newest);
         }
+
         (everywhere && !self.closed).then(|| self.report())
     }
 
@@ -202,13 +210,10 @@ impl Holder {
     /// during the lease, which is at most half the difference between the granter's wait and the
     /// lease length.
     fn offsets(&self, requested: Reading, now: Reading, grant: &LeaseGrant) -> Offsets {
-        let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let error_ms = signed(self.params.drift_ns().div_ceil(1_000_000)) + 1;
-        let difference =
-            |ms, at: Reading| signed(ms).saturating_sub(signed(at.boottime_ns / 1_000_000));
         Offsets {
-            earliest_ms: difference(grant.time.earliest_ms, now).saturating_sub(error_ms),
-            latest_ms: difference(grant.time.latest_ms, requested).saturating_add(error_ms),
+            earliest_ms: offset_ms(grant.time.earliest_ms, now).saturating_sub(error_ms),
+            latest_ms: offset_ms(grant.time.latest_ms, requested).saturating_add(error_ms),
         }
     }
 
@@ -220,6 +225,11 @@ impl Holder {
         };
         self.gate.open(end, lease.offsets);
     }
+}
+
+/// Returns `time_ms` minus the boot time at `reading`.
+fn offset_ms(time_ms: u64, reading: Reading) -> i64 {
+    signed(time_ms).saturating_sub(signed(reading.boottime_ns / 1_000_000))
 }
 
 #[cfg(test)]

@@ -53,8 +53,12 @@ pub(super) struct Penalties {
 impl Penalties {
     pub(super) fn new(params: &Params) -> Penalties {
         let lease = Duration::from_nanos(params.longest_ns());
-        let (waits, records) = Default::default();
-        Penalties { first_length: lease * 2, wait_max: lease / 2, waits, records }
+        Penalties {
+            first_length: lease * 2,
+            wait_max: lease / 2,
+            waits: BTreeMap::new(),
+            records: BTreeMap::new(),
+        }
     }
 
     /// Records that the revocation at `index` is waiting for `node`.
@@ -104,6 +108,7 @@ impl Record {
         if self.penalty.is_some_and(|penalty| penalty.lasts(now)) {
             return;
         }
+
         // A penalized member has no lease and cannot cause delays, so also measure the window from
         // the end of its last penalty.
         let is_repeated = last_delay.is_some_and(|at| elapsed(now, at) <= VOTER_DELAYS_WITHIN)
@@ -111,8 +116,13 @@ impl Record {
         if is_voter && !is_repeated {
             return;
         }
-        let recent = self.penalty.filter(|last| last.over_for(now) < LEASE_PENALTY_RESET_AFTER);
-        let length = recent.map_or(first_length, |last| (last.length * 2).min(LEASE_PENALTY_MAX));
+
+        let length = match self.penalty {
+            Some(last) if last.over_for(now) < LEASE_PENALTY_RESET_AFTER => {
+                (last.length * 2).min(LEASE_PENALTY_MAX)
+            }
+            _ => first_length,
+        };
         self.penalty = Some(Penalty { since: now, length });
     }
 }

@@ -64,10 +64,11 @@ impl Table {
     pub(super) fn record(&mut self, now: Reading, holder: HolderId) -> Option<GrantId> {
         self.prune(now);
         let holder = self.key(holder);
-        let boots = self.held.range((holder.0, Boot(0))..=(holder.0, Boot(u64::MAX))).count();
-        if boots >= BOOTS_PER_NODE_MAX && !self.held.contains_key(&holder) {
+        let (node, _) = holder;
+        if self.boots_of(node).count() >= BOOTS_PER_NODE_MAX && !self.held.contains_key(&holder) {
             return None;
         }
+
         let held = self.held.entry(holder).or_default();
         if !self.rules.keep(Rule::EveryGrant) {
             held.grants.clear();
@@ -75,6 +76,7 @@ impl Table {
         if held.grants.len() >= GRANTS_PER_HOLDER_MAX {
             return None;
         }
+
         let id = self.next_id;
         self.next_id += 1;
         held.grants.push(Granted { id, at: now, commit: None });
@@ -83,8 +85,9 @@ impl Table {
 
     pub(super) fn set_commit(&mut self, holder: HolderId, id: GrantId, commit: u64) {
         let holder = self.key(holder);
-        let grants = self.held.get_mut(&holder).map(|held| &mut held.grants);
-        if let Some(grant) = grants.and_then(|all| all.iter_mut().find(|grant| grant.id == id)) {
+        if let Some(held) = self.held.get_mut(&holder)
+            && let Some(grant) = held.grants.iter_mut().find(|grant| grant.id == id)
+        {
             grant.commit = Some(commit);
         }
     }
@@ -147,19 +150,31 @@ impl Table {
 
     /// Returns whether any process of `node` has an unexpired grant.
     pub(super) fn has_grant(&self, now: Reading, node: NodeId) -> bool {
-        let boots = self.held.range((node, Boot(0))..=(node, Boot(u64::MAX)));
-        boots.flat_map(|(_, held)| &held.grants).any(|grant| self.left_ns(now, grant.at) > 0)
+        self.boots_of(node)
+            .flat_map(|held| &held.grants)
+            .any(|grant| self.left_ns(now, grant.at) > 0)
+    }
+
+    /// Returns the grants of each process that `node` has run.
+    fn boots_of(&self, node: NodeId) -> impl Iterator<Item = &HolderGrants> {
+        self.held.range((node, Boot(0))..=(node, Boot(u64::MAX))).map(|(_, held)| held)
     }
 
     /// Returns every holder with an unexpired grant.
     pub(super) fn status(&self, now: Reading) -> Vec<LeaseStatus> {
-        let status = |(&holder, held): (&HolderId, &HolderGrants)| {
-            let left = held.grants.iter().map(|grant| self.left_ns(now, grant.at));
-            let unexpired = left.filter(|left_ns| *left_ns > 0);
-            let (grants, left_ns) = unexpired.fold((0, 0), |(n, max), left| (n + 1, left.max(max)));
-            LeaseStatus { holder, reported: held.reported, grants, left_ns }
-        };
-        self.held.iter().map(status).filter(|status| status.grants > 0).collect()
+        let mut leases = Vec::new();
+        for (&holder, held) in &self.held {
+            let remaining = held
+                .grants
+                .iter()
+                .map(|grant| self.left_ns(now, grant.at))
+                .filter(|left_ns| *left_ns > 0);
+            let Some(left_ns) = remaining.clone().max() else { continue };
+
+            let grants = remaining.count();
+            leases.push(LeaseStatus { holder, reported: held.reported, grants, left_ns });
+        }
+        leases
     }
 
     fn delays(&self, grant: &Granted, index: u64) -> bool {

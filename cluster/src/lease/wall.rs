@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::clock::signed;
 use crate::base::ids::NodeId;
 
 /// The wall clock offsets of the nodes that requested leases.
@@ -19,8 +20,7 @@ pub(super) struct WallClocks {
 impl WallClocks {
     /// Records that the wall clock of `node` read `theirs_ms` when ours read `ours_ms`.
     pub(super) fn record(&mut self, node: NodeId, theirs_ms: u64, ours_ms: u64) {
-        let clamp = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
-        self.offsets_ms.insert(node, clamp(theirs_ms) - clamp(ours_ms));
+        self.offsets_ms.insert(node, signed(theirs_ms) - signed(ours_ms));
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
@@ -31,13 +31,18 @@ impl WallClocks {
     /// count, the lower middle value is used. Returns `None` until a majority of the clocks is
     /// known.
     pub(super) fn median_offset_ms(&self, own: NodeId, voters: &[NodeId]) -> Option<i64> {
-        let known = |node: &NodeId| {
-            if *node == own { Some(0) } else { self.offsets_ms.get(node).copied() }
-        };
-        let mut offsets: Vec<i64> = voters.iter().filter_map(known).collect();
+        let mut offsets = Vec::new();
+        for voter in voters {
+            if *voter == own {
+                offsets.push(0);
+            } else if let Some(offset) = self.offsets_ms.get(voter) {
+                offsets.push(*offset);
+            }
+        }
         if offsets.len() * 2 <= voters.len() {
             return None;
         }
+
         offsets.sort_unstable();
         offsets.get((offsets.len() - 1) / 2).copied()
     }
