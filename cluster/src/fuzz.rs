@@ -23,7 +23,7 @@ use crate::store::stored::{StoredLogId, StoredVote, decode, decode_entry, encode
 /// message.
 fn message<M: Message>(bytes: &[u8]) -> bool {
     let Ok(message) = M::from_wire(bytes) else { return false };
-    assert_round_trip(&message, |m| m.to_wire().ok(), |bytes| M::from_wire(bytes).ok());
+    assert_round_trip(&message, |message| message.to_wire().ok(), |bytes| M::from_wire(bytes).ok());
     true
 }
 
@@ -82,8 +82,11 @@ const MESSAGES: [Decoder; 32] = [
 const STORED: [Decoder; 12] = [
     |bytes| {
         let Ok(entry) = decode_entry(bytes) else { return false };
-        let encode = |entry: &_| encode_entry(entry).ok();
-        assert_round_trip(&entry, encode, |bytes| decode_entry(bytes).ok());
+        assert_round_trip(
+            &entry,
+            |entry| encode_entry(entry).ok(),
+            |bytes| decode_entry(bytes).ok(),
+        );
         true
     },
     |bytes| decode::<Vec<StoredRecord>>(bytes).is_ok(),

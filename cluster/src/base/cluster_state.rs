@@ -27,8 +27,12 @@ pub(crate) struct ClusterState {
 
 impl Default for ClusterState {
     fn default() -> ClusterState {
-        let (membership, removed, admitted) = Default::default();
-        ClusterState { membership, removed, version: FIRST_VERSION, admitted }
+        ClusterState {
+            membership: StoredMembership::default(),
+            removed: BTreeSet::new(),
+            version: FIRST_VERSION,
+            admitted: BTreeMap::new(),
+        }
     }
 }
 
@@ -73,8 +77,8 @@ impl ClusterState {
 
     /// Returns whether another data directory is admitted in place of the member `node`.
     pub(crate) fn is_being_replaced(&self, node: u64) -> bool {
-        let both = self.member(node).zip(self.admitted.get(&node));
-        both.is_some_and(|(member, admitted)| member.directory != admitted.directory)
+        let Some(member) = self.member(node) else { return false };
+        self.admitted.get(&node).is_some_and(|admitted| admitted.directory != member.directory)
     }
 
     /// Returns the state after an entry that sets `membership`.
@@ -90,13 +94,15 @@ impl ClusterState {
     /// withdrawal retires a non-member's id, so that the configuration cannot admit it again.
     pub(crate) fn with_admission(&self, node: u64, admitted: Option<Admitted>) -> ClusterState {
         let mut next = self.clone();
-        match admitted {
-            Some(admitted) => next.admitted.insert(node, admitted),
-            None => {
-                next.removed.extend(self.member(node).is_none().then_some(node));
-                next.admitted.remove(&node)
+        if let Some(admitted) = admitted {
+            next.admitted.insert(node, admitted);
+        } else {
+            next.admitted.remove(&node);
+            if self.member(node).is_none() {
+                next.removed.insert(node);
             }
-        };
+        }
+
         next.remove_completed_admissions();
         next
     }
@@ -106,9 +112,11 @@ impl ClusterState {
         let ClusterState { membership, removed, admitted, .. } = self;
         let membership = membership.membership();
         admitted.retain(|id, admitted| {
-            let votes = membership.voter_ids().any(|voter| voter == *id);
-            let member = membership.get_node(id).filter(|it| it.directory == admitted.directory);
-            let has_role = member.is_some() && (votes || !admitted.voter);
+            let is_voter = membership.voter_ids().any(|voter| voter == *id);
+            let is_member = membership
+                .get_node(id)
+                .is_some_and(|member| member.directory == admitted.directory);
+            let has_role = is_member && (is_voter || !admitted.voter);
             !has_role && !removed.contains(id)
         });
     }

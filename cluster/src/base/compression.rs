@@ -24,10 +24,11 @@ pub(crate) fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, CodecError>
 
 /// Decompresses a frame that declares a size of 1 to `max_bytes`.
 pub(crate) fn decompress(frame: &[u8], max_bytes: usize) -> Result<Vec<u8>, CodecError> {
-    let declared = zstd::zstd_safe::get_frame_content_size(frame).ok().flatten();
-    let size = declared.filter(|size| (1..=max_bytes as u64).contains(size));
-    let size =
-        size.ok_or_else(|| malformed(&"its decompressed size is missing or exceeds the limit"))?;
+    let size = match zstd::zstd_safe::get_frame_content_size(frame) {
+        Ok(Some(size)) if (1..=max_bytes as u64).contains(&size) => size,
+        _ => return Err(malformed(&"its decompressed size is missing or exceeds the limit")),
+    };
+
     // zstd fails rather than write more than the declared size.
     zstd::bulk::decompress(frame, size as usize)
         .map_err(|e| malformed(&format_args!("it cannot be decompressed: {e}")))

@@ -19,13 +19,14 @@ impl FatalCell {
         if fatal == Fatal::Closed {
             return;
         }
+
         self.0.send_if_modified(|reason| {
-            let first = reason.is_none();
-            if first {
-                tracing::error!(error = %fatal, "the node cannot continue");
-                *reason = Some(fatal);
+            if reason.is_some() {
+                return false;
             }
-            first
+            tracing::error!(error = %fatal, "the node cannot continue");
+            *reason = Some(fatal);
+            true
         });
     }
 
@@ -41,8 +42,8 @@ impl FatalCell {
     /// Waits until there is an error.
     pub(crate) async fn wait(&self) -> Fatal {
         let mut reason = self.0.subscribe();
-        let found = reason.wait_for(Option::is_some).await;
+        let recorded = reason.wait_for(Option::is_some).await;
         // `self` owns the sender, so the wait can only end with a recorded error.
-        found.ok().and_then(|fatal| fatal.clone()).unwrap_or(Fatal::Closed)
+        recorded.ok().and_then(|fatal| fatal.clone()).unwrap_or(Fatal::Closed)
     }
 }

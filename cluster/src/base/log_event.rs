@@ -4,7 +4,7 @@
 
 use super::cluster_state::ClusterState;
 use super::ids::Fingerprint;
-use super::types::{Admit, Admitted, Member};
+use super::types::{Admit, Admitted};
 
 /// A cluster change made by one log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,16 +76,18 @@ impl LogEvent {
     }
 
     fn of_member(before: &ClusterState, after: &ClusterState, node: u64) -> Vec<LogEvent> {
-        let address = |member: &Member| member.address.clone();
         let mut events = Vec::new();
         match (before.member(node), after.member(node)) {
             (_, None) => return vec![LogEvent::Left { node }],
-            (None, Some(now)) => events.push(LogEvent::Joined { node, address: address(now) }),
-            (Some(was), Some(now)) if was.address != now.address => {
-                events.push(LogEvent::Moved { node, address: address(now) });
+            (None, Some(new)) => {
+                events.push(LogEvent::Joined { node, address: new.address.clone() });
+            }
+            (Some(old), Some(new)) if old.address != new.address => {
+                events.push(LogEvent::Moved { node, address: new.address.clone() });
             }
             (Some(_), Some(_)) => {}
         }
+
         if after.is_voter(node) && !before.is_voter(node) {
             events.push(LogEvent::Promoted { node });
         }
@@ -98,7 +100,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::base::types::{Membership, StoredMembership};
+    use crate::base::types::{Member, Membership, StoredMembership};
 
     fn state(voters: &[&[u64]], nodes: &[(u64, &str)]) -> ClusterState {
         let voters = voters.iter().map(|ids| ids.iter().copied().collect()).collect();

@@ -86,8 +86,10 @@ pub trait Machine: Send + Sync + 'static {
     /// append. The limits enforced here must be much stricter than in [`Machine::decode_command`].
     /// If this returns the decoded command, the leader applies it without decoding again.
     fn check_command(bytes: &[u8]) -> Result<Option<Self::Command>, Unproposable> {
-        let decoded = Self::decode_command(bytes);
-        decoded.map(Some).map_err(|Undecodable(why)| Unproposable::Unreadable(why))
+        match Self::decode_command(bytes) {
+            Ok(command) => Ok(Some(command)),
+            Err(Undecodable(reason)) => Err(Unproposable::Unreadable(reason)),
+        }
     }
     /// Returns the number of items in a batch command. Log length limits count each item as an
     /// entry.

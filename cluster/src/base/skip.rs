@@ -51,6 +51,7 @@ impl FromStr for SkipEntry {
         if !index.bytes().all(|digit| digit.is_ascii_digit()) {
             return Err(ParseSkipEntryError);
         }
+
         let mut sha256 = [0; 32];
         hex::decode_to_slice(digits, &mut sha256).map_err(|_| ParseSkipEntryError)?;
         Ok(SkipEntry { index: index.parse().map_err(|_| ParseSkipEntryError)?, sha256 })

@@ -170,8 +170,11 @@ impl StartError {
 
     /// Returns the error for a file at `path` that belongs to the cluster `found`.
     pub(crate) fn foreign_cluster(path: &Path, found: ClusterId, expected: ClusterId) -> Self {
-        let (found, expected) = (hex::encode(found), hex::encode(expected));
-        StartError::ForeignCluster { path: path.into(), found, expected }
+        StartError::ForeignCluster {
+            path: path.into(),
+            found: hex::encode(found),
+            expected: hex::encode(expected),
+        }
     }
 
     pub(crate) fn fatal(dir: &Path, fatal: Fatal) -> StartError {

@@ -15,7 +15,9 @@ pub(crate) fn send_context<B>(request: &mut Request<B>) {
     let span = Span::current();
     if !span.is_disabled() {
         let headers = &mut HeaderInjector(request.headers_mut());
-        global::get_text_map_propagator(|it| it.inject_context(&span.context(), headers));
+        global::get_text_map_propagator(|propagator| {
+            propagator.inject_context(&span.context(), headers);
+        });
     }
 }
 
@@ -25,9 +27,12 @@ pub(crate) fn server_span(headers: &HeaderMap, rpc: &'static str) -> Span {
     if !headers.contains_key("traceparent") {
         return Span::none();
     }
+
     let span = tracing::debug_span!("answer_peer", otel.kind = "server", rpc);
     if !span.is_disabled() {
-        let context = global::get_text_map_propagator(|it| it.extract(&HeaderExtractor(headers)));
+        let context = global::get_text_map_propagator(|propagator| {
+            propagator.extract(&HeaderExtractor(headers))
+        });
         // Fails only if the OpenTelemetry layer is not installed.
         let _ = span.set_parent(context);
     }

@@ -78,8 +78,13 @@ pub(crate) struct Command {
 impl Command {
     /// Creates a command as it is stored and replicated, without the leader-only attachments.
     pub(crate) fn new(at_ms: u64, everywhere: bool, bytes: Arc<[u8]>) -> Command {
-        let (decoded, span) = (Attached::new(None), Attached::new(None));
-        Command { at_ms, everywhere, bytes, decoded, span }
+        Command {
+            at_ms,
+            everywhere,
+            bytes,
+            decoded: Attached::new(None),
+            span: Attached::new(None),
+        }
     }
 }
 

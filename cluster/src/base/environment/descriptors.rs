@@ -55,6 +55,7 @@ pub(crate) fn with_free_descriptors<T>(open: impl FnOnce() -> T) -> io::Result<T
         // Any other error comes from duplicating stderr and does not indicate exhaustion.
         _ => reserve().clear(),
     }
+
     let opened = open();
     let _ = fill_reserve();
     Ok(opened)
@@ -64,23 +65,22 @@ pub(crate) fn with_free_descriptors<T>(open: impl FnOnce() -> T) -> io::Result<T
 fn retry_while_exhausted<T>(mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     let mut since = None;
     loop {
-        match open() {
-            Err(error) if is_exhausted(&error) => {
-                let since = since.get_or_insert_with(|| {
-                    log_limited!(
-                        warn, &error,
-                        "no file descriptor is free, so the store is waiting; raise the open file \
-                         limit (`ulimit -n`)",
-                        %error
-                    );
-                    Instant::now()
-                });
-                if since.elapsed() >= DESCRIPTORS_WAIT_MAX {
-                    return Err(error);
-                }
-                std::thread::sleep(RETRY_PAUSE);
-            }
-            opened => return opened,
+        let error = match open() {
+            Err(error) if is_exhausted(&error) => error,
+            result => return result,
+        };
+
+        if since.is_none() {
+            log_limited!(
+                warn, &error,
+                "no file descriptor is free, so the store is waiting; raise the open file limit \
+                 (`ulimit -n`)",
+                %error
+            );
         }
+        if since.get_or_insert_with(Instant::now).elapsed() >= DESCRIPTORS_WAIT_MAX {
+            return Err(error);
+        }
+        std::thread::sleep(RETRY_PAUSE);
     }
 }

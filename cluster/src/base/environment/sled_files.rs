@@ -26,11 +26,13 @@ const LENGTH_BYTES: usize = 8;
 
 /// Removes any files in `dir` that would prevent sled from opening.
 pub(crate) fn remove_damaged(files: &dyn FileSystem, dir: &Path) -> io::Result<()> {
-    let (mut damaged, mut snapshots) = (Vec::new(), Vec::new());
+    let mut damaged = Vec::new();
+    let mut snapshots = Vec::new();
     for (path, name) in list_files(files, dir)? {
-        if name.starts_with(SNAPSHOT) {
-            let list = if name.ends_with(GENERATING) { &mut damaged } else { &mut snapshots };
-            list.push(path);
+        if name.starts_with(SNAPSHOT) && name.ends_with(GENERATING) {
+            damaged.push(path);
+        } else if name.starts_with(SNAPSHOT) {
+            snapshots.push(path);
         } else if name == CONF && !is_intact(files, &path, 0)? {
             tracing::warn!(
                 path = %path.display(),
@@ -39,6 +41,7 @@ pub(crate) fn remove_damaged(files: &dyn FileSystem, dir: &Path) -> io::Result<(
             damaged.push(path);
         }
     }
+
     // sled reads only the newest snapshot. The names sort by age.
     snapshots.sort();
     if let Some(newest) = snapshots.last()
@@ -52,6 +55,7 @@ pub(crate) fn remove_damaged(files: &dyn FileSystem, dir: &Path) -> io::Result<(
         // is detected again if the process dies midway.
         damaged.append(&mut snapshots);
     }
+
     for path in &damaged {
         files.remove_file(path)?;
     }
@@ -65,9 +69,12 @@ pub(crate) fn sync_settings(files: &dyn FileSystem, dir: &Path) -> io::Result<()
 
 /// Lists the paths and names of the files in `dir`. A missing directory counts as empty.
 fn list_files(files: &dyn FileSystem, dir: &Path) -> io::Result<Vec<(PathBuf, String)>> {
-    let found = if_exists(files.files_in(dir))?.unwrap_or_default();
-    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    Ok(found.into_iter().map(|path| (path.clone(), name(&path))).collect())
+    let mut entries = Vec::new();
+    for path in if_exists(files.files_in(dir))?.unwrap_or_default() {
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        entries.push((path, name));
+    }
+    Ok(entries)
 }
 
 /// Returns whether the file at `path` ends with a valid checksum. The checksum excludes the
@@ -77,6 +84,7 @@ fn is_intact(files: &dyn FileSystem, path: &Path, uncovered: usize) -> io::Resul
         Err(error) if is_unreadable(&error) => return Ok(false),
         read => read?,
     };
+
     let Some((before, checksum)) = bytes.split_last_chunk::<4>() else { return Ok(false) };
     let body = &before[..before.len().saturating_sub(uncovered)];
     Ok(!body.is_empty() && crc32fast::hash(body) == u32::from_le_bytes(*checksum))

@@ -94,7 +94,7 @@ impl FileSystem for System {
     }
 
     fn files_in(&self, dir: &Path) -> io::Result<Vec<PathBuf>> {
-        open_with_reserve(|| fs::read_dir(dir))?.map(|found| Ok(found?.path())).collect()
+        open_with_reserve(|| fs::read_dir(dir))?.map(|entry| Ok(entry?.path())).collect()
     }
 
     fn exists(&self, path: &Path) -> bool {

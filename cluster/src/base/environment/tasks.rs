@@ -107,8 +107,9 @@ impl Tasks {
         &self,
         work: impl FnOnce() -> Result<T, Fatal> + Send + 'static,
     ) -> Result<T, Fatal> {
-        let failed = |error| Fatal::Consensus { detail: format!("a storage task failed: {error}") };
-        self.spawn_blocking(work).await.map_err(failed)?
+        self.spawn_blocking(work).await.map_err(|error| Fatal::Consensus {
+            detail: format!("a storage task failed: {error}"),
+        })?
     }
 
     /// Runs `work` on a dedicated thread, where it may block.
@@ -218,6 +219,7 @@ impl Worker {
             Worker::Task(task) => task.await.is_ok(),
             Worker::Omitted => true,
         };
+
         if !succeeded {
             tracing::error!(worker = name, "a worker panicked");
         }
