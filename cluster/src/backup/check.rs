@@ -27,6 +27,7 @@ pub fn check_frames(from: impl Read) -> Result<Contents, BackupError> {
     let mut chains = BTreeSet::new();
     let mut records = 0;
     let mut gaps = Vec::new();
+
     loop {
         match reader.next()? {
             Frame::Records(slice) => {
@@ -58,27 +59,31 @@ pub(super) fn read_checked<M: Machine, E: From<BackupError>>(
 ) -> Result<Contents, E> {
     let mut reader = Reader::new(from)?;
     let origin = header(&mut reader)?;
-    let (found, newest) = (origin.version, machine.newest_version());
-    if found > newest {
-        return Err(BackupError::MachineVersion { found, newest }.into());
+    let newest = machine.newest_version();
+    if origin.version > newest {
+        return Err(BackupError::MachineVersion { found: origin.version, newest }.into());
     }
+
     let mut state = StateFrames { reader: &mut reader, piece: Cursor::default(), after: None };
     let restored = machine.restore(&mut state);
     // Corruption takes precedence over any error from the state machine.
     let mut frame = state.finish()?;
     restored.map_err(|e| reader.damaged(format!("the state before this frame is invalid: {e}")))?;
+
     let retained_ranges =
         machine.retained_ranges().into_iter().filter(|(_, seqs)| !seqs.is_empty()).collect();
     let mut journal = JournalCheck { machine, retained_ranges, current: None };
-    let (chains, mut records) = (journal.retained_ranges.len() as u64, 0);
+    let chains = journal.retained_ranges.len() as u64;
+    let mut records = 0;
     let mut gaps = Vec::new();
+
     loop {
         match frame {
-            Frame::Records(of_chain) => {
-                records += of_chain.records.len() as u64;
-                journal.check(&of_chain).map_err(|why| reader.damaged(why))?;
-                of_chain.collect_gaps(&mut gaps);
-                take(of_chain)?;
+            Frame::Records(slice) => {
+                records += slice.records.len() as u64;
+                journal.check(&slice).map_err(|why| reader.damaged(why))?;
+                slice.collect_gaps(&mut gaps);
+                take(slice)?;
             }
             Frame::End(sha256) => {
                 journal.finish().map_err(|why| reader.damaged(why))?;
@@ -105,8 +110,8 @@ impl<R: Read> StateFrames<'_, R> {
     fn finish(mut self) -> Result<Frame, BackupError> {
         // Sets `after` if there is no more state to read, even if the read fails.
         let _ = self.read(&mut [0]);
-        let continues = || Err(self.reader.damaged("the state is followed by trailing data"));
-        self.after.unwrap_or_else(continues)
+        self.after
+            .unwrap_or_else(|| Err(self.reader.damaged("the state is followed by trailing data")))
     }
 }
 
@@ -116,12 +121,14 @@ impl<R: Read> Read for StateFrames<'_, R> {
         if taken > 0 || into.is_empty() {
             return Ok(taken);
         }
+
         if self.after.is_none() {
             match self.reader.next() {
                 Ok(Frame::State(piece)) => self.piece = Cursor::new(piece),
                 other => self.after = Some(other),
             }
         }
+
         match &self.after {
             None => self.piece.read(into),
             Some(Ok(_)) => Ok(0),
@@ -153,7 +160,7 @@ struct ChainCheck {
 impl<M: Machine> JournalCheck<'_, M> {
     fn check(&mut self, Slice { chain, from, records }: &Slice) -> Result<(), String> {
         let name = chain.escape_ascii();
-        let mut current = match self.current.take_if(|current| current.chain == *chain) {
+        let current = match self.current.take_if(|current| current.chain == *chain) {
             Some(current) => current,
             None => self.begin_chain(chain)?,
         };
@@ -164,9 +171,12 @@ impl<M: Machine> JournalCheck<'_, M> {
         if records.is_empty() {
             return Err(format!("chain {name} has no records"));
         }
-        let checked = records.iter().try_for_each(|record| current.push(self.machine, record));
-        self.current = Some(current);
-        checked
+
+        let current = self.current.insert(current);
+        for record in records {
+            current.push(self.machine, record)?;
+        }
+        Ok(())
     }
 
     fn begin_chain(&mut self, chain: &[u8]) -> Result<ChainCheck, String> {
@@ -174,8 +184,14 @@ impl<M: Machine> JournalCheck<'_, M> {
         let Some(seqs) = self.retained_ranges.remove(chain) else {
             return Err(format!("chain {} does not exist in the state", chain.escape_ascii()));
         };
-        let ((next, head), checker) = (seqs.into_inner(), self.machine.checker(chain));
-        Ok(ChainCheck { chain: chain.to_vec(), next, head, previous: None, checker: Some(checker) })
+
+        Ok(ChainCheck {
+            chain: chain.to_vec(),
+            next: *seqs.start(),
+            head: *seqs.end(),
+            previous: None,
+            checker: Some(self.machine.checker(chain)),
+        })
     }
 
     /// Checks that the current chain is complete.
@@ -183,13 +199,15 @@ impl<M: Machine> JournalCheck<'_, M> {
         let Some(ChainCheck { chain, next, head, previous, .. }) = self.current.take() else {
             return Ok(());
         };
+
         let name = chain.escape_ascii();
         if next <= head {
             return Err(format!("chain {name} already ends at record {}", next - 1));
         }
-        if !previous
-            .is_some_and(|last| last.is_lost() || self.machine.ends_with(&chain, &last.bytes))
-        {
+
+        let ends_at_head = previous
+            .is_some_and(|last| last.is_lost() || self.machine.ends_with(&chain, &last.bytes));
+        if !ends_at_head {
             return Err(format!(
                 "record {head} of chain {name} is not the last one according to the state"
             ));
@@ -209,7 +227,8 @@ impl<M: Machine> JournalCheck<'_, M> {
 impl ChainCheck {
     /// Checks the next record.
     fn push<M: Machine>(&mut self, machine: &M, record: &StoredRecord) -> Result<(), String> {
-        let (seq, name) = (self.next, self.chain.escape_ascii());
+        let seq = self.next;
+        let name = self.chain.escape_ascii();
         if seq > self.head {
             return Err(format!("chain {name} continues after its last record {}", self.head));
         }
@@ -232,7 +251,9 @@ impl ChainCheck {
         if self.checker.as_mut().is_some_and(|checker| !checker(&record.bytes)) {
             return Err(format!("the records of chain {name} up to {seq} do not match the state"));
         }
-        (self.next, self.previous) = (seq.saturating_add(1), Some(record.clone()));
+
+        self.next = seq.saturating_add(1);
+        self.previous = Some(record.clone());
         Ok(())
     }
 }

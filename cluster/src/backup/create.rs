@@ -57,13 +57,16 @@ impl<M: Machine> Handle<M> {
     /// ones. `program` is stored in the backup.
     pub async fn backup(&self, program: String, deadline: Duration) -> Result<Backup, Unavailable> {
         self.read_index(deadline).await?;
+
         let core = &self.core;
-        let state =
-            core.raft.with_state_machine(|apply| Box::pin(std::future::ready(apply.freeze())));
-        let state = state.await.map_err(|e| match core.check_running() {
-            Err(unavailable) => unavailable,
-            Ok(()) => Unavailable::Fatal(Fatal::Consensus { detail: e.to_string() }),
-        })?;
+        let state = core
+            .raft
+            .with_state_machine(|apply| Box::pin(std::future::ready(apply.freeze())))
+            .await
+            .map_err(|e| match core.check_running() {
+                Err(unavailable) => unavailable,
+                Ok(()) => Unavailable::Fatal(Fatal::Consensus { detail: e.to_string() }),
+            })?;
         let origin = BackupHeader {
             cluster: core.identity.cluster,
             index: state.index,
@@ -71,8 +74,10 @@ impl<M: Machine> Handle<M> {
             at_ms: core.wall_clock.now_ms(),
             program,
         };
+
         let (out, pieces) = mpsc::channel(BACKUP_FRAMES_PREPARED);
-        let (journal, header) = (Arc::clone(&core.journal), origin.clone());
+        let journal = Arc::clone(&core.journal);
+        let header = origin.clone();
         let pipe = Pipe { out, runtime: runtime::Handle::current() };
         spawn_blocking(move || {
             let Pipe { out, runtime } = pipe.clone();
@@ -83,6 +88,7 @@ impl<M: Machine> Handle<M> {
                 let _ = runtime.block_on(out.send_timeout(aborted, BACKUP_STALL_MAX));
             }
         });
+
         Ok(Backup { origin, pieces })
     }
 }
@@ -99,15 +105,17 @@ pub(super) fn write<M: Machine>(
     out.end_state()?;
     // Release the state early, since reading the journal may take a long time.
     drop(state.frozen);
+
     let mut retained_ranges = state.retained_ranges;
-    retained_ranges.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    retained_ranges.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
     let mut waited = Duration::ZERO;
     for (chain, seqs) in retained_ranges {
         let mut range = RecordRange { chain, first: *seqs.start(), last: *seqs.end() };
         while range.len() > 0 {
             let slice = journal.slice(&range, BACKUP_FRAME_BYTES).map_err(io::Error::other)?;
             if slice.records.is_empty() {
-                let (name, next) = (range.chain.escape_ascii(), range.first);
+                let name = range.chain.escape_ascii();
+                let next = range.first;
                 return Err(io::Error::other(format!("chain {name} ends before record {next}")));
             }
 
@@ -125,6 +133,7 @@ pub(super) fn write<M: Machine>(
             range.first = slice.end();
         }
     }
+
     out.finish()?;
     Ok(())
 }

@@ -69,10 +69,14 @@ impl<W: Write> Writer<W> {
     pub(super) fn new(mut out: W, origin: &BackupHeader) -> io::Result<Writer<W>> {
         let prefix = [MAGIC.as_slice(), &[FORMAT]].concat();
         out.write_all(&prefix)?;
-        let hash = Sha256::new().chain_update(&prefix);
-        let state = Vec::with_capacity(BACKUP_FRAME_BYTES);
-        let zstd = Compressor::new(BACKUP_ZSTD_LEVEL)?;
-        let mut writer = Writer { out, frames: 0, hash, state, zstd };
+
+        let mut writer = Writer {
+            out,
+            frames: 0,
+            hash: Sha256::new().chain_update(&prefix),
+            state: Vec::with_capacity(BACKUP_FRAME_BYTES),
+            zstd: Compressor::new(BACKUP_ZSTD_LEVEL)?,
+        };
         let header = codec::encode(CONTENT_VERSION, origin).map_err(io::Error::other)?;
         writer.frame(kind::HEADER, &header)?;
         Ok(writer)
@@ -86,6 +90,7 @@ impl<W: Write> Writer<W> {
         frame.extend((data.len() as u32).to_le_bytes());
         frame.extend(checksum(self.frames, kind, data).to_le_bytes());
         frame.extend(data);
+
         self.hash.update(&frame);
         self.out.write_all(&frame)
     }
@@ -153,10 +158,12 @@ impl<R: Read> Reader<R> {
         if start[..MAGIC.len()] != *MAGIC {
             return Err(BackupError::NotABackup);
         }
+
         let found = start[MAGIC.len()];
         if found != FORMAT {
             return Err(BackupError::Version { found, supported: FORMAT });
         }
+
         let hash = Sha256::new().chain_update(start);
         let offset = start.len() as u64;
         Ok(Reader { from, frames: 0, began: offset, offset, expanded: offset, hash })
@@ -186,6 +193,7 @@ impl<R: Read> Reader<R> {
     pub(super) fn next(&mut self) -> Result<Frame, BackupError> {
         self.frames += 1;
         self.began = self.offset;
+
         let mut head = [0; HEAD_BYTES];
         self.fill(&mut head)?;
         let [kind, a, b, c, d, sum @ ..] = head;
@@ -193,6 +201,7 @@ impl<R: Read> Reader<R> {
         if length > CODEC_MAX_BYTES {
             return Err(self.damaged(format!("its length of {length} bytes exceeds the limit")));
         }
+
         let mut data = vec![0; length];
         self.fill(&mut data)?;
         if checksum(self.frames, kind, &data) != u32::from_le_bytes(sum) {
@@ -201,6 +210,7 @@ impl<R: Read> Reader<R> {
         if kind == kind::END {
             return self.end(&data);
         }
+
         self.hash.update(head);
         self.hash.update(&data);
         let frame = match kind {
@@ -228,6 +238,7 @@ impl<R: Read> Reader<R> {
         if data != end {
             return Err(self.damaged("it does not match the frames before it"));
         }
+
         match self.from.read(&mut [0]) {
             Ok(0) => Ok(Frame::End(hash)),
             Ok(_) => Err(self.damaged("the last frame is followed by trailing data")),

@@ -119,27 +119,34 @@ pub fn restore<M: Machine>(
     };
     let dir = &DataDir::system(&config.data_dir);
     let _lock = dir.lock()?;
-    let io = |e: io::Error| StartError::io(dir, &dir.join(RESTORING), "marking", &e);
+    let marker_error = |e: io::Error| StartError::io(dir, &dir.join(RESTORING), "marking", &e);
+
     // If a node has run here, the files are not leftovers of an interrupted restore, even if the
     // marker exists.
     let interrupted = dir.is_restoring() && !dir.join(RUN_FILE).exists();
     if interrupted {
-        remove_files(dir).map_err(io)?;
+        remove_files(dir).map_err(marker_error)?;
     } else if NODE_FILES.iter().any(|name| dir.join(name).exists()) {
         return Err(RestoreError::NotEmpty { dir: dir.to_path_buf() });
     }
-    dir.replace(RESTORING, b"").map_err(io)?;
+
+    dir.replace(RESTORING, b"").map_err(marker_error)?;
     let store = Store::open(dir, config.cache_bytes)?;
     let created = create_cluster(config, dir, cluster, &store, &mut machine, from, first);
     store.close();
-    let created = created
-        .and_then(|restored| confirm(&restored).map(|()| restored).map_err(RestoreError::Declined));
+
+    let created = created.and_then(|restored| {
+        confirm(&restored).map_err(RestoreError::Declined)?;
+        Ok(restored)
+    });
     if created.is_err() {
         // Best effort: the next attempt removes whatever is left.
         let _ = remove_files(dir);
     }
     let restored = created?;
-    fs::remove_file(dir.join(RESTORING)).and_then(|()| dir.files.sync_dir(dir)).map_err(io)?;
+
+    fs::remove_file(dir.join(RESTORING)).map_err(marker_error)?;
+    dir.files.sync_dir(dir).map_err(marker_error)?;
     Ok(restored)
 }
 
@@ -171,25 +178,31 @@ fn create_cluster<M: Machine>(
     let fatal = |e| StartError::fatal(dir, e);
     let fresh = NewIdentity { node: config.node_id, cluster, joined: false, rebuilding: false };
     let identity = identity::check_or_write(dir, store, fresh, &Tasks::default())?;
-    let journal = JournalShared::open(dir, config.journal_tail_bytes).map_err(fatal)?;
-    let journal = journal.with_remnants(M::remnant);
+
+    let journal = JournalShared::open(dir, config.journal_tail_bytes)
+        .map_err(fatal)?
+        .with_remnants(M::remnant);
     let contents = read_checked::<M, RestoreError>(from, machine, |slice| {
         journal.import(0, slice).map_err(|e| fatal(e).into())
     })?;
-    if let Some(peers) =
-        config.peers.as_ref().filter(|_| identity.cluster == contents.origin.cluster)
+    if let Some(peers) = &config.peers
+        && identity.cluster == contents.origin.cluster
     {
         let cluster = contents.origin.cluster_hex();
         return Err(RestoreError::SameCluster { path: peers.certificate.clone(), cluster });
     }
+
     let command = first(machine, &contents, identity.cluster).map_err(RestoreError::Declined)?;
     let index = contents.origin.index.saturating_add(1);
     machine.activate_version(contents.origin.version);
     let applied = machine.apply(LogPosition { index, at_ms: config.wall_clock.now_ms() }, command);
     journal.append(index, applied.records).map_err(fatal)?;
-    journal.seal().and_then(|()| store.sync()).map_err(fatal)?;
+    journal.seal().map_err(fatal)?;
+    store.sync().map_err(fatal)?;
+
     let snapshots = Snapshots::open(dir, identity.cluster)?;
-    let (state, meta) = (machine.freeze(), first_meta(config, identity, index));
+    let state = machine.freeze();
+    let meta = first_meta(config, identity, index);
     snapshots.write_first::<M>(&state, &meta, contents.origin.version).map_err(fatal)?;
     Ok(Restored { contents, cluster: identity.cluster, reply: applied.reply })
 }
@@ -197,18 +210,21 @@ fn create_cluster<M: Machine>(
 /// Returns the initial snapshot's metadata: the state includes the first command, and this node is
 /// the only member. The term is lower than any election's.
 fn first_meta(config: &Config, identity: Identity, index: u64) -> SnapshotMeta {
-    let at: LogId = StoredLogId { term: 0, node: identity.node, index }.into();
-    let address = config.peers.as_ref().map_or_else(String::new, |peers| {
-        // The node updates its address when it starts.
-        if peers.advertise.is_empty() { peers.listen.to_string() } else { peers.advertise.clone() }
-    });
+    let log_id: LogId = StoredLogId { term: 0, node: identity.node, index }.into();
+    // The node updates its address when it starts.
+    let address = match &config.peers {
+        Some(peers) if peers.advertise.is_empty() => peers.listen.to_string(),
+        Some(peers) => peers.advertise.clone(),
+        None => String::new(),
+    };
+
     let member = Member::new(address, identity.directory);
     let voters = vec![BTreeSet::from([identity.node])];
     let nodes = BTreeMap::from([(identity.node, member)]);
     // `new` fails only if a voter is not a member.
     let membership = Membership::new(voters, nodes).unwrap_or_default();
     SnapshotMeta {
-        last_log_id: Some(at),
-        last_membership: StoredMembership::new(Some(at), membership),
+        last_log_id: Some(log_id),
+        last_membership: StoredMembership::new(Some(log_id), membership),
     }
 }

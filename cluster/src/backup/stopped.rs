@@ -135,25 +135,29 @@ impl<M: Machine> StoppedNode<M> {
         if dir.is_restoring() {
             return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() }.into());
         }
-        let identity = identity::read_file(&dir)?;
-        let identity = identity.ok_or_else(|| StoppedError::NoData(dir.to_path_buf()))?;
+        let Some(identity) = identity::read_file(&dir)? else {
+            return Err(StoppedError::NoData(dir.to_path_buf()));
+        };
+
         let read = |from: &Path, name: &str| {
-            let failed = |source| StoppedError::Copy { dir: from.to_owned(), source };
-            let flaws = CorruptionScan::find(&DataDir::system(from)).map_err(failed)?;
-            let mut node = most_complete(&flaws, |past_gaps| {
+            let scan =
+                CorruptionScan::find(&DataDir::system(from)).map_err(|e| copy_error(from, e))?;
+            let mut node = most_complete(&scan, |past_gaps| {
                 let to = scratch.join(format!("{name}-{past_gaps}"));
-                let copy = working_copy(&dir, from, &to, &flaws, past_gaps).map_err(failed)?;
+                let copy = working_copy(&dir, from, &to, &scan, past_gaps)
+                    .map_err(|e| copy_error(from, e))?;
                 StoppedNode::read(config, &copy, identity, machine())
             })?;
             if node.index() == 0 && node.findings == DamageReport::default() {
                 return Err(StoppedError::NoData(from.to_owned()));
             }
-            node.findings.corrected_bits = flaws.flipped_bits();
+            node.findings.corrected_bits = scan.flipped_bits();
             Ok(node)
         };
+
         let mut node = read(&dir, "node");
         if rebuild::is_in_progress(&dir) {
-            node = further(node, read(&dir.join(rebuild::ASIDE), rebuild::ASIDE));
+            node = received_or_aside(node, read(&dir.join(rebuild::ASIDE), rebuild::ASIDE));
         }
         node.map(|node| StoppedNode { _lock: lock, ..node })
     }
@@ -165,25 +169,32 @@ impl<M: Machine> StoppedNode<M> {
         identity: Identity,
         machine: M,
     ) -> Result<StoppedNode<M>, StoppedError> {
-        let store = ClosedOnDrop(Arc::new(Store::open(dir, config.cache_bytes)?));
+        let store = Arc::new(Store::open(dir, config.cache_bytes)?);
+        let store_guard = ClosedOnDrop(store.clone());
         let journal = JournalShared::open(dir, config.journal_tail_bytes)?;
         let journal = Arc::new(journal.with_remnants(M::remnant));
         salvage_offline(&journal, M::follows)?;
 
         let snapshots = Arc::new(Snapshots::open(dir, identity.cluster)?);
         let covered = snapshots.last_log_id();
-        let skips = Skips::open(dir, &store.0, &config.skip_entries)?;
-        let writer = WriterHandle::stopped();
-        let stores =
-            Stores { store: store.0.clone(), journal: journal.clone(), snapshots, writer, skips };
+        let skips = Skips::open(dir, &store, &config.skip_entries)?;
+        let stores = Stores {
+            store: store.clone(),
+            journal: journal.clone(),
+            snapshots,
+            writer: WriterHandle::stopped(),
+            skips,
+        };
         let members = Arc::new(Members::new(identity.node, BTreeSet::new()));
-        let (fatal, tasks) = (FatalCell::default(), Tasks::default());
+        let fatal = FatalCell::default();
+        let tasks = Tasks::default();
         let mut apply = Apply::new(machine, stores, Arc::default(), members, fatal, tasks);
         apply.restore_newest()?;
-        let (from, synced) =
-            (covered.map_or(0, |id| id.index() + 1), SyncMark::open(dir)?.position());
+
+        let from = covered.map_or(0, |id| id.index() + 1);
+        let synced = SyncMark::open(dir)?.position();
         let mut applied = Ok(());
-        let checked = store.0.with(|trees| {
+        let checked = store.with(|trees| {
             Ok(LogTree(&trees.log).check(from, synced, |mut entries| {
                 // Skip stale entries from earlier terms, which a later leader's snapshot has
                 // superseded.
@@ -194,12 +205,13 @@ impl<M: Machine> StoppedNode<M> {
             }))
         })?;
         applied?;
+
         let findings = DamageReport {
             corrected_bits: 0,
             damage: checked.err().map(|damage| damage.to_string()),
             records_without_commands: adopt_later_records(&mut apply, &journal)?,
         };
-        Ok(StoppedNode { identity, apply, journal, findings, _store: store, _lock: None })
+        Ok(StoppedNode { identity, apply, journal, findings, _store: store_guard, _lock: None })
     }
 
     /// Returns the state machine.
@@ -224,7 +236,8 @@ impl<M: Machine> StoppedNode<M> {
 
     /// Writes a backup. `program` and `at_ms` become part of its [`BackupHeader`].
     pub fn back_up(&self, to: impl Write, program: String, at_ms: u64) -> io::Result<()> {
-        let (state, cluster) = (self.apply.freeze(), self.identity.cluster);
+        let state = self.apply.freeze();
+        let cluster = self.identity.cluster;
         let origin =
             BackupHeader { cluster, index: state.index, version: state.version, at_ms, program };
         write::<M>(to, &origin, state, &self.journal)
@@ -232,35 +245,43 @@ impl<M: Machine> StoppedNode<M> {
 
     /// Returns the record count and log index, used to pick the more complete of two copies.
     fn reach(&self) -> (u64, u64) {
-        (self.machine().retained_ranges().iter().map(|(_, seqs)| seqs.end()).sum(), self.index())
+        let records = self.machine().retained_ranges().iter().map(|(_, seqs)| seqs.end()).sum();
+        (records, self.index())
     }
+
+    /// Orders copies: an undamaged one ranks highest, and ties go to the more complete one.
+    fn rank(&self) -> impl Ord {
+        (self.findings.damage.is_none(), self.reach())
+    }
+}
+
+fn copy_error(dir: &Path, source: io::Error) -> StoppedError {
+    StoppedError::Copy { dir: dir.to_owned(), source }
 }
 
 /// Locks the directory without creating or modifying files, so read-only disks work.
 fn lock(dir: &DataDir) -> Result<Option<Lock>, StoppedError> {
-    let failed = |source| StoppedError::Copy { dir: dir.to_path_buf(), source };
-    let Some(file) = if_exists(dir.files.open(&dir.join("lock"))).map_err(failed)? else {
-        return Ok(None);
-    };
+    let file = if_exists(dir.files.open(&dir.join("lock"))).map_err(|e| copy_error(dir, e))?;
+    let Some(file) = file else { return Ok(None) };
+
     match file.try_lock() {
         Ok(()) => Ok(Some(file)),
         Err(TryLockError::WouldBlock) => Err(StoppedError::Running(dir.to_path_buf())),
-        Err(TryLockError::Error(error)) => Err(failed(error)),
+        Err(TryLockError::Error(error)) => Err(copy_error(dir, error)),
     }
 }
 
 /// Calls `read` on the store's data up to the first uncorrectable corruption. If necessary, calls
 /// it again, this time including the data after the corruption. Returns the more complete result.
 fn most_complete<M: Machine>(
-    flaws: &CorruptionScan,
+    scan: &CorruptionScan,
     read: impl Fn(bool) -> Result<StoppedNode<M>, StoppedError>,
 ) -> Result<StoppedNode<M>, StoppedError> {
-    let rank = |node: &StoppedNode<M>| (node.findings.damage.is_none(), node.reach());
     let mut best = read(false);
     // sled may panic if a gap destroyed part of its internal structure.
-    if flaws.has_gaps()
+    if scan.has_gaps()
         && let Ok(Ok(other)) = catch_unwind(AssertUnwindSafe(|| read(true)))
-        && best.as_ref().ok().is_none_or(|best| rank(&other) > rank(best))
+        && best.as_ref().ok().is_none_or(|best| other.rank() > best.rank())
     {
         best = Ok(other);
     }
@@ -269,7 +290,7 @@ fn most_complete<M: Machine>(
 
 /// For a node that was being rebuilt, chooses between the newly received data and the files it had
 /// moved aside.
-fn further<M: Machine>(
+fn received_or_aside<M: Machine>(
     received: Result<StoppedNode<M>, StoppedError>,
     aside: Result<StoppedNode<M>, StoppedError>,
 ) -> Result<StoppedNode<M>, StoppedError> {
@@ -290,14 +311,17 @@ fn working_copy(
     dir: &Path,
     from: &Path,
     to: &Path,
-    flaws: &CorruptionScan,
+    scan: &CorruptionScan,
     past_gaps: bool,
 ) -> io::Result<DataDir> {
-    let (from, to) = (DataDir::system(&path::absolute(from)?), DataDir::system(to));
-    flaws.copy_repaired(&from, &to, past_gaps)?;
+    let from = DataDir::system(&path::absolute(from)?);
+    let to = DataDir::system(to);
+
+    scan.copy_repaired(&from, &to, past_gaps)?;
     for name in ["journal", "snapshots"] {
         link_files(&from.join(name), &to.join(name))?;
     }
+
     if_exists(fs::copy(from.join("mark"), to.join("mark")))?;
     if_exists(fs::copy(dir.join(skips::FILE), to.join(skips::FILE)))?;
     Ok(to)
@@ -306,8 +330,9 @@ fn working_copy(
 /// Creates `to` with a link to every file in `from`, which need not exist.
 fn link_files(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir(to)?;
-    for found in if_exists(fs::read_dir(from))?.into_iter().flatten() {
-        let name = found?.file_name();
+    let Some(entries) = if_exists(fs::read_dir(from))? else { return Ok(()) };
+    for entry in entries {
+        let name = entry?.file_name();
         symlink(from.join(&name), to.join(&name))?;
     }
     Ok(())
@@ -322,26 +347,31 @@ fn adopt_later_records<M: Machine>(
 ) -> Result<u64, Fatal> {
     // A chain that the state does not list was either created later or deleted. Adopt only the
     // former.
-    let unborn = journal.created_after(apply.index()).into_iter().map(|chain| (chain, 0));
-    let known =
-        apply.machine.retained_ranges().into_iter().map(|(chain, seqs)| (chain, *seqs.end()));
-    let mut later = 0;
-    for (chain, known) in unborn.chain(known).collect::<BTreeMap<_, _>>() {
-        let mut range = RecordRange { first: known + 1, last: journal.head(&chain), chain };
+    let mut state_heads: BTreeMap<_, _> =
+        journal.created_after(apply.index()).into_iter().map(|chain| (chain, 0)).collect();
+    for (chain, seqs) in apply.machine.retained_ranges() {
+        state_heads.insert(chain, *seqs.end());
+    }
+
+    let mut adopted = 0;
+    for (chain, state_head) in state_heads {
+        let mut range = RecordRange { first: state_head + 1, last: journal.head(&chain), chain };
         if let Some(gap) =
-            journal.gaps().iter().find(|gap| gap.chain == range.chain && gap.last > known)
+            journal.gaps().iter().find(|gap| gap.chain == range.chain && gap.last > state_head)
         {
             range.last = gap.first - 1;
         }
-        later += range.len();
+
+        adopted += range.len();
         while range.len() > 0 {
-            let slice = journal.slice(&range, JOURNAL_FETCH_MAX_BYTES);
-            let slice = slice.map_err(|e| damaged(&range.chain, range.first, &e.to_string()))?;
+            let slice = journal
+                .slice(&range, JOURNAL_FETCH_MAX_BYTES)
+                .map_err(|e| damaged(&range.chain, range.first, &e.to_string()))?;
             range.first = slice.end();
             for record in slice.into_records() {
                 apply.machine.adopt(&record.chain, record.seq, &record.bytes);
             }
         }
     }
-    Ok(later)
+    Ok(adopted)
 }
