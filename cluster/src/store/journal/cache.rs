@@ -33,9 +33,14 @@ impl BlockCache {
 
     /// Returns the block of `segment` that contains `ordinal`.
     pub(super) fn get(&self, segment: &Segment, ordinal: u32) -> Result<Block, Fatal> {
-        let key = (segment.file.id, segment.block_of(ordinal).0);
-        let block = self.take(key).map_or_else(|| segment.read_block(ordinal), Ok)?;
-        // An oversized record has a block to itself.
+        let (block_number, _) = segment.block_of(ordinal);
+        let key = (segment.file.id, block_number);
+        let block = match self.take(key) {
+            Some(block) => block,
+            None => segment.read_block(ordinal)?,
+        };
+
+        // An oversized record has a block to itself, which is too large to cache.
         if block.first().is_some_and(|record| record.weight() <= JOURNAL_BLOCK_BYTES)
             && let Ok(mut blocks) = self.blocks.try_lock()
         {

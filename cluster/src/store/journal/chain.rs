@@ -82,7 +82,11 @@ impl Run {
     /// Removes and returns the leading records that share a block. Returns `None` if the run is
     /// empty.
     pub(super) fn split_block(&mut self) -> Option<Run> {
-        let start = self.ordinals.clone().next()?;
+        if self.ordinals.is_empty() {
+            return None;
+        }
+
+        let start = self.ordinals.start;
         let (_, block) = self.segment.block_of(start);
         let end = block.end.clamp(start + 1, self.ordinals.end);
         let part = Run { ordinals: start..end, ..self.clone() };
@@ -93,7 +97,8 @@ impl Run {
     /// Returns this run's records within its `block`.
     pub(super) fn slice<'a>(&self, block: &'a [SharedRecord]) -> &'a [SharedRecord] {
         let (_, ordinals) = self.segment.block_of(self.ordinals.start);
-        &block[(self.ordinals.start - ordinals.start) as usize..][..self.ordinals.len()]
+        let start = (self.ordinals.start - ordinals.start) as usize;
+        &block[start..start + self.ordinals.len()]
     }
 }
 
@@ -146,7 +151,8 @@ impl Chain {
 
     fn indexes(&self, orders: &RangeInclusive<u64>) -> Range<usize> {
         let start = self.runs.partition_point(|run| run.segment.order < *orders.start());
-        start..self.runs.partition_point(|run| run.segment.order <= *orders.end())
+        let end = self.runs.partition_point(|run| run.segment.order <= *orders.end());
+        start..end
     }
 
     pub(super) fn push(&mut self, record: StoredRecord) {
@@ -158,15 +164,19 @@ impl Chain {
     /// disk. In a sealed run, only the last record can be checked. If the state machine links its
     /// records, that check covers all earlier ones too.
     pub(super) fn contradicts(&self, seq: u64, record: &StoredRecord) -> bool {
-        let (first, mut tail) = self.tail_from(seq);
-        match (tail.next(), self.run_from(seq)) {
-            _ if record.is_lost() => false,
-            (Some(stored), _) if first == seq => !stored.is_lost() && **stored != *record,
-            (_, Some(run)) if run.len() == 1 && !run.ends_in_gap() => {
-                run.fingerprint != record.fingerprint()
-            }
-            _ => false,
+        if record.is_lost() {
+            return false;
         }
+
+        let (first, mut tail) = self.tail_from(seq);
+        if first == seq
+            && let Some(stored) = tail.next()
+        {
+            return !stored.is_lost() && **stored != *record;
+        }
+
+        let Some(run) = self.run_from(seq) else { return false };
+        run.len() == 1 && !run.ends_in_gap() && run.fingerprint != record.fingerprint()
     }
 
     /// Continues the chain at position `first`, which is beyond its head.
@@ -183,9 +193,13 @@ impl Chain {
             self.remove_before(u64::MAX);
             self.first = self.first.max(run.first);
         }
-        let unsealed = self.tail_from(run.end()).1.cloned().collect();
-        self.tail = unsealed;
+
+        self.tail = {
+            let (_, unsealed) = self.tail_from(run.end());
+            unsealed.cloned().collect()
+        };
         self.head = self.head.max(run.end() - 1);
+
         run.segment.live.fetch_add(run.len(), Ordering::Relaxed);
         Arc::make_mut(&mut self.runs).push(run);
     }
@@ -213,6 +227,7 @@ impl Chain {
             let dropped = run.advance_to(seq);
             run.segment.live.fetch_sub(dropped, Ordering::Relaxed);
         }
+
         let emptied = runs.partition_point(|run| run.ordinals.is_empty());
         runs.drain(..emptied);
     }

@@ -67,7 +67,8 @@ impl PublishedChains {
         result
     }
 
-    /// Changes one chain, if it exists. Background work uses this to let appends in between chains.
+    /// Changes one chain, if it exists. Background work updates one chain at a time, so that it
+    /// never blocks appends for long.
     pub(super) fn update_chain(&self, name: &[u8], change: impl FnOnce(&mut Chain)) {
         self.update(|chains| {
             if let Some(chain) = chains.get_mut(name) {

@@ -57,8 +57,11 @@ struct Usage {
 
 impl Usage {
     fn of(segment: &Arc<Segment>) -> Usage {
-        let (records, weight) = (segment.footer.records.into(), segment.footer.weight);
-        Usage { records, live: segment.live_records(), weight }
+        Usage {
+            records: segment.footer.records.into(),
+            live: segment.live_records(),
+            weight: segment.footer.weight,
+        }
     }
 
     fn is_wasteful(self) -> bool {
@@ -76,20 +79,30 @@ fn plan(segments: &[Usage], max_weight: u64) -> Option<Range<usize>> {
         let dead = segments[start..].iter().take_while(|segment| segment.live == 0).count();
         return Some(start..start + dead.max(1));
     }
+
     (0..segments.len()).find_map(|start| {
-        let (mut total, mut largest, mut window) = (0, 0, None);
-        for (end, segment) in (start + 1..).zip(&segments[start..]) {
-            total += segment.live_weight();
-            largest = largest.max(segment.live_weight());
-            if total > max_weight {
-                break;
-            }
-            if total > JOURNAL_MERGE_FACTOR * largest {
-                window = Some(start..end);
-            }
-        }
-        window
+        let count = mergeable_prefix(&segments[start..], max_weight)?;
+        Some(start..start + count)
     })
+}
+
+/// Returns the length of the longest prefix of `segments` that is worth merging, if any.
+fn mergeable_prefix(segments: &[Usage], max_weight: u64) -> Option<usize> {
+    let mut total = 0;
+    let mut largest = 0;
+    let mut longest = None;
+
+    for (nth, segment) in segments.iter().enumerate() {
+        total += segment.live_weight();
+        largest = largest.max(segment.live_weight());
+        if total > max_weight {
+            break;
+        }
+        if total > JOURNAL_MERGE_FACTOR * largest {
+            longest = Some(nth + 1);
+        }
+    }
+    longest
 }
 
 impl JournalShared {
@@ -103,25 +116,30 @@ impl JournalShared {
         let pruned = self.prune_evidence();
 
         // Take the lock, because a seal holds it while counting its live records.
-        let (segments, usage): (Vec<_>, Vec<_>) =
-            lock(&self.segments).iter().map(|it| (it.clone(), Usage::of(it))).unzip();
+        let (segments, usage): (Vec<_>, Vec<_>) = lock(&self.segments)
+            .iter()
+            .map(|segment| (segment.clone(), Usage::of(segment)))
+            .unzip();
         let max_weight = (self.tail_max_bytes as u64).saturating_mul(JOURNAL_SEGMENT_MAX_TAILS);
 
         // Damaged segments wait for their repair.
         let mut start = 0;
         for intact in segments.split(|segment| segment.is_damaged()) {
             if let Some(window) = plan(&usage[start..][..intact.len()], max_weight) {
-                return self.rewrite(&intact[window]).map(|()| Compacted::Segments);
+                self.rewrite(&intact[window])?;
+                return Ok(Compacted::Segments);
             }
             start += intact.len() + 1;
         }
 
         // The segment with the lowest id has waited longest.
-        let dirty = segments
+        let oldest_dirty = segments
             .iter()
             .zip(usage)
-            .filter(|(segment, usage)| !segment.is_damaged() && usage.live < usage.records);
-        match dirty.map(|(segment, _)| segment).min_by_key(|segment| segment.file.id) {
+            .filter(|(segment, usage)| !segment.is_damaged() && usage.live < usage.records)
+            .map(|(segment, _)| segment)
+            .min_by_key(|segment| segment.file.id);
+        match oldest_dirty {
             Some(segment) if may_erase => {
                 self.rewrite(std::slice::from_ref(segment))?;
                 Ok(Compacted::Erased { bytes: segment.bytes })
@@ -132,6 +150,7 @@ impl JournalShared {
 
     fn remove_unneeded(&self) {
         let Some(retained) = self.needs.take_change() else { return };
+
         let snapshot = self.chains.load();
         for (name, chain) in snapshot.iter() {
             match retained.first_of(name, chain.created_by) {
@@ -164,15 +183,18 @@ impl JournalShared {
     pub(super) fn live_runs(&self, segments: &[Arc<Segment>]) -> Vec<Source> {
         let chains = self.chains.load();
         let orders = orders(segments);
-        let sources = chains.iter().flat_map(|(name, chain)| {
-            let source = move |run: &Run| Source {
-                chain: name.to_vec(),
-                created_by: chain.created_by,
-                run: run.clone(),
-            };
-            chain.runs_in(&orders).iter().map(source)
-        });
-        sources.collect()
+
+        let mut sources = Vec::new();
+        for (name, chain) in chains.iter() {
+            for run in chain.runs_in(&orders) {
+                sources.push(Source {
+                    chain: name.to_vec(),
+                    created_by: chain.created_by,
+                    run: run.clone(),
+                });
+            }
+        }
+        sources
     }
 
     /// Copies sorted `sources` into a new segment. Returns `None` if there are none.
@@ -180,8 +202,10 @@ impl JournalShared {
         if sources.is_empty() {
             return Ok(None);
         }
+
+        let mut writer = self.create_segment()?;
         // Use a separate cache to avoid evicting readers' blocks.
-        let (mut writer, cache) = (self.create_segment()?, BlockCache::default());
+        let cache = BlockCache::default();
         for Source { chain, created_by, mut run } in sources {
             while let Some(part) = run.split_block() {
                 self.check_open()?;
@@ -199,26 +223,35 @@ impl JournalShared {
         inputs: &[Arc<Segment>],
         copy: Option<Written>,
     ) -> Result<(), Fatal> {
-        let (mut segments, orders) = (lock(&self.segments), orders(inputs));
+        let mut segments = lock(&self.segments);
+        let orders = orders(inputs);
+
         let mut next = segments.clone();
         next.retain(|segment| !orders.contains(&segment.order));
-        next.extend(copy.as_ref().map(|(segment, _)| segment.clone()));
+        if let Some((segment, _)) = &copy {
+            next.push(segment.clone());
+        }
         next.sort_by_key(|segment| segment.order);
         self.commit(&mut segments, next)?;
+
         if let Some((segment, entries)) = copy {
             for (entry, run) in Run::all(&segment, entries) {
                 self.chains.update_chain(&entry.chain, |chain| chain.replace_runs(&orders, run));
             }
         }
         self.update_gaps(&segments);
-        inputs.iter().for_each(|segment| segment.file.set_listed(false));
+
+        for segment in inputs {
+            segment.file.set_listed(false);
+        }
         Ok(())
     }
 }
 
 fn orders(segments: &[Arc<Segment>]) -> RangeInclusive<u64> {
-    let [first, last] = [segments.first(), segments.last()];
-    first.map_or(1, |segment| segment.order)..=last.map_or(0, |segment| segment.order)
+    let first = segments.first().map_or(1, |segment| segment.order);
+    let last = segments.last().map_or(0, |segment| segment.order);
+    first..=last
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
 
+use super::record::hash;
 use crate::base::limits::DIGESTS_KEPT;
 use crate::base::machine::Record;
 
@@ -22,17 +22,18 @@ impl Digest {
     /// Returns the digest after adding `records`. An empty list changes nothing, so it does not
     /// matter how records are spread across entries.
     pub(crate) fn after(self, records: &[Record]) -> Digest {
-        records.iter().fold(self, |before, record| {
-            let mut hash = Sha256::new();
-            hash.update(before.0.to_le_bytes());
-            hash.update(record.seq.to_le_bytes());
+        let Digest(mut digest) = self;
+        for record in records {
             // Replicas diverge by accident, so a checksum suffices for the bulk of the data.
-            hash.update(crc32fast::hash(&record.bytes).to_le_bytes());
-            hash.update(&record.chain);
-            let hash: [u8; 32] = hash.finalize();
-            let [a, b, c, d, e, f, g, h, ..] = hash;
-            Digest(u64::from_le_bytes([a, b, c, d, e, f, g, h]))
-        })
+            let checksum = crc32fast::hash(&record.bytes);
+            digest = hash(&[
+                &digest.to_le_bytes(),
+                &record.seq.to_le_bytes(),
+                &checksum.to_le_bytes(),
+                &record.chain,
+            ]);
+        }
+        Digest(digest)
     }
 }
 
@@ -49,8 +50,8 @@ impl RecentDigests {
     pub(crate) fn extend(&self, applied: Vec<(u64, Digest)>) {
         let mut recent = self.lock();
         recent.extend(applied);
-        let over = recent.len().saturating_sub(DIGESTS_KEPT);
-        recent.drain(..over);
+        let excess = recent.len().saturating_sub(DIGESTS_KEPT);
+        recent.drain(..excess);
     }
 
     /// Resets to a restored state at `index`. Earlier digests are unknown.
@@ -62,8 +63,9 @@ impl RecentDigests {
     pub(crate) fn at(&self, index: u64) -> Option<Digest> {
         let recent = self.lock();
         let (first, _) = recent.front()?;
-        let place = usize::try_from(index.checked_sub(*first)?).ok()?;
-        recent.get(place).filter(|(found, _)| *found == index).map(|(_, digest)| *digest)
+        let offset = usize::try_from(index.checked_sub(*first)?).ok()?;
+        let &(stored_index, digest) = recent.get(offset)?;
+        (stored_index == index).then_some(digest)
     }
 }
 

@@ -151,8 +151,7 @@ impl JournalShared {
 
     fn retains(&self, record: &OldestRecord) -> bool {
         let chains = self.chains.load();
-        let chain = chains.get(&record.chain);
-        chain
-            .is_some_and(|chain| chain.created_by == record.created_by && chain.first <= record.seq)
+        let Some(chain) = chains.get(&record.chain) else { return false };
+        chain.created_by == record.created_by && chain.first <= record.seq
     }
 }

@@ -21,8 +21,11 @@ impl JournalShared {
 
     /// Returns the ids of the segments that are damaged or have placeholders.
     pub(crate) fn incomplete_segments(&self) -> Vec<u64> {
-        let incomplete = self.segments().into_iter().filter(|segment| segment.is_incomplete());
-        incomplete.map(|segment| segment.file.id).collect()
+        self.segments()
+            .into_iter()
+            .filter(|segment| segment.is_incomplete())
+            .map(|segment| segment.file.id)
+            .collect()
     }
 
     pub(crate) fn gaps(&self) -> Arc<[RecordRange]> {
@@ -38,7 +41,7 @@ impl JournalShared {
             }
         }
         // The sort is stable, and the segments are in order.
-        parts.sort_by(|one, other| one.chain.cmp(&other.chain));
+        parts.sort_by(|left, right| left.chain.cmp(&right.chain));
 
         let mut gaps = Vec::new();
         for part in parts {

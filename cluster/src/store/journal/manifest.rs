@@ -61,22 +61,24 @@ impl Manifest {
     fn read(dir: &DataDir, name: &str) -> Result<Option<Manifest>, Fatal> {
         let path = dir.join(name);
         let place = path.display().to_string();
-        let bytes = if_exists(dir.files.read(&path));
-        let bytes = bytes.map_err(|e| Fatal::reading(DamagedPart::Journal, &place, &e))?;
+        let bytes = if_exists(dir.files.read(&path))
+            .map_err(|e| Fatal::reading(DamagedPart::Journal, &place, &e))?;
+        let Some(bytes) = bytes else { return Ok(None) };
 
-        let decoded = bytes.map(|bytes| checked::decode(b"", &bytes)).transpose();
-        decoded.map_err(|e| Fatal::codec(DamagedPart::Journal, place, e))
+        checked::decode(b"", &bytes)
+            .map(Some)
+            .map_err(|e| Fatal::codec(DamagedPart::Journal, place, e))
     }
 
     /// Returns whether a restart might find this manifest, after writing it has failed.
     pub(super) fn may_be_stored(&self, dir: &DataDir) -> bool {
-        !matches!(Manifest::read(dir, FILE), Ok(Some(found)) if found != *self)
+        !matches!(Manifest::read(dir, FILE), Ok(Some(stored)) if stored != *self)
     }
 
     /// Replaces the manifest. After an error, either version may be on disk.
     pub(super) fn write(&self, dir: &DataDir) -> Result<(), Fatal> {
-        let bytes = checked::encode(b"", self);
-        let bytes = bytes.map_err(|e| Fatal::codec(DamagedPart::Journal, FILE, e))?;
+        let bytes =
+            checked::encode(b"", self).map_err(|e| Fatal::codec(DamagedPart::Journal, FILE, e))?;
 
         // A new segment's directory entry must be durable before the manifest refers to it.
         dir.files
@@ -88,8 +90,13 @@ impl Manifest {
 
     /// Deletes files left behind by an interrupted seal or compaction.
     fn delete_unlisted(&self, dir: &DataDir) -> Result<(), Fatal> {
-        let listed = self.segments.iter().map(|id| SegmentFile::path(dir, *id));
-        let listed: BTreeSet<_> = listed.chain([dir.join(FILE), dir.join(SPARE)]).collect();
+        let listed: BTreeSet<_> = self
+            .segments
+            .iter()
+            .map(|id| SegmentFile::path(dir, *id))
+            .chain([dir.join(FILE), dir.join(SPARE)])
+            .collect();
+
         let mut unlisted = list(dir)?;
         unlisted.retain(|path| match SegmentFile::owner_of(path) {
             Some(segment) => !listed.contains(&segment),
@@ -98,12 +105,18 @@ impl Manifest {
         if unlisted.is_empty() {
             return Ok(());
         }
-        // The previous process may have replaced the manifest without syncing the directory.
-        let deleted = dir.files.sync_dir(dir).and_then(|()| {
-            unlisted.iter().try_for_each(|path| if_exists(dir.files.remove_file(path)).map(drop))
-        });
-        deleted.map_err(|e| disk_error("deleting unused files in", dir, &e))
+
+        delete(dir, &unlisted).map_err(|e| disk_error("deleting unused files in", dir, &e))
     }
+}
+
+fn delete(dir: &DataDir, paths: &[PathBuf]) -> io::Result<()> {
+    // The previous process may have replaced the manifest without syncing the directory.
+    dir.files.sync_dir(dir)?;
+    for path in paths {
+        if_exists(dir.files.remove_file(path))?;
+    }
+    Ok(())
 }
 
 fn list(dir: &DataDir) -> Result<Vec<PathBuf>, Fatal> {

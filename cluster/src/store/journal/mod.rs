@@ -97,8 +97,11 @@ impl JournalShared {
     /// but no records.
     pub(crate) fn open(data_dir: &DataDir, tail_max_bytes: usize) -> Result<JournalShared, Fatal> {
         let dir = DataDir::new(&data_dir.join("journal"), &data_dir.files);
-        let created = dir.files.create_dir_all(&dir).and_then(|()| dir.files.sync_dir(data_dir));
-        created.map_err(|e| Fatal::disk(format!("creating {}", dir.display()), &e))?;
+        dir.files
+            .create_dir_all(&dir)
+            .and_then(|()| dir.files.sync_dir(data_dir))
+            .map_err(|e| Fatal::disk(format!("creating {}", dir.display()), &e))?;
+
         let manifest = Manifest::open(&dir)?;
         let mut chains = Chains::default();
         let mut segments = Vec::new();
@@ -110,6 +113,7 @@ impl JournalShared {
             }
             segments.push(segment);
         }
+
         let compaction_due = Arc::new(Notify::new());
         let journal = JournalShared {
             dir,
@@ -149,7 +153,9 @@ impl JournalShared {
     pub(crate) fn seal_and_close(&self) -> Result<(), Fatal> {
         let sealed = self.seal();
         self.is_closed.store(true, Ordering::Release);
-        drop((lock(&self.compacting), lock(&self.sealing)));
+
+        let _compacting = lock(&self.compacting);
+        let _sealing = lock(&self.sealing);
         sealed
     }
 
@@ -172,9 +178,12 @@ impl JournalShared {
 
     /// Returns the chains that may have been created after log index `index`.
     pub(crate) fn created_after(&self, index: u64) -> Vec<Vec<u8>> {
-        let chains = self.chains.load();
-        let later = chains.iter().filter(|(_, chain)| chain.created_by > index);
-        later.map(|(name, _)| name.to_vec()).collect()
+        self.chains
+            .load()
+            .iter()
+            .filter(|(_, chain)| chain.created_by > index)
+            .map(|(name, _)| name.to_vec())
+            .collect()
     }
 
     /// Returns whether a snapshot that needs only `retained` would release any record.
@@ -202,6 +211,7 @@ impl JournalShared {
         if !(1..=JOURNAL_START_MAX_SEQ).contains(&slice.from) {
             return Err(damaged(&slice.chain, slice.from, "no chain can begin at this position"));
         }
+
         let from = slice.from;
         let records: Vec<Record> = slice.into_records().collect();
         records.iter().try_for_each(check_limits)?;
@@ -221,17 +231,20 @@ impl JournalShared {
         check_limits(&record)?;
         let Record { chain: name, seq, tags, bytes } = record;
         let record = StoredRecord { tags, bytes };
-        let escaped = || name.escape_ascii().to_string();
+
         let chain = chains.get_mut(&name);
         let expected = chain.as_ref().map_or(1, |chain| chain.head + 1);
         if seq == 0 || seq > expected {
-            return Err(Fatal::JournalGap { chain: escaped(), expected, found: seq });
+            let chain = name.escape_ascii().to_string();
+            return Err(Fatal::JournalGap { chain, expected, found: seq });
         }
+
         let weight = record.weight();
         match chain {
             Some(chain) if seq == expected => chain.push(record),
             Some(chain) if chain.contradicts(seq, &record) => {
-                return Err(Fatal::JournalRewritten { chain: escaped(), seq });
+                let chain = name.escape_ascii().to_string();
+                return Err(Fatal::JournalRewritten { chain, seq });
             }
             Some(_) => return Ok(()),
             None => chains.get_or_create(&name, index).push(record),

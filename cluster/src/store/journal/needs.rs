@@ -63,11 +63,11 @@ impl Needs {
 
     /// Returns the pinned generations and the newest one.
     fn generations(&self) -> MutexGuard<'_, Vec<Arc<Retained>>> {
-        let mut all = self.generations.lock().unwrap_or_else(PoisonError::into_inner);
-        let newest = all.pop();
-        all.retain(|retained| Arc::strong_count(retained) > 1);
-        all.extend(newest);
-        all
+        let mut generations = self.generations.lock().unwrap_or_else(PoisonError::into_inner);
+        let newest = generations.pop();
+        generations.retain(|retained| Arc::strong_count(retained) > 1);
+        generations.extend(newest);
+        generations
     }
 
     /// Lets the journal remove whatever a durable snapshot does not need.
@@ -94,8 +94,9 @@ impl Needs {
         let generations = self.generations();
         let Some(newest) = generations.last() else { return false };
         chains.any(|(name, created_by)| {
-            let first = |of: &Retained| of.first_of(name, created_by).unwrap_or(u64::MAX);
-            first(retained) > first(newest)
+            let proposed_first = retained.first_of(name, created_by).unwrap_or(u64::MAX);
+            let current_first = newest.first_of(name, created_by).unwrap_or(u64::MAX);
+            proposed_first > current_first
         })
     }
 

@@ -35,7 +35,8 @@ pub enum Direction {
 impl Direction {
     /// Returns the indexes of up to `limit` of `count` ascending items, after skipping `skip`.
     fn window(self, count: usize, skip: usize, limit: usize) -> Range<usize> {
-        let [near, far] = [skip, skip.saturating_add(limit)].map(|it| it.min(count));
+        let near = skip.min(count);
+        let far = skip.saturating_add(limit).min(count);
         match self {
             Direction::Forward => near..far,
             Direction::Backward => count - far..count - near,
@@ -127,8 +128,10 @@ impl Journal {
         let mut count = 0;
         while let Some(part) = self.shared.take_part(chain, tag, &mut seqs, Direction::Forward)? {
             count += match part {
-                Part::Tail(found) => found.len(),
-                Part::Sealed(run) => self.shared.search(chain, tag, &run, |it| Ok(it.count()))?,
+                Part::Tail(matches) => matches.len(),
+                Part::Sealed(run) => {
+                    self.shared.search(chain, tag, &run, |matches| Ok(matches.count()))?
+                }
             };
         }
         Ok(count as u64)
@@ -146,26 +149,32 @@ impl Journal {
         limit: usize,
     ) -> Result<Vec<u64>, JournalError> {
         let mut skip = skip.try_into().unwrap_or(usize::MAX);
-        let (limit, mut all) = (limit.min(JOURNAL_SEQS_MAX), Vec::new());
-        while all.len() < limit
+        let limit = limit.min(JOURNAL_SEQS_MAX);
+
+        let mut positions = Vec::new();
+        while positions.len() < limit
             && let Some(part) = self.shared.take_part(chain, tag, &mut seqs, direction)?
         {
-            let window = |count| direction.window(count, skip, limit - all.len());
-            let (count, mut found) = match part {
-                Part::Tail(found) => (found.len(), found[window(found.len())].to_vec()),
+            let room = limit - positions.len();
+            let (count, mut selected) = match part {
+                Part::Tail(matches) => {
+                    let window = direction.window(matches.len(), skip, room);
+                    (matches.len(), matches[window].to_vec())
+                }
                 Part::Sealed(run) => self.shared.search(chain, tag, &run, |matches| {
                     let count = matches.count();
-                    let ordinals = matches.ordinals(window(count))?;
-                    Ok((count, ordinals.into_iter().map(|it| run.seq(it)).collect()))
+                    let ordinals = matches.ordinals(direction.window(count, skip, room))?;
+                    Ok((count, ordinals.into_iter().map(|ordinal| run.seq(ordinal)).collect()))
                 })?,
             };
+
             if direction == Direction::Backward {
-                found.reverse();
+                selected.reverse();
             }
-            all.extend(found);
+            positions.extend(selected);
             skip = skip.saturating_sub(count);
         }
-        Ok(all)
+        Ok(positions)
     }
 }
 
@@ -176,24 +185,26 @@ fn tagged<'a>(
     records: impl Iterator<Item = &'a SharedRecord>,
     tag: &[u8],
 ) -> Vec<u64> {
-    let has_tag = |record: &SharedRecord| record.tags.iter().any(|other| other == tag);
-    seqs.zip(records).filter_map(|(seq, record)| has_tag(record).then_some(seq)).collect()
+    seqs.zip(records)
+        .filter(|(_, record)| record.tags.iter().any(|other| other == tag))
+        .map(|(seq, _)| seq)
+        .collect()
 }
 
 impl JournalShared {
-    /// Calls `look` with the chain, if it exists. Fails if position `seq` has been removed.
+    /// Calls `inspect` with the chain, if it exists. Fails if position `seq` has been removed.
     fn with_chain<T>(
         &self,
         name: &[u8],
         seq: u64,
-        look: impl FnOnce(&Chain) -> Option<T>,
+        inspect: impl FnOnce(&Chain) -> Option<T>,
     ) -> Result<Option<T>, JournalError> {
         self.check_open().map_err(|_| JournalError::Closed)?;
         match self.chains.load().get(name) {
             Some(chain) if seq.max(1) < chain.first => {
                 Err(JournalError::Removed { chain: name.to_vec(), first: chain.first })
             }
-            chain => Ok(chain.and_then(look)),
+            chain => Ok(chain.and_then(inspect)),
         }
     }
 
@@ -212,6 +223,7 @@ impl JournalShared {
                 Direction::Forward => seqs.clone().next()?,
                 Direction::Backward => seqs.clone().next_back()?,
             };
+
             let (taken, part) = match chain.run_within(next, seqs) {
                 Some(run) => (run.first..run.end(), Part::Sealed(run)),
                 None => {
@@ -219,6 +231,7 @@ impl JournalShared {
                     (first.min(next)..seqs.end, Part::Tail(tagged(first..seqs.end, tail, tag)))
                 }
             };
+
             match direction {
                 Direction::Forward => seqs.start = taken.end,
                 Direction::Backward => seqs.end = taken.start,
@@ -232,10 +245,10 @@ impl JournalShared {
         chain: &[u8],
         tag: &[u8],
         run: &Run,
-        then: impl FnOnce(Matches<'_>) -> Result<T, Fatal>,
+        read_matches: impl FnOnce(Matches<'_>) -> Result<T, Fatal>,
     ) -> Result<T, JournalError> {
-        let found = run.segment.search(index::key(chain, tag), run.ordinals.clone()).and_then(then);
-        found.map_err(|fatal| {
+        let key = index::key(chain, tag);
+        run.segment.search(key, run.ordinals.clone()).and_then(read_matches).map_err(|fatal| {
             self.report(&run.segment, &fatal);
             JournalError::at(chain, 0, fatal)
         })
@@ -243,8 +256,9 @@ impl JournalShared {
 
     /// Reads the block containing the first record of `run`, and reports any corruption.
     pub(super) fn read_block(&self, cache: &BlockCache, run: &Run) -> Result<Block, Fatal> {
-        let block = cache.get(&run.segment, run.ordinals.start);
-        block.inspect_err(|fatal| self.report(&run.segment, fatal))
+        cache
+            .get(&run.segment, run.ordinals.start)
+            .inspect_err(|fatal| self.report(&run.segment, fatal))
     }
 
     /// See [`Journal::read`].
@@ -280,11 +294,13 @@ impl JournalShared {
             let run = self.with_chain(chain, next, |chain| {
                 let run = chain.run_from(next);
                 if run.is_none() {
-                    page.fill(chain.tail_from(next).1);
+                    let (_, tail) = chain.tail_from(next);
+                    page.fill(tail);
                 }
                 run
             })?;
             let Some(mut run) = run else { return Ok(()) };
+
             while let Some(part) = run.split_block() {
                 let block = match self.read_block(&self.cache, &part) {
                     Err(Fatal::Damaged { .. }) if page.purpose == Purpose::Copy => {
@@ -316,7 +332,8 @@ impl JournalShared {
         range: &RecordRange,
         max_bytes: usize,
     ) -> Result<Slice, JournalError> {
-        let (from, count) = (range.first.max(1), range.len().try_into().unwrap_or(usize::MAX));
+        let from = range.first.max(1);
+        let count = range.len().try_into().unwrap_or(usize::MAX);
         let records = self.read(&range.chain, from, count, max_bytes, Purpose::Copy)?;
         let records = records.into_iter().map(Arc::unwrap_or_clone).collect();
         Ok(Slice { chain: range.chain.clone(), from, records })

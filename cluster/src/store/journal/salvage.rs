@@ -56,13 +56,16 @@ impl Salvage {
             patch: None,
             has_read_errors: false,
         };
+
         let mut readable = BTreeMap::new();
         for source in sources {
             let mut run = source.run.clone();
             while let Some(mut part) = run.split_block() {
                 let (block, _) = part.segment.block_of(part.ordinals.start);
-                let known = readable.get(&block).copied();
-                let is_readable = known.map_or_else(|| salvage.is_readable(&part), Ok)?;
+                let is_readable = match readable.get(&block) {
+                    Some(is_readable) => *is_readable,
+                    None => salvage.is_readable(&part)?,
+                };
                 readable.insert(block, is_readable);
 
                 for gap in part.clone().gaps() {
@@ -108,7 +111,11 @@ impl Salvage {
     pub(crate) fn supply(mut self, slices: Vec<Slice>) -> Result<Salvage, Fatal> {
         let compacting = lock(&self.journal.compacting);
         self.journal.check_open()?;
-        let mut patch = self.patch.take().map_or_else(|| self.journal.create_segment(), Ok)?;
+        let mut patch = match self.patch.take() {
+            Some(patch) => patch,
+            None => self.journal.create_segment()?,
+        };
+
         for mut slice in slices {
             self.keep_own_remnant(&mut slice);
             for record in slice.into_records() {
@@ -119,21 +126,23 @@ impl Salvage {
                 patch.extend(&record.chain, created_by, record.seq, &[stored])?;
             }
         }
+
         drop(compacting);
         Ok(Salvage { patch: Some(patch), ..self })
     }
 
-    /// A peer's blocks end elsewhere, so it may lack the remnant that this node's next block needs.
+    /// If `slice` ends with an empty placeholder, substitutes this node's remnant. A peer has
+    /// different block boundaries, so it may lack the remnant that verifies this node's next block.
     fn keep_own_remnant(&self, slice: &mut Slice) {
         let seq = slice.end().saturating_sub(1);
         let range = RecordRange { chain: slice.chain.clone(), first: seq, last: seq };
         if let Some(last) = slice.records.last_mut()
             && last.is_lost()
             && last.bytes.is_empty()
-            && let Some(own) =
-                self.journal.slice(&range, 0).ok().and_then(|mut own| own.records.pop())
+            && let Ok(mut local) = self.journal.slice(&range, 0)
+            && let Some(remnant) = local.records.pop()
         {
-            *last = own;
+            *last = remnant;
         }
     }
 
@@ -141,9 +150,10 @@ impl Salvage {
     pub(crate) fn give_up(mut self) -> Result<Salvage, Fatal> {
         for mut range in self.lost.clone() {
             while range.len() > 0 {
-                let slice = self.journal.slice(&range, JOURNAL_FETCH_MAX_BYTES);
-                let slice =
-                    slice.map_err(|e| damaged(&range.chain, range.first, &e.to_string()))?;
+                let slice = self
+                    .journal
+                    .slice(&range, JOURNAL_FETCH_MAX_BYTES)
+                    .map_err(|e| damaged(&range.chain, range.first, &e.to_string()))?;
                 if slice.records.is_empty() {
                     return Err(damaged(&range.chain, range.first, "the chain was deleted"));
                 }
@@ -166,7 +176,8 @@ impl Salvage {
         }
 
         let mut recovered = 0;
-        if let Some((patch, entries)) = patch.map(|it| it.finish(segment.order)).transpose()? {
+        if let Some(writer) = patch {
+            let (patch, entries) = writer.finish(segment.order)?;
             let still_lost: u32 = patch.footer.lost.iter().map(|lost| lost.end - lost.start).sum();
             recovered = patch.footer.records - still_lost;
             sources.extend(Run::all(&patch, entries).map(|(entry, run)| Source {
@@ -223,18 +234,20 @@ fn verify(
     mut affected: BTreeMap<Vec<u8>, Source>,
     follows: Follows,
 ) -> Result<(), Fatal> {
-    let differs =
-        |chain: &[u8], seq| damaged(chain, seq, "the peer's records differ from the lost ones");
     let runs = copy.into_iter().flat_map(|(segment, entries)| Run::all(segment, entries.clone()));
     for (entry, mut run) in runs {
         let Some(Source { chain, run: original, .. }) = affected.remove(&entry.chain) else {
             continue;
         };
+
         let has_last = !run.ends_in_gap() && !original.ends_in_gap();
-        let identity = |run: &Run| (run.first, run.end(), has_last.then_some(run.fingerprint));
-        if identity(&run) != identity(&original) {
-            return Err(differs(&chain, run.first));
+        if run.first != original.first
+            || run.end() != original.end()
+            || (has_last && run.fingerprint != original.fingerprint)
+        {
+            return Err(mismatch(&chain, run.first));
         }
+
         // The predecessor may be pruned, or corrupt too.
         let mut previous = journal.record(&chain, run.first - 1).unwrap_or(None);
         while let Some(part) = run.split_block() {
@@ -244,11 +257,19 @@ fn verify(
                     && !record.is_lost()
                     && !follows(previous.as_deref(), &record.bytes)
                 {
-                    return Err(differs(&chain, seq));
+                    return Err(mismatch(&chain, seq));
                 }
                 previous = record.contents().map(<[u8]>::to_vec);
             }
         }
     }
-    affected.pop_first().map_or(Ok(()), |(chain, source)| Err(differs(&chain, source.run.first)))
+
+    match affected.pop_first() {
+        Some((chain, source)) => Err(mismatch(&chain, source.run.first)),
+        None => Ok(()),
+    }
+}
+
+fn mismatch(chain: &[u8], seq: u64) -> Fatal {
+    damaged(chain, seq, "the peer's records differ from the lost ones")
 }

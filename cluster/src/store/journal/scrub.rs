@@ -22,9 +22,14 @@ pub struct ScrubReport {
 /// A running scrubber.
 #[derive(Default)]
 pub(crate) struct Scrub {
-    /// The results, and whether the scrubber must stop.
-    state: Mutex<(ScrubReport, bool)>,
+    state: Mutex<State>,
     stop: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    report: ScrubReport,
+    must_stop: bool,
 }
 
 impl Scrub {
@@ -37,28 +42,33 @@ impl Scrub {
         between: Duration,
     ) -> (Arc<Scrub>, Worker) {
         let scrub = Arc::new(Scrub::default());
-        let (running, journal) = (scrub.clone(), Arc::downgrade(journal));
-        let run = move || running.run(&journal, bytes_per_second.max(1), between);
-        (scrub, tasks.background_check(run))
+        let running = scrub.clone();
+        let journal = Arc::downgrade(journal);
+        let worker =
+            tasks.background_check(move || running.run(&journal, bytes_per_second.max(1), between));
+        (scrub, worker)
     }
 
-    fn state(&self) -> MutexGuard<'_, (ScrubReport, bool)> {
+    fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn report(&self) -> ScrubReport {
-        self.state().0.clone()
+        self.state().report.clone()
     }
 
     pub(crate) fn stop(&self) {
-        self.state().1 = true;
+        self.state().must_stop = true;
         self.stop.notify_all();
     }
 
     /// Waits for `time`, and returns whether the scrubber should continue.
     fn pause(&self, time: Duration) -> bool {
-        let waited = self.stop.wait_timeout_while(self.state(), time, |(_, stopped)| !*stopped);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.1
+        let (state, _) = self
+            .stop
+            .wait_timeout_while(self.state(), time, |state| !state.must_stop)
+            .unwrap_or_else(PoisonError::into_inner);
+        !state.must_stop
     }
 
     fn run(&self, journal: &Weak<JournalShared>, per_second: u64, between: Duration) {
@@ -67,17 +77,21 @@ impl Scrub {
             let ids: Vec<u64> = segments.into_iter().map(|segment| segment.file.id).collect();
             for id in ids {
                 let mut next = Some(0);
-                while let (Some(chunk), Some(journal)) = (next, journal.upgrade()) {
-                    let bytes;
-                    (next, bytes) = self.step(&journal, id, chunk);
+                while let Some(chunk) = next
+                    && let Some(journal) = journal.upgrade()
+                {
+                    let (resume_at, bytes) = self.step(&journal, id, chunk);
+                    next = resume_at;
                     drop(journal);
-                    self.state().0.bytes += bytes;
+
+                    self.state().report.bytes += bytes;
                     if !self.pause(Duration::from_micros(bytes * 1_000_000 / per_second)) {
                         return;
                     }
                 }
             }
-            self.state().0.passes += 1;
+
+            self.state().report.passes += 1;
             if !self.pause(between) {
                 return;
             }
@@ -89,10 +103,14 @@ impl Scrub {
     fn step(&self, journal: &JournalShared, id: u64, mut next: usize) -> (Option<usize>, u64) {
         let segment = journal.segments().into_iter().find(|segment| segment.file.id == id);
         let Some(segment) = segment else { return (None, 0) };
+
         let mut bytes = 0;
         while bytes < STEP_BYTES {
             match segment.verify(next) {
-                Ok(Some(len)) => (next, bytes) = (next + 1, bytes + u64::from(len)),
+                Ok(Some(len)) => {
+                    next += 1;
+                    bytes += u64::from(len);
+                }
                 Ok(None) => return (None, bytes),
                 Err(fatal) => {
                     journal.report(&segment, &fatal);

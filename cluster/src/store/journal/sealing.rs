@@ -35,6 +35,7 @@ impl JournalShared {
         if tails.is_empty() {
             return Ok(());
         }
+
         let mut writer = self.create_segment()?;
         for (name, created_by, first, records) in &tails {
             writer.extend(name, *created_by, *first, records)?;
@@ -42,6 +43,7 @@ impl JournalShared {
         // Use the next id as the segment's `order`. It sorts last, because ids only increase and
         // are never below the `order` values assigned at startup.
         let (segment, entries) = writer.finish(self.next_id.load(Ordering::Relaxed))?;
+
         let mut segments = lock(&self.segments);
         let next = segments.iter().chain([&segment]).cloned().collect();
         self.commit(&mut segments, next)?;
@@ -49,7 +51,7 @@ impl JournalShared {
             self.chains.update_chain(&entry.chain, |chain| chain.add_run(run));
         }
 
-        // The peer that sent placeholders may not be the only one to ask.
+        // Another peer may have the records for which the sender had only placeholders.
         if segment.is_incomplete() {
             self.repairs.request();
             self.update_gaps(&segments);
@@ -71,12 +73,16 @@ impl JournalShared {
         let ids = next.iter().map(|segment| segment.file.id).collect();
         let manifest = Manifest { next_id: self.next_id.load(Ordering::Relaxed), segments: ids };
         let written = manifest.write(&self.dir);
+
         // If the write fails after the rename, a restart may find either list, so keep the files of
         // both.
         if written.is_ok() || manifest.may_be_stored(&self.dir) {
-            next.iter().for_each(|segment| segment.file.set_listed(true));
+            for segment in &next {
+                segment.file.set_listed(true);
+            }
         }
         written?;
+
         self.cache.resize(next.len());
         self.disk_usage.store(disk_usage(&next));
         *segments = next;

@@ -49,7 +49,10 @@ impl Drop for SegmentFile {
         for path in [&self.path.with_extension(TOC_EXTENSION), &self.path] {
             if let Err(error) = if_exists(self.files.remove_file(path)) {
                 let path = path.display();
-                tracing::warn!(%path, %error, "cannot delete an unused segment; the next startup will delete it");
+                tracing::warn!(
+                    %path, %error,
+                    "cannot delete an unused segment; the next startup will delete it"
+                );
             }
         }
     }
@@ -136,6 +139,7 @@ impl SegmentFile {
         if span.len as usize > CODEC_MAX_BYTES {
             return Err(self.damaged(span.offset, "a chunk exceeds the size limit"));
         }
+
         let mut chunk = vec![0; span.len as usize];
         self.read_at(file, &mut chunk, span.offset)?;
         match chunk.split_first_chunk() {

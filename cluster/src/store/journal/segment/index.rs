@@ -33,7 +33,8 @@ pub(crate) struct Page {
 impl Page {
     /// Encodes sorted `postings`.
     pub(super) fn new(postings: &[Posting]) -> Page {
-        let (mut page, mut previous) = (Page::default(), Posting::default());
+        let mut page = Page::default();
+        let mut previous = Posting::default();
         for &posting in postings {
             let base = if posting.key == previous.key { previous.ordinal } else { 0 };
             page.keys.push(posting.key - previous.key);
@@ -44,13 +45,14 @@ impl Page {
     }
 
     pub(crate) fn postings(self) -> Vec<Posting> {
+        let mut postings = Vec::with_capacity(self.keys.len());
         let mut current = Posting::default();
-        let decode = |(key, ordinal): (u64, u32)| {
-            let base = if key == 0 { current.ordinal } else { 0 };
-            current =
-                Posting { key: current.key.wrapping_add(key), ordinal: base.wrapping_add(ordinal) };
-            current
-        };
-        self.keys.into_iter().zip(self.ordinals).map(decode).collect()
+        for (key_delta, ordinal_delta) in self.keys.into_iter().zip(self.ordinals) {
+            let base = if key_delta == 0 { current.ordinal } else { 0 };
+            current.key = current.key.wrapping_add(key_delta);
+            current.ordinal = base.wrapping_add(ordinal_delta);
+            postings.push(current);
+        }
+        postings
     }
 }

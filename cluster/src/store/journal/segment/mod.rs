@@ -122,15 +122,22 @@ impl Segment {
     pub(crate) fn block_of(&self, ordinal: u32) -> (usize, Range<u32>) {
         let blocks = &self.footer.blocks;
         let nth = blocks.partition_point(|(first, _)| *first <= ordinal).saturating_sub(1);
-        let start = |nth: usize| blocks.get(nth).map_or(self.footer.records, |(first, _)| *first);
-        (nth, start(nth)..start(nth + 1))
+        (nth, self.block_start(nth)..self.block_start(nth + 1))
+    }
+
+    /// Returns the first ordinal in block `nth`, or the record count if there is no such block.
+    fn block_start(&self, nth: usize) -> u32 {
+        self.footer.blocks.get(nth).map_or(self.footer.records, |(first, _)| *first)
     }
 
     /// Reads the block that contains `ordinal`.
     pub(crate) fn read_block(&self, ordinal: u32) -> Result<Block, Fatal> {
         let (nth, ordinals) = self.block_of(ordinal);
-        let block = self.footer.blocks.get(nth).filter(|_| ordinals.contains(&ordinal));
-        let (_, span) = block.ok_or_else(|| self.file.damaged(0, "a block is missing"))?;
+        let span = match self.footer.blocks.get(nth) {
+            Some((_, span)) if ordinals.contains(&ordinal) => span,
+            _ => return Err(self.file.damaged(0, "a block is missing")),
+        };
+
         let records: Vec<StoredRecord> = self.file.decode(&self.file.open()?, *span)?;
         if records.len() != ordinals.len() {
             return Err(self.file.damaged(span.offset, "the block has the wrong length"));
@@ -142,10 +149,11 @@ impl Segment {
     pub(crate) fn search(&self, key: u64, ordinals: Range<u32>) -> Result<Matches<'_>, Fatal> {
         let file = self.file.open()?;
         let mut matches = Matches { segment: self, file, page: None, ranks: 0..0 };
-        let [start, end] = [ordinals.start, ordinals.end].map(|ordinal| Posting { key, ordinal });
+
         // Look up the start last, because listing the matches needs its page again.
-        let end = matches.rank(end)?;
-        matches.ranks = matches.rank(start)?..end;
+        let end = matches.rank(Posting { key, ordinal: ordinals.end })?;
+        let start = matches.rank(Posting { key, ordinal: ordinals.start })?;
+        matches.ranks = start..end;
         Ok(matches)
     }
 
@@ -155,13 +163,15 @@ impl Segment {
         let Footer { blocks, pages, directory, .. } = &self.footer;
         let spans = blocks.iter().map(|(_, span)| span).chain(pages.iter().map(|(_, span)| span));
         let file = self.file.open()?;
-        match spans.chain(directory).nth(nth) {
-            Some(span) => self.file.verify(&file, *span).map(|_| Some(span.len)),
-            None => {
-                self.file.decode_last::<Footer>(&file)?;
-                Toc::read(&self.file).map(|_| None)
-            }
+
+        if let Some(span) = spans.chain(directory).nth(nth) {
+            self.file.verify(&file, *span)?;
+            return Ok(Some(span.len));
         }
+
+        self.file.decode_last::<Footer>(&file)?;
+        Toc::read(&self.file)?;
+        Ok(None)
     }
 }
 
@@ -189,14 +199,14 @@ impl Matches<'_> {
 
     /// Returns the ordinals of the matches with these `indexes`, in ascending order.
     pub(crate) fn ordinals(mut self, indexes: Range<usize>) -> Result<Vec<u32>, Fatal> {
-        let segment = self.segment;
-        let ranks = self.ranks.clone().skip(indexes.start).take(indexes.len());
-        let ordinal = |rank: usize| {
-            let posting = self.page(rank / PAGE_POSTINGS)?.get(rank % PAGE_POSTINGS);
-            let posting = posting.ok_or_else(|| segment.file.damaged(0, "a page is too short"))?;
-            Ok(posting.ordinal)
-        };
-        ranks.map(ordinal).collect()
+        let mut ordinals = Vec::new();
+        for rank in self.ranks.clone().skip(indexes.start).take(indexes.len()) {
+            let Some(posting) = self.page(rank / PAGE_POSTINGS)?.get(rank % PAGE_POSTINGS) else {
+                return Err(self.segment.file.damaged(0, "a page is too short"));
+            };
+            ordinals.push(posting.ordinal);
+        }
+        Ok(ordinals)
     }
 
     /// Returns the number of postings in the index that sort before `posting`.
@@ -207,13 +217,15 @@ impl Matches<'_> {
     }
 
     fn page(&mut self, nth: usize) -> Result<&[Posting], Fatal> {
-        let page = match self.page.take() {
-            Some(page) if page.0 == nth => page,
+        let postings = match self.page.take() {
+            Some((cached, postings)) if cached == nth => postings,
             _ => {
                 let (_, span) = self.segment.footer.pages[nth];
-                (nth, self.segment.file.decode::<Page>(&self.file, span)?.postings())
+                self.segment.file.decode::<Page>(&self.file, span)?.postings()
             }
         };
-        Ok(&self.page.insert(page).1)
+
+        let (_, postings) = self.page.insert((nth, postings));
+        Ok(postings)
     }
 }

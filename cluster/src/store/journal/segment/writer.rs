@@ -37,15 +37,14 @@ pub(crate) struct SegmentWriter {
 impl SegmentWriter {
     pub(crate) fn create(file: SegmentFile, remnant: Remnant) -> Result<SegmentWriter, Fatal> {
         let out = BufWriter::with_capacity(BUFFER_BYTES, SyncedInSteps::new(file.create()?));
-        let (footer, entries, postings, block) = Default::default();
         Ok(SegmentWriter {
             out,
             file,
             offset: 0,
-            footer,
-            entries,
-            postings,
-            block,
+            footer: Footer::default(),
+            entries: Vec::new(),
+            postings: Vec::new(),
+            block: Vec::new(),
             block_weight: 0,
             remnant,
             remnants: Vec::new(),
@@ -62,12 +61,15 @@ impl SegmentWriter {
         records: &[SharedRecord],
     ) -> Result<(), Fatal> {
         let Some(last) = records.last() else { return Ok(()) };
-        let (count, fingerprint) = (records.len() as u32, last.fingerprint());
+
+        let count = records.len() as u32;
+        let fingerprint = last.fingerprint();
         match self.entries.last_mut() {
             Some(entry)
                 if entry.chain == chain && entry.first + u64::from(entry.count) == first =>
             {
-                (entry.count, entry.fingerprint) = (entry.count + count, fingerprint);
+                entry.count += count;
+                entry.fingerprint = fingerprint;
             }
             _ => {
                 self.keep_remnant(true);
@@ -75,6 +77,7 @@ impl SegmentWriter {
                 self.entries.push(Entry { chain, created_by, first, count, fingerprint });
             }
         }
+
         // Most tags recur, and looking one up is much faster than hashing it.
         let mut keys: HashMap<&[u8], u64> = HashMap::new();
         for record in records {
@@ -93,6 +96,7 @@ impl SegmentWriter {
         if self.block_weight + weight > JOURNAL_BLOCK_BYTES {
             self.write_block()?;
         }
+
         self.block.push(record.clone());
         self.block_weight += weight;
         if record.is_lost() {
@@ -130,6 +134,7 @@ impl SegmentWriter {
         if block.is_empty() {
             return Ok(());
         }
+
         let records: Vec<&StoredRecord> = block.iter().map(Arc::as_ref).collect();
         let span = self.write(&records)?;
         self.footer.blocks.push((self.footer.records - block.len() as u32, span));
@@ -142,6 +147,7 @@ impl SegmentWriter {
         postings.sort_unstable();
         // A record may have the same tag twice.
         postings.dedup();
+
         for page in postings.chunks(PAGE_POSTINGS) {
             let span = self.write(&Page::new(page))?;
             self.footer.pages.push((page[0], span));
@@ -153,7 +159,8 @@ impl SegmentWriter {
         let chunk = self.file.encode(self.offset, value)?;
         // The codec limits a value to far less than 4 GiB.
         let span = Span { offset: self.offset, len: chunk.len() as u32 };
-        self.write_bytes(&chunk).map(|()| span)
+        self.write_bytes(&chunk)?;
+        Ok(span)
     }
 
     fn write_bytes(&mut self, bytes: &[u8]) -> Result<(), Fatal> {
@@ -165,17 +172,22 @@ impl SegmentWriter {
     pub(crate) fn finish(mut self, order: u64) -> Result<Written, Fatal> {
         self.write_block()?;
         self.write_index()?;
+
         let entries = std::mem::take(&mut self.entries);
         for chunk in entries.chunks(JOURNAL_DIRECTORY_CHUNK_ENTRIES) {
             let span = self.write(&chunk)?;
             self.footer.directory.push(span);
         }
+
         let footer = std::mem::take(&mut self.footer);
         let span = self.write(&footer)?;
         self.write_bytes(&span.len.to_le_bytes())?;
+
         let SegmentWriter { out, file, offset, remnants, .. } = self;
-        let out = out.into_inner().map_err(std::io::IntoInnerError::into_error);
-        out.and_then(SyncedInSteps::finish).map_err(|e| file.write_error(&e))?;
+        out.into_inner()
+            .map_err(std::io::IntoInnerError::into_error)
+            .and_then(SyncedInSteps::finish)
+            .map_err(|e| file.write_error(&e))?;
 
         let toc = Toc { footer, entries, remnants };
         let bytes = offset + toc.write(&file)?;
