@@ -43,6 +43,7 @@ impl RaftLogReader<TypeConfig> for Log {
             Bound::Excluded(n) => *n,
             Bound::Unbounded => u64::MAX,
         };
+
         Ok(self.shared.fatal.check(self.shared.read(start, end))?)
     }
 
@@ -108,6 +109,7 @@ impl RaftLogStorage<TypeConfig> for Log {
         }
         let last = state.last;
         self.shared.set_last(&mut state, last);
+
         // Send the job under the lock, so the queue stays in log order.
         self.writer.send(Job::Append { entries, done });
         Ok(())
@@ -123,6 +125,7 @@ impl RaftLogStorage<TypeConfig> for Log {
             state.truncate(from);
             self.shared.set_last(&mut state, last);
         }
+
         Ok(self.writer.execute(|done| Job::Truncate { last, done }).await?)
     }
 
@@ -138,6 +141,7 @@ impl RaftLogStorage<TypeConfig> for Log {
                 self.shared.set_last(&mut state, Some(upto));
             }
         }
+
         Ok(self.writer.execute(|done| Job::Purge { upto, done }).await?)
     }
 }

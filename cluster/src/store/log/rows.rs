@@ -52,6 +52,7 @@ pub(crate) struct Row {
 pub(crate) fn encode(fingerprint: u32, entries: &[&Entry]) -> Result<Vec<(u64, Vec<u8>)>, Fatal> {
     let mut rows: Vec<([u8; FINGERPRINT_BYTES], RowBuilder)> = Vec::new();
     let mut link = fingerprint.to_le_bytes();
+
     for entry in entries {
         let index = entry.log_id.index();
         let payload = stored::encode_entry(entry).map_err(|e| entry_error(index, e))?;
@@ -70,10 +71,14 @@ pub(crate) fn encode(fingerprint: u32, entries: &[&Entry]) -> Result<Vec<(u64, V
         }
         link = Position::after(Some(&entry.log_id)).fingerprint.to_le_bytes();
     }
-    let finish = |(link, row): ([u8; FINGERPRINT_BYTES], RowBuilder)| {
-        (row.first, [link.as_slice(), &frame::compress(row.finish())].concat())
-    };
-    Ok(rows.into_iter().map(finish).collect())
+
+    let mut encoded = Vec::with_capacity(rows.len());
+    for (link, row) in rows {
+        let first = row.first;
+        let frames = frame::compress(row.finish());
+        encoded.push((first, [link.as_slice(), &frames].concat()));
+    }
+    Ok(encoded)
 }
 
 /// Returns the number of entries in the row that begins with `bytes`, if its header is valid.
@@ -85,6 +90,7 @@ pub(crate) fn count(bytes: &[u8]) -> Option<u64> {
 pub(crate) fn decode(first: u64, row: &[u8]) -> Result<Row, Fatal> {
     let (link, frames) = row.split_first_chunk().ok_or_else(|| damaged(first, "a short row"))?;
     let frames = frame::expand(frames).map_err(|e| entry_error(first, e))?;
+
     let mut entries = Vec::new();
     for record in frame::records(link, first, &frames) {
         let (index, payload) = record.map_err(|(index, e)| entry_error(index, e))?;
@@ -94,6 +100,7 @@ pub(crate) fn decode(first: u64, row: &[u8]) -> Result<Row, Fatal> {
         }
         entries.push(entry);
     }
+
     Ok(Row { start: Position { next: first, fingerprint: u32::from_le_bytes(*link) }, entries })
 }
 

@@ -29,6 +29,8 @@ use crate::store::vote_file::VoteFile;
 
 /// Approximate memory overhead per entry, excluding its command.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
+/// Describes the operation in error messages.
+const READING_STATE: &str = "reading the vote or a log id";
 
 /// State shared by the log, its readers and its writer.
 pub(crate) struct LogShared {
@@ -118,10 +120,11 @@ impl LogShared {
         store: Arc<Store>,
         fatal: FatalCell,
     ) -> Result<(LogShared, LogMetadata), StartError> {
-        let start_error = |e| StartError::fatal(data_dir, e);
         let mut mark = SyncMark::open(data_dir)?;
-        let state = store.with(|trees| read_state(trees, mark.position()));
-        let mut state = state.map_err(start_error)?;
+        let mut state = store
+            .with(|trees| read_state(trees, mark.position()))
+            .map_err(|e| StartError::fatal(data_dir, e))?;
+
         let (vote_file, vote) = VoteFile::open(data_dir, state.vote)?;
         // If the store is empty and there is no rebuild, a vote in the file comes from a first
         // startup that was interrupted between writing the two copies. That vote was never sent, so
@@ -132,22 +135,29 @@ impl LogShared {
         {
             state.vote = vote;
         }
-        let (place, doing) = ("the store", "reading the sync mark");
-        let mark_min =
-            store.with(|trees| read_value(&trees.meta, keys::SYNC_MARK_MIN, place, doing));
-        let mark_min = mark_min.map_err(start_error)?.unwrap_or(0);
+
+        let mark_min = store
+            .with(|trees| {
+                read_value(&trees.meta, keys::SYNC_MARK_MIN, "the store", "reading the sync mark")
+            })
+            .map_err(|e| StartError::fatal(data_dir, e))?
+            .unwrap_or(0);
         let mark_error = match mark.check(mark_min) {
+            Ok(()) => None,
             // A sole voter cannot fetch the log from another node, and the log may still be intact.
             Err(fatal) if vote_file.others().is_empty() => Some(fatal),
-            checked => checked.map(|()| None).map_err(start_error)?,
+            Err(fatal) => return Err(StartError::fatal(data_dir, fatal)),
         };
-        let last_index = AtomicU64::new(state.last.map_or(0, |id| id.index()));
-        let (writing, state) = (WriterActivity::default(), Mutex::new(state));
+
+        let log = LogShared {
+            store,
+            fatal,
+            writing: WriterActivity::default(),
+            last_index: AtomicU64::new(state.last.map_or(0, |id| id.index())),
+            state: Mutex::new(state),
+        };
         let removed = Removed::open(data_dir);
-        Ok((
-            LogShared { store, fatal, writing, state, last_index },
-            LogMetadata { mark, vote_file, removed, mark_min, mark_error },
-        ))
+        Ok((log, LogMetadata { mark, vote_file, removed, mark_min, mark_error }))
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
@@ -195,41 +205,51 @@ impl LogShared {
                 let start = range.start.max(next_index(state.purged.as_ref()));
                 let end = range.end.min(next_index(state.last.as_ref()));
                 let first = state.cache_first();
-                let newest = state.cache.iter().skip(start.saturating_sub(first) as usize);
-                let newest = newest.take_while(|e| e.log_id.index() < end).cloned();
+                let newest = state
+                    .cache
+                    .iter()
+                    .skip(start.saturating_sub(first) as usize)
+                    .take_while(|entry| entry.log_id.index() < end)
+                    .cloned();
                 (start..end.min(first), limit(newest, max_bytes), state.removals)
             };
             if stored.is_empty() {
                 return Ok(newest);
             }
+
             let read = blocking(|| {
                 self.store.with(|trees| read_stored(LogTree(&trees.log), &stored, max_bytes))
             });
             let state = self.state();
             // The result is valid only if the writer removed no rows during the read.
-            if state.removals == removals {
-                let entries = read?;
-                // A log without purged entries may start at any index.
-                let first = entries.first().map_or(stored.end, |entry| entry.log_id.index());
-                if first > stored.start && state.purged.is_some() {
-                    return Err(missing(stored.start));
-                }
-                drop(state);
-                return Ok(limit(entries.into_iter().chain(newest), max_bytes));
+            if state.removals != removals {
+                continue;
             }
+
+            let entries = read?;
+            // A log without purged entries may start at any index.
+            let first = entries.first().map_or(stored.end, |entry| entry.log_id.index());
+            if first > stored.start && state.purged.is_some() {
+                return Err(missing(stored.start));
+            }
+            drop(state);
+            return Ok(limit(entries.into_iter().chain(newest), max_bytes));
         }
     }
 }
 
 /// Returns the first entries up to a total of `max_bytes`, but at least one.
 fn limit(entries: impl Iterator<Item = Entry>, max_bytes: usize) -> Vec<Entry> {
+    let mut taken = Vec::new();
     let mut bytes = 0;
-    let fits = |entry: &Entry| {
-        let is_first = bytes == 0;
-        bytes += entry_bytes(entry);
-        is_first || bytes <= max_bytes
-    };
-    entries.take_while(fits).collect()
+    for entry in entries {
+        bytes += entry_bytes(&entry);
+        if bytes > max_bytes && !taken.is_empty() {
+            break;
+        }
+        taken.push(entry);
+    }
+    taken
 }
 
 /// Reads the entries in `range` from `tree`, starting with the first one present and stopping once
@@ -239,24 +259,35 @@ fn read_stored(
     range: &Range<u64>,
     max_bytes: usize,
 ) -> Result<Vec<Entry>, Fatal> {
-    let (mut entries, mut bytes, mut next) = (Vec::new(), 0, None);
+    let mut entries = Vec::new();
+    let mut bytes = 0;
+    let mut next = None;
+
     for row in tree.rows(range.start)? {
-        for entry in row?.entries.into_iter().filter(|e| e.log_id.index() >= range.start) {
+        for entry in row?.entries.into_iter().filter(|entry| entry.log_id.index() >= range.start) {
             let index = entry.log_id.index();
-            if let Some(next) = next.filter(|next| *next != index) {
+            if let Some(next) = next
+                && next != index
+            {
                 return Err(missing(next));
             }
             if index >= range.end {
                 return Ok(entries);
             }
-            (bytes, next) = (bytes + entry_bytes(&entry), Some(index + 1));
+
+            bytes += entry_bytes(&entry);
+            next = Some(index + 1);
             entries.push(entry);
             if next == Some(range.end) || bytes > max_bytes {
                 return Ok(entries);
             }
         }
     }
-    next.map_or(Ok(entries), |next| Err(missing(next)))
+
+    match next {
+        Some(next) => Err(missing(next)),
+        None => Ok(entries),
+    }
 }
 
 /// Returns the index after `id`.
@@ -275,15 +306,11 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
 
 /// Reads the log's state and verifies all its entries. The log must reach the position `synced`.
 fn read_state(trees: &Trees, synced: Position) -> Result<State, Fatal> {
-    let doing = "reading the vote or a log id";
-    let log_id = |tree: &Tree, key: &[u8]| {
-        let id = read_value::<Option<StoredLogId>>(tree, key, "the store", doing);
-        id.map(|id| id.flatten().map(LogId::from))
-    };
-    let purged = log_id(&trees.log, keys::PURGED)?;
+    let purged = read_log_id(&trees.log, keys::PURGED)?;
     let mut state = State {
-        vote: read_value(&trees.meta, keys::VOTE, "the store", doing)?.map(StoredVote::vote),
-        committed: log_id(&trees.meta, keys::COMMITTED)?,
+        vote: read_value(&trees.meta, keys::VOTE, "the store", READING_STATE)?
+            .map(StoredVote::vote),
+        committed: read_log_id(&trees.meta, keys::COMMITTED)?,
         purged,
         last: purged,
         removals: 0,
@@ -292,12 +319,20 @@ fn read_state(trees: &Trees, synced: Position) -> Result<State, Fatal> {
         // At startup, every entry comes from the store.
         persisted: u64::MAX,
     };
+
     LogTree(&trees.log).check(next_index(purged.as_ref()), synced, |entries| {
-        entries.into_iter().for_each(|entry| state.push(entry));
+        for entry in entries {
+            state.push(entry);
+        }
         state.evict();
     })?;
     state.persisted = next_index(state.last.as_ref());
     Ok(state)
+}
+
+fn read_log_id(tree: &Tree, key: &[u8]) -> Result<Option<LogId>, Fatal> {
+    let id = read_value::<Option<StoredLogId>>(tree, key, "the store", READING_STATE)?;
+    Ok(id.flatten().map(LogId::from))
 }
 
 /// When the current disk write started, if there is one.
@@ -316,8 +351,8 @@ impl WriterActivity {
     /// Returns the current write's duration in seconds, if it is taking too long.
     pub(crate) fn hanging_secs(&self) -> Option<u64> {
         let since = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let lasts = since?.elapsed();
-        (lasts >= DISK_WRITE_MAX).then_some(lasts.as_secs())
+        let elapsed = since?.elapsed();
+        (elapsed >= DISK_WRITE_MAX).then_some(elapsed.as_secs())
     }
 }
 

@@ -39,19 +39,16 @@ impl SyncMark {
     /// crash, or unreadable.
     pub(crate) fn open(data_dir: &DataDir) -> Result<SyncMark, StartError> {
         let path = data_dir.join("mark");
-        let io = |e: io::Error| StartError::io(data_dir, &path, "opening", &e);
-        let file = data_dir.files.open_to_change(&path).map_err(io)?;
-        let read = |at| {
-            let mut bytes = [0; MARK_BYTES];
-            match file.read_exact_at(&mut bytes, at) {
-                Ok(()) => Ok(decode(&bytes).unwrap_or_default()),
-                Err(e) if e.kind() == io::ErrorKind::UnexpectedEof || is_unreadable(&e) => {
-                    Ok(Position::default())
-                }
-                Err(e) => Err(io(e)),
-            }
-        };
-        let (newest, synced) = (read(0)?, read(SYNCED_COPY_AT)?);
+        data_dir
+            .files
+            .open_to_change(&path)
+            .and_then(SyncMark::read)
+            .map_err(|e| StartError::io(data_dir, &path, "opening", &e))
+    }
+
+    fn read(file: File) -> io::Result<SyncMark> {
+        let newest = read_position(&file, 0)?;
+        let synced = read_position(&file, SYNCED_COPY_AT)?;
         let position = if newest.next < synced.next { synced } else { newest };
         Ok(SyncMark { file, position, synced: synced.next, outdated: false })
     }
@@ -68,6 +65,7 @@ impl SyncMark {
         if self.position.next >= min {
             return Ok(());
         }
+
         self.outdated = true;
         let detail = format!(
             "the file is missing or outdated: its value is {}, but the store expects {min} or more",
@@ -92,6 +90,7 @@ impl SyncMark {
         if to.next >= self.position.next || self.outdated {
             return Ok(());
         }
+
         // Write the copies one at a time, so a crash can tear only one.
         if to.next < self.synced {
             self.write(to, SYNCED_COPY_AT)?;
@@ -108,6 +107,7 @@ impl SyncMark {
         if self.outdated || self.synced == self.position.next {
             return Ok(None);
         }
+
         self.write(self.position, SYNCED_COPY_AT)?;
         self.sync()?;
         self.synced = self.position.next;
@@ -119,8 +119,21 @@ impl SyncMark {
     }
 
     fn write(&mut self, position: Position, at: u64) -> Result<(), Fatal> {
-        let written = self.file.write_all_at(&encode(position), at);
-        written.map_err(|e| Fatal::disk("writing the sync mark file", &e))
+        self.file
+            .write_all_at(&encode(position), at)
+            .map_err(|e| Fatal::disk("writing the sync mark file", &e))
+    }
+}
+
+/// Reads the copy of the mark at `offset`. A missing or damaged copy yields the start of the log.
+fn read_position(file: &File, offset: u64) -> io::Result<Position> {
+    let mut bytes = [0; MARK_BYTES];
+    match file.read_exact_at(&mut bytes, offset) {
+        Ok(()) => Ok(decode(&bytes).unwrap_or_default()),
+        Err(e) if e.kind() == io::ErrorKind::UnexpectedEof || is_unreadable(&e) => {
+            Ok(Position::default())
+        }
+        Err(e) => Err(e),
     }
 }
 
@@ -134,10 +147,13 @@ fn encode(Position { next, fingerprint }: Position) -> Vec<u8> {
 fn decode(bytes: &[u8]) -> Option<Position> {
     let (body, checksum) = bytes.split_last_chunk::<4>()?;
     let (version, position) = body.split_first()?;
+    if *version != VERSION || crc32fast::hash(body) != u32::from_le_bytes(*checksum) {
+        return None;
+    }
+
     let (next, fingerprint) = position.split_first_chunk()?;
-    let good = *version == VERSION && crc32fast::hash(body) == u32::from_le_bytes(*checksum);
     let fingerprint = u32::from_le_bytes(fingerprint.try_into().ok()?);
-    good.then_some(Position { next: u64::from_le_bytes(*next), fingerprint })
+    Some(Position { next: u64::from_le_bytes(*next), fingerprint })
 }
 
 #[cfg(test)]

@@ -63,10 +63,13 @@ impl LogTree<'_> {
         for part in self.parts(from..u64::MAX).rev() {
             self.remove(&part?)?;
         }
+
         let Some(row) = self.rows(from)?.next().transpose()? else { return Ok(()) };
         // A row with several entries has one part, so a single insert replaces it.
-        let kept: Vec<&Entry> = row.entries.iter().filter(|e| e.log_id.index() < from).collect();
-        self.append(row.start.fingerprint, &kept).map(drop)
+        let kept: Vec<&Entry> =
+            row.entries.iter().filter(|entry| entry.log_id.index() < from).collect();
+        self.append(row.start.fingerprint, &kept)?;
+        Ok(())
     }
 
     /// Removes up to `max_parts` parts of the rows that start in `purged`, and shrinks `purged`
@@ -83,13 +86,14 @@ impl LogTree<'_> {
     /// Returns the first index of the row that contains the entry `index`, or `index` if no row
     /// does.
     pub(crate) fn row_start(self, index: u64) -> Result<u64, Fatal> {
-        let before = self.heads(0..index.saturating_add(1)).next_back().transpose()?;
-        // If the header is corrupt, reading the row reports it.
-        let contains = |head: &Part| {
-            let count = head.value.get(COUNT_BYTES..).and_then(rows::count);
-            count.is_none_or(|count| count > index - head.first)
+        let Some(head) = self.heads(0..index.saturating_add(1)).next_back().transpose()? else {
+            return Ok(index);
         };
-        Ok(before.filter(contains).map_or(index, |head| head.first))
+
+        // If the header is corrupt, reading the row reports it.
+        let count = head.value.get(COUNT_BYTES..).and_then(rows::count);
+        let contains_index = count.is_none_or(|count| count > index - head.first);
+        Ok(if contains_index { head.first } else { index })
     }
 
     /// Returns the rows starting with the one that contains entry `from`.
@@ -105,52 +109,54 @@ impl LogTree<'_> {
         synced: Position,
         mut visit: impl FnMut(Vec<Entry>),
     ) -> Result<(), Fatal> {
-        let replaced = |at: Position| damaged(at.next - 1, "the entry belongs to another leader");
         let mut reached: Option<Position> = None;
         for row in self.rows(from)? {
             let Row { start, mut entries } = row?;
             match reached {
                 None if start.next > from => return Err(missing(from)),
                 Some(reached) if start.next != reached.next => return Err(missing(reached.next)),
-                Some(reached) if start != reached => return Err(replaced(reached)),
+                Some(reached) if start != reached => return Err(wrong_leader(reached)),
                 _ => {}
             }
+
             entries.retain(|entry| entry.log_id.index() >= from);
-            for after in entries.iter().map(|entry| Position::after(Some(&entry.log_id))) {
+            for entry in &entries {
+                let after = Position::after(Some(&entry.log_id));
                 if after.next == synced.next && after != synced {
-                    return Err(replaced(after));
+                    return Err(wrong_leader(after));
                 }
                 reached = Some(after);
             }
             visit(entries);
         }
+
         let next = reached.map_or(from, |reached| reached.next);
         if next < synced.next {
             let last = synced.next - 1;
-            return Err(damaged(
-                next,
-                &format!("the log ends there, although index {last} was synced"),
-            ));
+            let detail = format!("the log ends there, although index {last} was synced");
+            return Err(damaged(next, &detail));
         }
         Ok(())
     }
 
     fn row(self, head: &Part) -> Result<Row, Fatal> {
-        let incomplete = || damaged(head.first, "a part of the entry is missing");
-        let (others, start) = head.value.split_first_chunk().ok_or_else(incomplete)?;
+        let (others, start) = head.value.split_first_chunk().ok_or_else(|| incomplete(head))?;
+
         let mut row = start.to_vec();
         for number in 0..u16::from_le_bytes(*others) {
             let part = self.0.get(&keys::log_part(head.first, number)).map_err(read_error)?;
-            row.extend_from_slice(&part.ok_or_else(incomplete)?);
+            row.extend_from_slice(&part.ok_or_else(|| incomplete(head))?);
         }
         rows::decode(head.first, &row)
     }
 
     /// Returns the parts of the rows that begin in `firsts`.
     fn parts(self, firsts: Range<u64>) -> impl DoubleEndedIterator<Item = Result<Part, Fatal>> {
-        let (low, high) = (keys::log_part(firsts.start, 0), keys::log_part(firsts.end, 0));
-        self.0.range(&low, &high).map(|found| {
-            let (key, value) = found.map_err(read_error)?;
+        let low = keys::log_part(firsts.start, 0);
+        let high = keys::log_part(firsts.end, 0);
+
+        self.0.range(&low, &high).map(|pair| {
+            let (key, value) = pair.map_err(read_error)?;
             let (first, number) = keys::parse_log_part(&key).ok_or_else(|| {
                 let place = format!("row {}", key.escape_ascii());
                 Fatal::damaged(DamagedPart::Log, place, "unknown key")
@@ -170,6 +176,15 @@ impl LogTree<'_> {
     fn remove(self, part: &Part) -> Result<(), Fatal> {
         self.0.remove(&keys::log_part(part.first, part.number)).map_err(write_error)
     }
+}
+
+/// Returns the error for an entry, just before `position`, that should have been truncated.
+fn wrong_leader(position: Position) -> Fatal {
+    damaged(position.next - 1, "the entry belongs to another leader")
+}
+
+fn incomplete(head: &Part) -> Fatal {
+    damaged(head.first, "a part of the entry is missing")
 }
 
 fn read_error(error: sled::Error) -> Fatal {

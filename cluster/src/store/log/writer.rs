@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::storage::IOFlushed;
+use tokio::sync::mpsc::error::SendError;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tracing::Span;
@@ -28,7 +29,6 @@ use crate::base::limits::{
     COMMITTED_RECORDED_EVERY, LOG_PURGE_STEP_PARTS, WRITER_DRAIN_MAX_BYTES, WRITER_DRAIN_MAX_JOBS,
 };
 use crate::base::types::{Entry, LogId, Proposed, TypeConfig, Vote};
-use crate::store::database::Trees;
 use crate::store::log::rows::Position;
 use crate::store::log::state::{LogMetadata, LogShared, entry_bytes, next_index};
 use crate::store::log::tree::LogTree;
@@ -70,15 +70,14 @@ pub(crate) struct WriterHandle(UnboundedSender<Job>);
 impl WriterHandle {
     /// Returns a handle to a stopped writer, for a node that is not running.
     pub(crate) fn stopped() -> WriterHandle {
-        WriterHandle(unbounded_channel().0)
+        let (sender, _) = unbounded_channel();
+        WriterHandle(sender)
     }
 
     /// Enqueues a job without waiting for it. If the writer has stopped, the job fails with
     /// [`Fatal::Closed`].
     pub(crate) fn send(&self, job: Job) {
-        if let Err(unsent) = self.0.send(job)
-            && let Job::Append { done, .. } = unsent.0
-        {
+        if let Err(SendError(Job::Append { done, .. })) = self.0.send(job) {
             done.io_completed(Err(Fatal::Closed.into()));
         }
     }
@@ -99,6 +98,7 @@ pub(crate) fn spawn(
     let (sender, queue) = unbounded_channel();
     let committed = log.committed();
     let end = Position::after(log.state().last.as_ref());
+
     let writer = Writer {
         log,
         end,
@@ -134,15 +134,18 @@ impl Writer {
         while let Some(first) = queue.recv().await {
             let jobs = drain(&mut queue, first);
             let stop = matches!(jobs.last(), Some(Job::Stop));
+
             let syncs = sync_spans(&jobs);
             let result = self.guarded(|writer| writer.write(&jobs));
             drop(syncs);
+
             for job in jobs {
                 complete(job, &result);
             }
             if stop {
                 return;
             }
+
             while !self.purged.is_empty() && self.guarded(Writer::remove_purged).is_ok() {
                 if !queue.is_empty() {
                     break;
@@ -161,15 +164,18 @@ impl Writer {
         if let Some(fatal) = &self.failure {
             return Err(fatal.clone());
         }
+
         self.log.writing.begin();
         let result = catch_unwind(AssertUnwindSafe(|| write(self))).unwrap_or_else(|panic| {
             Err(Fatal::disk("writing to the store", &std::io::Error::other(panic_message(&*panic))))
         });
         self.log.writing.end();
-        result.inspect_err(|fatal| {
+
+        if let Err(fatal) = &result {
             self.log.fatal.fail(fatal.clone());
             self.failure = Some(fatal.clone());
-        })
+        }
+        result
     }
 
     fn write(&mut self, jobs: &[Job]) -> Result<(), Fatal> {
@@ -179,6 +185,7 @@ impl Writer {
                 appended.extend(entries);
                 continue;
             }
+
             // All other jobs keep their order relative to the entries.
             self.append(&mut appended)?;
             match job {
@@ -194,10 +201,13 @@ impl Writer {
             }
         }
         self.append(&mut appended)?;
-        self.record_committed(jobs.iter().any(|job| !matches!(job, Job::Append { .. })))?;
+
+        let only_appends = jobs.iter().all(|job| matches!(job, Job::Append { .. }));
+        self.record_committed(!only_appends)?;
         self.log.store.sync()?;
         self.metadata.mark.advance(self.end)?;
         self.log.set_persisted(self.end.next);
+
         // A new store's mark is 0, because no entry has been synced.
         if !self.recorded && self.end.next > 0 {
             self.record_mark()?;
@@ -210,12 +220,16 @@ impl Writer {
     /// Persists the commit index: always if `exactly`, and otherwise only occasionally, because it
     /// is just a lower bound. It is never written before the entries that it covers.
     fn record_committed(&mut self, exactly: bool) -> Result<(), Fatal> {
-        let index = |id: Option<&LogId>| id.map_or(0, LogId::index);
         let committed = self.log.committed();
-        let new = index(committed.as_ref()).saturating_sub(index(self.committed.as_ref()));
-        let is_due =
-            if exactly { committed != self.committed } else { new >= COMMITTED_RECORDED_EVERY };
-        if is_due && index(committed.as_ref()) < self.end.next {
+        let index = committed.map_or(0, |id| id.index());
+        let is_due = if exactly {
+            committed != self.committed
+        } else {
+            let recorded_index = self.committed.map_or(0, |id| id.index());
+            index.saturating_sub(recorded_index) >= COMMITTED_RECORDED_EVERY
+        };
+
+        if is_due && index < self.end.next {
             self.put_meta(keys::COMMITTED, &committed.as_ref().map(StoredLogId::from))?;
             self.committed = committed;
         }
@@ -235,8 +249,10 @@ impl Writer {
     /// Appends `entries` to the log and clears them.
     fn append(&mut self, entries: &mut Vec<&Entry>) -> Result<(), Fatal> {
         let Some(last) = entries.last() else { return Ok(()) };
-        let append = |trees: &Trees| LogTree(&trees.log).append(self.end.fingerprint, entries);
-        self.parts_written += self.log.store.with(append)?;
+
+        let fingerprint = self.end.fingerprint;
+        self.parts_written +=
+            self.log.store.with(|trees| LogTree(&trees.log).append(fingerprint, entries))?;
         self.end = Position::after(Some(&last.log_id));
         entries.clear();
         Ok(())
@@ -252,6 +268,7 @@ impl Writer {
             self.log.store.sync()?;
             self.metadata.mark_min = from;
         }
+
         self.metadata.mark.lower(end)?;
         self.end = end;
         self.log.store.with(|trees| LogTree(&trees.log).truncate(from))
@@ -261,11 +278,14 @@ impl Writer {
     /// remaining row starts at or below `upto`, reads ignore its purged entries.
     fn purge(&mut self, upto: &LogId) -> Result<(), Fatal> {
         self.record_mark()?;
+
         let purged = stored::encode(&Some(StoredLogId::from(upto)))
             .map_err(|e| Fatal::codec(DamagedPart::Mark, "the purged log id", e))?;
         self.purged.end = self.log.store.with(|trees| {
-            let written = trees.log.insert(keys::PURGED, &purged);
-            written.map_err(|e| Fatal::sled(DamagedPart::Log, "purging the log", e))?;
+            trees
+                .log
+                .insert(keys::PURGED, &purged)
+                .map_err(|e| Fatal::sled(DamagedPart::Log, "purging the log", e))?;
             LogTree(&trees.log).row_start(next_index(Some(upto)))
         })?;
         Ok(())
@@ -292,27 +312,31 @@ fn drain(queue: &mut UnboundedReceiver<Job>, first: Job) -> Vec<Job> {
         if let Job::Append { entries, .. } = &job {
             bytes += entries.iter().map(entry_bytes).sum::<usize>();
         }
-        let more = !matches!(job, Job::Stop)
-            && jobs.len() + 1 < WRITER_DRAIN_MAX_JOBS
-            && bytes < WRITER_DRAIN_MAX_BYTES;
+        let is_stop = matches!(job, Job::Stop);
         jobs.push(job);
-        next = more.then(|| queue.try_recv().ok()).flatten();
+
+        if is_stop || jobs.len() >= WRITER_DRAIN_MAX_JOBS || bytes >= WRITER_DRAIN_MAX_BYTES {
+            break;
+        }
+        next = queue.try_recv().ok();
     }
     jobs
 }
 
 /// Opens a span for each traced command in `jobs`. Each span ends when dropped.
 fn sync_spans(jobs: &[Job]) -> Vec<Span> {
-    let appended = jobs.iter().filter_map(|job| match job {
-        Job::Append { entries, .. } => Some(entries),
-        _ => None,
-    });
-    let commands = appended.flatten().filter_map(|entry| match &entry.payload {
-        EntryPayload::Normal(Proposed::Command(command)) => Some(command),
-        _ => None,
-    });
-    let parents = commands.filter_map(|command| command.span.take());
-    parents.map(|parent| tracing::debug_span!(parent: &parent, "sync")).collect()
+    let mut spans = Vec::new();
+    for job in jobs {
+        let Job::Append { entries, .. } = job else { continue };
+        for entry in entries {
+            if let EntryPayload::Normal(Proposed::Command(command)) = &entry.payload
+                && let Some(parent) = command.span.take()
+            {
+                spans.push(tracing::debug_span!(parent: &parent, "sync"));
+            }
+        }
+    }
+    spans
 }
 
 fn complete(job: Job, result: &Result<(), Fatal>) {

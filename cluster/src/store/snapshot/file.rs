@@ -74,10 +74,12 @@ impl<W: Write> Writer<W> {
         if header.len() > SNAPSHOT_META_MAX_BYTES {
             return Err(io::Error::other("the header exceeds its limit"));
         }
+
         let mut total = Hasher::new();
         out.write_all(MAGIC)?;
         out.write_all(&[VERSION])?;
         write_block(&mut out, &header, &mut total)?;
+
         let chunk = Vec::with_capacity(SNAPSHOT_CHUNK_BYTES);
         Ok(Writer { out, chunk, chunks: 0, bytes: 0, total })
     }
@@ -94,6 +96,7 @@ impl<W: Write> Writer<W> {
         if self.chunk.is_empty() {
             return Ok(());
         }
+
         self.chunks += 1;
         self.bytes += self.chunk.len() as u64;
         write_block(&mut self.out, &self.chunk, &mut self.total)?;
@@ -155,6 +158,7 @@ impl<R: Read> Reader<R> {
         if version != [VERSION] {
             return Err(io::Error::other(UnknownVersion { found: version[0], supported: VERSION }));
         }
+
         let length = read_u32(&mut from)? as usize;
         if length > SNAPSHOT_META_MAX_BYTES {
             return Err(damaged("the header exceeds its limit"));
@@ -162,6 +166,7 @@ impl<R: Read> Reader<R> {
         let mut total = Hasher::new();
         let header = Header::decode(&read_block(&mut from, length, &mut total)?)
             .map_err(|e| damaged(&format!("header: {e}")))?;
+
         let chunk = Cursor::default();
         Ok(Reader { from, header, chunk, chunks: 0, bytes: 0, total, ended: false })
     }
@@ -177,23 +182,29 @@ impl<R: Read> Reader<R> {
     fn next_chunk(&mut self) -> io::Result<()> {
         let length = read_u32(&mut self.from)? as usize;
         if length == 0 {
-            let mut found = [0; 20];
-            self.from.read_exact(&mut found).map_err(|_| damaged("the file is truncated"))?;
-            if trailer(self.chunks, self.bytes, self.total.clone()) != found {
-                return Err(damaged("the trailer does not match"));
-            }
-            if self.from.read(&mut [0])? != 0 {
-                return Err(damaged("the file has trailing bytes"));
-            }
-            self.ended = true;
-            return Ok(());
+            return self.read_trailer();
         }
         if length > SNAPSHOT_CHUNK_BYTES {
             return Err(damaged("a chunk exceeds its limit"));
         }
+
         self.chunk = Cursor::new(read_block(&mut self.from, length, &mut self.total)?);
         self.chunks += 1;
         self.bytes += length as u64;
+        Ok(())
+    }
+
+    fn read_trailer(&mut self) -> io::Result<()> {
+        let mut stored = [0; 20];
+        self.from.read_exact(&mut stored).map_err(|_| damaged("the file is truncated"))?;
+        if trailer(self.chunks, self.bytes, self.total.clone()) != stored {
+            return Err(damaged("the trailer does not match"));
+        }
+        if self.from.read(&mut [0])? != 0 {
+            return Err(damaged("the file has trailing bytes"));
+        }
+
+        self.ended = true;
         Ok(())
     }
 }
@@ -224,6 +235,7 @@ fn read_block(from: &mut impl Read, length: usize, total: &mut Hasher) -> io::Re
     if crc32fast::hash(&data) != checksum {
         return Err(damaged("the checksum does not match"));
     }
+
     total.update(&checksum.to_le_bytes());
     Ok(data)
 }

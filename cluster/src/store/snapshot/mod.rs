@@ -71,6 +71,7 @@ pub(crate) fn file_error(path: &Path, doing: &str, error: &io::Error) -> Fatal {
     if let Some(&UnknownVersion { found, supported }) = inner {
         return Fatal::Version { what, place, found, supported };
     }
+
     match error.kind() {
         io::ErrorKind::InvalidData => Fatal::damaged(what, place, error.to_string()),
         _ if is_unreadable(error) => Fatal::reading(what, place, error),
@@ -81,49 +82,59 @@ pub(crate) fn file_error(path: &Path, doing: &str, error: &io::Error) -> Fatal {
 impl Snapshots {
     /// Finds the newest snapshot, and deletes older and incomplete files left by a crash.
     pub(crate) fn open(data_dir: &DataDir, cluster: ClusterId) -> Result<Snapshots, StartError> {
-        let (dir, files) = (data_dir.join("snapshots"), data_dir.files.clone());
-        let io = |doing: &str, e: io::Error| StartError::io(data_dir, &dir, doing, &e);
-        files.create_dir_all(&dir).map_err(|e| io("creating", e))?;
-        files.sync_dir(data_dir).map_err(|e| io("syncing", e))?;
+        let dir = data_dir.join("snapshots");
+        let files = data_dir.files.clone();
+        let io_error = |doing: &str, e: io::Error| StartError::io(data_dir, &dir, doing, &e);
+        files.create_dir_all(&dir).map_err(|e| io_error("creating", e))?;
+        files.sync_dir(data_dir).map_err(|e| io_error("syncing", e))?;
+
         let mut complete = Vec::new();
-        for path in files.files_in(&dir).map_err(|e| io("reading", e))? {
+        for path in files.files_in(&dir).map_err(|e| io_error("reading", e))? {
             match path.extension() {
                 Some(extension) if extension == EXTENSION => complete.push(path),
-                _ => files.remove_file(&path).map_err(|e| io("deleting old files in", e))?,
+                _ => files.remove_file(&path).map_err(|e| io_error("deleting old files in", e))?,
             }
         }
         complete.sort();
         let newest = complete.pop();
-        let (current, rejected, received_rejected) = Default::default();
-        let this = Snapshots {
+
+        let snapshots = Snapshots {
             dir: dir.clone(),
             files,
             cluster,
-            current,
+            current: Mutex::default(),
             finalizing: Mutex::default(),
-            rejected,
-            received_rejected,
+            rejected: watch::Sender::new(None),
+            received_rejected: watch::Sender::new(None),
         };
         if let Some(path) = newest {
-            let meta = this.read_meta(&path, data_dir)?;
-            let bytes = this.files.open(&path).and_then(|file| file.size()).unwrap_or(0);
-            *this.current() = Some(Current { meta, path, bytes });
+            let meta = snapshots.read_meta(&path, data_dir)?;
+            let bytes = snapshots.files.open(&path).and_then(|file| file.size()).unwrap_or(0);
+            *snapshots.current() = Some(Current { meta, path, bytes });
         }
+
         for superseded in complete {
-            data_dir.files.remove_file(&superseded).map_err(|e| io("deleting old files in", e))?;
+            data_dir
+                .files
+                .remove_file(&superseded)
+                .map_err(|e| io_error("deleting old files in", e))?;
         }
-        Ok(this)
+        Ok(snapshots)
     }
 
     fn read_meta(&self, path: &Path, data_dir: &DataDir) -> Result<SnapshotMeta, StartError> {
-        let fatal = |e| StartError::fatal(data_dir, file_error(path, "reading", &e));
-        let reader =
-            self.files.open(path).and_then(|f| Reader::new(BufReader::new(f))).map_err(fatal)?;
-        let found = reader.header.cluster;
-        if found != self.cluster {
-            return Err(StartError::foreign_cluster(path, found, self.cluster));
+        let read_error = |e| StartError::fatal(data_dir, file_error(path, "reading", &e));
+        let reader = self.open_reader(path).map_err(read_error)?;
+
+        let cluster = reader.header.cluster;
+        if cluster != self.cluster {
+            return Err(StartError::foreign_cluster(path, cluster, self.cluster));
         }
-        meta_of(reader.header).map_err(fatal)
+        meta_of(reader.header).map_err(read_error)
+    }
+
+    fn open_reader(&self, path: &Path) -> io::Result<Reader<BufReader<File>>> {
+        Reader::new(BufReader::new(self.files.open(path)?))
     }
 
     fn current(&self) -> MutexGuard<'_, Option<Current>> {
@@ -137,7 +148,7 @@ impl Snapshots {
 
     /// Returns the size of the newest snapshot, or 0 if there is none.
     pub(crate) fn newest_bytes(&self) -> u64 {
-        self.current().as_ref().map_or(0, |c| c.bytes)
+        self.current().as_ref().map_or(0, |current| current.bytes)
     }
 
     pub(crate) fn last_index(&self) -> Option<u64> {
@@ -179,6 +190,7 @@ impl Snapshots {
             digest,
             admitted: state.admitted.clone(),
         };
+
         let file = SyncedInSteps::new(self.files.create(&temp)?);
         let mut out = Writer::new(BufWriter::new(file), &header)?;
         M::write_snapshot(frozen, &mut out)?;
@@ -199,6 +211,7 @@ impl Snapshots {
             read_through(self.files.open(&temp)?, |file| M::check_snapshot(frozen, file))?;
             Ok(temp)
         });
+
         match checked {
             Ok(temp) => Ok(Ok(temp)),
             // An error without an OS error code means that the data is invalid, not that the disk
@@ -217,6 +230,7 @@ impl Snapshots {
                 "cannot delete a rejected snapshot; the next startup will delete it"
             );
         }
+
         tracing::error!(
             %detail,
             "the new snapshot cannot be read back and was discarded; the previous one and the log \
@@ -245,6 +259,7 @@ impl Snapshots {
             Ok(retained_ranges) => return Some(retained_ranges),
             Err(error) => error,
         };
+
         let detail = format!("the snapshot from node {sender}: {error}");
         tracing::error!(%detail, "rejected a received snapshot; the node keeps its own data");
         metrics::snapshot_rejected();
@@ -269,17 +284,19 @@ impl Snapshots {
 
     /// Returns why the last written snapshot was rejected, until a retry is allowed.
     pub(crate) fn recently_rejected(&self) -> Option<String> {
-        let is_recent = |(_, at): &&(String, Instant)| at.elapsed() < SNAPSHOT_RETRY_PAUSE;
-        self.rejected.borrow().as_ref().filter(is_recent).map(|(detail, _)| detail.clone())
+        let rejected = self.rejected.borrow();
+        let (detail, at) = rejected.as_ref()?;
+        (at.elapsed() < SNAPSHOT_RETRY_PAUSE).then(|| detail.clone())
     }
 
     /// Creates an empty file, as a placeholder when there is no snapshot.
     fn empty_file(&self) -> Result<File, Fatal> {
         let path = self.dir.join("nothing.writing");
-        let error = |e: io::Error| Fatal::disk(format!("creating {}", path.display()), &e);
-        let file = self.files.create(&path).map_err(error)?;
-        self.files.remove_file(&path).map_err(error)?;
-        Ok(file)
+        let unlinked = self.files.create(&path).and_then(|file| {
+            self.files.remove_file(&path)?;
+            Ok(file)
+        });
+        unlinked.map_err(|e| Fatal::disk(format!("creating {}", path.display()), &e))
     }
 
     fn path(&self, meta: &SnapshotMeta, extension: &str) -> PathBuf {
@@ -306,16 +323,9 @@ impl Snapshots {
     /// Copies a received snapshot to a temporary file and verifies it.
     pub(crate) fn receive(&self, meta: &SnapshotMeta, mut from: File) -> Result<PathBuf, Fatal> {
         let temp = self.path(meta, "received");
-        let copy = |from: &mut File| -> io::Result<()> {
-            from.rewind()?;
-            let mut file = self.files.create(&temp)?;
-            io::copy(from, &mut file)?;
-            file.flush()?;
-            file.sync_all()
-        };
-        copy(&mut from).map_err(|e| Fatal::disk("receiving a snapshot", &e))?;
-        let reader = self.files.open(&temp).and_then(|f| Reader::new(BufReader::new(f)));
-        let reader = reader.map_err(|e| file_error(&temp, "checking", &e))?;
+        self.copy_durably(&mut from, &temp).map_err(|e| Fatal::disk("receiving a snapshot", &e))?;
+
+        let reader = self.open_reader(&temp).map_err(|e| file_error(&temp, "checking", &e))?;
         let cluster = reader.header.cluster;
         reader.finish().map_err(|e| file_error(&temp, "checking", &e))?;
         if cluster != self.cluster {
@@ -325,21 +335,36 @@ impl Snapshots {
         Ok(temp)
     }
 
+    fn copy_durably(&self, from: &mut File, to: &Path) -> io::Result<()> {
+        from.rewind()?;
+        let mut file = self.files.create(to)?;
+        io::copy(from, &mut file)?;
+        file.flush()?;
+        file.sync_all()
+    }
+
     /// Renames the finished file `temp` into place and deletes the previous snapshot, unless a
     /// newer one exists by now. All of the state's journal records must be durable.
     pub(crate) fn finalize(&self, temp: &Path, meta: &SnapshotMeta) -> Result<(), Fatal> {
-        let error = |e: io::Error| Fatal::disk(format!("renaming {}", temp.display()), &e);
+        self.replace_current(temp, meta)
+            .map_err(|e| Fatal::disk(format!("renaming {}", temp.display()), &e))
+    }
+
+    fn replace_current(&self, temp: &Path, meta: &SnapshotMeta) -> io::Result<()> {
         let _finalizing = self.finalizing.lock().unwrap_or_else(PoisonError::into_inner);
         if self.last_log_id() > meta.last_log_id {
-            return self.files.remove_file(temp).map_err(error);
+            return self.files.remove_file(temp);
         }
+
         let path = self.path(meta, EXTENSION);
-        let bytes = self.files.open(temp).and_then(|file| file.size()).map_err(error)?;
-        self.files.rename(temp, &path).map_err(error)?;
-        self.files.sync_dir(&self.dir).map_err(error)?;
+        let bytes = self.files.open(temp)?.size()?;
+        self.files.rename(temp, &path)?;
+        self.files.sync_dir(&self.dir)?;
+
         let before =
             self.current().replace(Current { meta: meta.clone(), path: path.clone(), bytes });
-        if let Some(before) = before.filter(|b| b.path != path)
+        if let Some(before) = before
+            && before.path != path
             && let Err(e) = self.files.remove_file(&before.path)
         {
             // The file only wastes space, and the next startup deletes it.
@@ -395,17 +420,22 @@ impl<M: Machine> Builder<M> {
     /// Returns whether the new snapshot replaced the previous one.
     async fn build(&mut self) -> Result<bool, Fatal> {
         let Some(frozen) = self.frozen.take() else { return Ok(false) };
+
         let snapshots = self.snapshots.clone();
         let meta = self.meta.clone();
-        let (state, digest) = (self.state.clone(), self.digest);
-        let written = self.tasks.spawn_blocking(move || {
-            let checking = || snapshots.write_checked::<M>(&frozen, &meta, &state, digest);
+        let state = self.state.clone();
+        let digest = self.digest;
+        let writing = self.tasks.spawn_blocking(move || {
             // A panic while writing or reading the state means that it cannot be restored.
-            catch_unwind(AssertUnwindSafe(checking)).unwrap_or_else(|panic| {
+            catch_unwind(AssertUnwindSafe(|| {
+                snapshots.write_checked::<M>(&frozen, &meta, &state, digest)
+            }))
+            .unwrap_or_else(|panic| {
                 Ok(Err(format!("the machine panicked: {}", panic_message(&*panic))))
             })
         });
-        let written = written
+
+        let written = writing
             .await
             .map_err(|e| Fatal::Consensus { detail: format!("the snapshot task failed: {e}") })??;
         let temp = match written {
@@ -415,14 +445,18 @@ impl<M: Machine> Builder<M> {
                 return Ok(false);
             }
         };
+
         // Seal the journal first: once the log behind the snapshot is purged, the journal's tail
         // can no longer be replayed from it.
         let journal = self.journal.clone();
         self.tasks.run_blocking(move || journal.seal()).await?;
         self.writer.execute(Job::Barrier).await?;
-        let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
+
+        let snapshots = self.snapshots.clone();
+        let meta = self.meta.clone();
         let finalized = self.tasks.spawn_blocking(move || snapshots.finalize(&temp, &meta));
         finalized.await.unwrap_or(Err(Fatal::Closed))?;
+
         let index = self.meta.last_log_id.map_or(0, |id| id.index());
         self.journal.needs.reduce_to(Retained::new(index, self.retained_ranges.clone()));
         self.snapshots.rejected.send_replace(None);
@@ -436,8 +470,9 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let built = self.build().await;
         let built = self.fatal.check(built)?;
-        let read = self.fatal.check(self.snapshots.read())?;
-        let (meta, file) = match read {
+        let newest = self.fatal.check(self.snapshots.read())?;
+
+        let (meta, file) = match newest {
             Some((_, _, file)) if built => (self.meta.clone(), file),
             // The engine ignores a snapshot that is not newer than the last one, and purges
             // nothing.

@@ -47,6 +47,7 @@ impl Tail {
         self.entries.fetch_add(size.entries, Ordering::Relaxed);
         let items = self.items.fetch_add(size.items, Ordering::Relaxed) + size.items;
         let bytes = self.bytes.fetch_add(size.bytes, Ordering::Relaxed) + size.bytes;
+
         let is_long = items >= self.max_items || bytes >= self.max_bytes;
         if is_long && bytes >= snapshot_bytes() / TAIL_MAX_STATE_PART {
             self.due.notify_one();
@@ -55,8 +56,10 @@ impl Tail {
 
     /// Resets to 0, because a snapshot covers everything applied so far.
     pub(crate) fn restart(&self) {
-        let [entries, items, bytes] =
-            [&self.entries, &self.items, &self.bytes].map(|it| it.swap(0, Ordering::Relaxed));
+        let entries = self.entries.swap(0, Ordering::Relaxed);
+        let items = self.items.swap(0, Ordering::Relaxed);
+        let bytes = self.bytes.swap(0, Ordering::Relaxed);
+
         self.bytes_before.fetch_add(bytes, Ordering::Relaxed);
         if let Some(mean) = items.checked_div(entries) {
             self.items_per_entry.store(mean, Ordering::Relaxed);
