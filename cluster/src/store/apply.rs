@@ -33,7 +33,7 @@ use crate::base::error::{Fatal, JournalError, panic_message};
 use crate::base::fatal::FatalCell;
 use crate::base::limits::{APPLY_BATCH_MAX_BYTES, APPLY_BATCH_MAX_ENTRIES, LOG_READ_MAX_BYTES};
 use crate::base::log_event::LogEvent;
-use crate::base::machine::{LogPosition, Machine, Record, RetainedRange};
+use crate::base::machine::{LogPosition, Machine, Record, RetainedRange, Undecodable};
 use crate::base::skip::{SkipEntry, Unappliable};
 use crate::base::types::{
     Command, Entry, LogId, Outcome, Proposed, Snapshot, SnapshotMeta, StoredMembership, TypeConfig,
@@ -109,6 +109,7 @@ impl<M: Machine> Apply<M> {
         let Some((meta, path, file)) = self.snapshots.read()? else {
             return Ok(());
         };
+
         self.restore(&meta, &path, file)?;
         self.check_journal()?;
         self.journal.needs.reduce_to(self.retained());
@@ -119,11 +120,12 @@ impl<M: Machine> Apply<M> {
     /// may start later, because the state has not yet applied the committed command that prunes it.
     fn check_journal(&self) -> Result<(), Fatal> {
         for (chain, seqs) in self.machine.retained_ranges() {
-            let (found, head) = (self.journal.head(&chain), *seqs.end());
-            if found < head {
+            let journal_head = self.journal.head(&chain);
+            let head = *seqs.end();
+            if journal_head < head {
                 let detail =
                     format!("the chain ends there, although the snapshot expects record {head}");
-                return Err(damaged(&chain, found + 1, &detail));
+                return Err(damaged(&chain, journal_head + 1, &detail));
             }
             if head > 0 {
                 self.check_record(&chain, head, M::ends_with)?;
@@ -177,22 +179,26 @@ impl<M: Machine> Apply<M> {
     }
 
     fn restore(&mut self, meta: &SnapshotMeta, path: &Path, file: File) -> Result<(), Fatal> {
-        let error = |e: io::Error| file_error(path, "reading", &e);
-        let mut reader = Reader::new(BufReader::new(file)).map_err(error)?;
+        let mut reader =
+            Reader::new(BufReader::new(file)).map_err(|e| file_error(path, "reading", &e))?;
         let Header { version, digest, .. } = reader.header;
-        let (removed, admitted) = (reader.header.removed.clone(), reader.header.admitted.clone());
+        let removed = reader.header.removed.clone();
+        let admitted = reader.header.admitted.clone();
+
         self.check_version(version)?;
         self.machine.activate_version(version);
         let restored = self.machine.restore(&mut reader);
         // File corruption takes precedence over any error from the state machine.
-        reader.finish().map_err(error)?;
+        reader.finish().map_err(|e| file_error(path, "reading", &e))?;
         restored.map_err(|e| Fatal::Unrestorable {
             place: path.display().to_string(),
             detail: e.to_string(),
         })?;
+
         self.last_applied = meta.last_log_id;
         let membership = meta.last_membership.clone();
         self.cluster.replace(ClusterState { membership, removed, version, admitted });
+
         // The snapshot may include an entry that must be visible everywhere.
         let index = meta.last_log_id.map_or(0, |id| id.index());
         self.positions.everywhere = index;
@@ -258,68 +264,88 @@ impl<M: Machine> Apply<M> {
         &mut self,
         entries: &mut impl Iterator<Item = EntryResponder<TypeConfig>>,
     ) -> Result<(), Fatal> {
-        let (mut records, mut responses, mut digests) = (Vec::new(), Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut responses = Vec::new();
+        let mut digests = Vec::new();
         let mut last_command = None;
         let mut size = Size::default();
+
         while size.bytes < APPLY_BATCH_MAX_BYTES
             && let Some((entry, responder)) = entries.next()
         {
-            let (index, written_before) = (entry.log_id.index(), records.len());
-            if !matches!(&entry.payload, EntryPayload::Normal(Proposed::Command(_))) {
-                self.skips.reject_at(index)?;
-            }
-            let (mut outcome, mut items) = (Outcome(None), 1);
-            match entry.payload {
-                EntryPayload::Blank => {}
-                EntryPayload::Membership(membership) => {
-                    let before = self.cluster.state();
-                    // A membership change has no timestamp of its own, so use the bootstrap time or
-                    // else the last command's.
-                    let founded_ms = membership.nodes().map(|(_, it)| it.founded_ms).max();
-                    let position = LogPosition { index, at_ms: founded_ms.unwrap_or(0) };
-                    let membership = StoredMembership::new(Some(entry.log_id), membership);
-                    self.cluster.replace(before.with_membership(membership));
-                    for event in LogEvent::between(&before, &self.cluster.state()) {
-                        records.extend(self.machine.record_event(position, &event));
-                    }
-                }
-                EntryPayload::Normal(Proposed::Barrier { term, boot }) => {
-                    self.positions.barrier = Some(Barrier { term, boot, index });
-                }
-                EntryPayload::Normal(Proposed::Version { version, at_ms }) => {
-                    records.extend(self.activate(LogPosition { index, at_ms }, version)?);
-                }
-                EntryPayload::Normal(Proposed::Admit(admit)) => {
-                    let position = LogPosition { index, at_ms: admit.at_ms };
-                    let next = self.cluster.state().with_admission(admit.node, admit.admitted);
-                    self.cluster.replace(next);
-                    let event = LogEvent::of_admission(admit);
-                    records.extend(self.machine.record_event(position, &event));
-                }
-                EntryPayload::Normal(Proposed::Command(command)) => {
+            let log_id = entry.log_id;
+            let index = log_id.index();
+            let written_before = records.len();
+
+            let (outcome, items) =
+                if let EntryPayload::Normal(Proposed::Command(command)) = &entry.payload {
                     last_command = Some(index);
                     size.bytes += command.bytes.len() as u64;
-                    (outcome, items) = self.apply_command(index, &command, &mut records)?;
-                }
-            }
+                    self.apply_command(index, command, &mut records)?
+                } else {
+                    self.skips.reject_at(index)?;
+                    self.apply_internal(entry, &mut records)?;
+                    (Outcome(None), 1)
+                };
             size.entries += 1;
             size.items += items;
-            self.last_applied = Some(entry.log_id);
+            self.last_applied = Some(log_id);
+
             let written = records.get(written_before..).unwrap_or_default();
             self.positions.digest = self.positions.digest.after(written);
             digests.push((index, self.positions.digest));
-            responses.extend(responder.map(|responder| (responder, outcome)));
+            if let Some(responder) = responder {
+                responses.push((responder, outcome));
+            }
         }
+
         self.journal.append(self.index(), records)?;
         self.skips.save(&self.store)?;
         if let Some(index) = last_command {
             self.skips.note_applied(&self.store, index);
         }
+
         self.progress.recent.extend(digests);
         self.publish();
         self.progress.tail.add(size, || self.snapshots.newest_bytes());
         for (responder, outcome) in responses {
             responder.send(outcome);
+        }
+        Ok(())
+    }
+
+    /// Applies an entry that concerns the cluster itself, and has no command.
+    fn apply_internal(&mut self, entry: Entry, records: &mut Vec<Record>) -> Result<(), Fatal> {
+        let index = entry.log_id.index();
+        match entry.payload {
+            EntryPayload::Blank | EntryPayload::Normal(Proposed::Command(_)) => {}
+            EntryPayload::Membership(membership) => {
+                // A membership change has no timestamp of its own, so use the bootstrap time or
+                // else the last command's.
+                let founded_ms = membership.nodes().map(|(_, member)| member.founded_ms).max();
+                let position = LogPosition { index, at_ms: founded_ms.unwrap_or(0) };
+
+                let before = self.cluster.state();
+                let membership = StoredMembership::new(Some(entry.log_id), membership);
+                self.cluster.replace(before.with_membership(membership));
+                for event in LogEvent::between(&before, &self.cluster.state()) {
+                    records.extend(self.machine.record_event(position, &event));
+                }
+            }
+            EntryPayload::Normal(Proposed::Barrier { term, boot }) => {
+                self.positions.barrier = Some(Barrier { term, boot, index });
+            }
+            EntryPayload::Normal(Proposed::Version { version, at_ms }) => {
+                records.extend(self.activate(LogPosition { index, at_ms }, version)?);
+            }
+            EntryPayload::Normal(Proposed::Admit(admit)) => {
+                let next = self.cluster.state().with_admission(admit.node, admit.admitted);
+                self.cluster.replace(next);
+
+                let position = LogPosition { index, at_ms: admit.at_ms };
+                let event = LogEvent::of_admission(admit);
+                records.extend(self.machine.record_event(position, &event));
+            }
         }
         Ok(())
     }
@@ -336,6 +362,7 @@ impl<M: Machine> Apply<M> {
         if version <= self.cluster.state().version {
             return Ok(Vec::new());
         }
+
         // If the node crashes before the next sync, the log still has the version.
         self.store.put_meta(keys::ACTIVE_VERSION, &version, "writing the active version")?;
         self.machine.activate_version(version);
@@ -356,6 +383,7 @@ impl<M: Machine> Apply<M> {
         if proposed.everywhere {
             self.positions.everywhere = index;
         }
+
         if self.skips.covers(index, &proposed.bytes)? {
             let entry = SkipEntry::of(index, &proposed.bytes);
             self.skips.record(entry);
@@ -363,31 +391,40 @@ impl<M: Machine> Apply<M> {
             records.extend(self.machine.skip(position, &entry.sha256));
             return Ok((Outcome(None), 1));
         }
+
         let Command { bytes, decoded, .. } = proposed;
-        let named = || Unappliable {
-            entry: SkipEntry::of(position.index, bytes),
-            command: M::decode_command(bytes).ok().map(|command| M::name(&command)),
+        let command = match decoded.take().and_then(|command| command.downcast().ok()) {
+            Some(command) => *command,
+            None => M::decode_command(bytes).map_err(|Undecodable(detail)| Fatal::Undecodable {
+                command: unappliable::<M>(index, bytes),
+                detail,
+            })?,
         };
-        let decoded = decoded.take().and_then(|command| command.downcast().ok());
-        let command = decoded.map_or_else(|| M::decode_command(bytes), |command| Ok(*command));
-        let command = command.map_err(|e| Fatal::Undecodable { command: named(), detail: e.0 })?;
         let items = M::items(&command);
+
         // After a panic the state is unknown, so the state machine is never used again.
         let applied = catch_unwind(AssertUnwindSafe(|| self.machine.apply(position, command)))
-            .map_err(|_| Fatal::MachinePanicked { command: named() })?;
+            .map_err(|_| Fatal::MachinePanicked { command: unappliable::<M>(index, bytes) })?;
         if let Some(detail) = applied.records.iter().find_map(exceeded_limit) {
-            return Err(Fatal::RecordOverLimits { command: named(), detail });
+            return Err(Fatal::RecordOverLimits {
+                command: unappliable::<M>(index, bytes),
+                detail,
+            });
         }
+
         records.extend(applied.records);
         Ok((Outcome(Some(Box::new(applied.reply))), items))
     }
 
     /// Returns the current state, between two batches.
     pub(crate) fn freeze(&self) -> StateAtIndex<M::Frozen> {
-        let index = self.index();
-        let version = self.cluster.state().version;
-        let (frozen, retained_ranges) = (self.machine.freeze(), self.machine.retained_ranges());
-        StateAtIndex { index, version, frozen, retained_ranges, _hold: self.journal.needs.hold() }
+        StateAtIndex {
+            index: self.index(),
+            version: self.cluster.state().version,
+            frozen: self.machine.freeze(),
+            retained_ranges: self.machine.retained_ranges(),
+            _hold: self.journal.needs.hold(),
+        }
     }
 
     async fn install(&mut self, meta: &SnapshotMeta, from: File) -> Result<(), Fatal> {
@@ -395,9 +432,12 @@ impl<M: Machine> Apply<M> {
         if meta.last_log_id <= self.last_applied {
             return Ok(());
         }
-        let (snapshots, received) = (self.snapshots.clone(), meta.clone());
+
+        let snapshots = self.snapshots.clone();
+        let received = meta.clone();
         let receiving = self.tasks.spawn_blocking(move || snapshots.receive(&received, from));
         let temp = receiving.await.unwrap_or(Err(Fatal::Closed))?;
+
         let journal = self.journal.clone();
         self.tasks.run_blocking(move || journal.seal()).await?;
         self.writer.execute(Job::Barrier).await?;
@@ -410,10 +450,19 @@ impl<M: Machine> Apply<M> {
         self.restore(meta, temp, file)?;
         self.check_journal()?;
         self.check_starts()?;
+
         self.snapshots.finalize(temp, meta)?;
         self.journal.needs.reduce_to(self.retained());
         self.snapshots.installed();
         Ok(())
+    }
+}
+
+/// Identifies the encoded command at `index`, for an error message.
+fn unappliable<M: Machine>(index: u64, bytes: &[u8]) -> Unappliable {
+    Unappliable {
+        entry: SkipEntry::of(index, bytes),
+        command: M::decode_command(bytes).ok().map(|command| M::name(&command)),
     }
 }
 
@@ -433,11 +482,12 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         while let Some(batch) = batches.next().await {
             let batch = batch.into_iter().collect::<Result<Vec<_>, _>>()?;
             // A panic would silently kill the engine's task.
-            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_committed(batch)));
-            let applied = applied.unwrap_or_else(|panic| {
-                let detail = format!("panicked while applying entries: {}", panic_message(&*panic));
-                Err(Fatal::Consensus { detail })
-            });
+            let applied = catch_unwind(AssertUnwindSafe(|| self.apply_committed(batch)))
+                .unwrap_or_else(|panic| {
+                    let detail =
+                        format!("panicked while applying entries: {}", panic_message(&*panic));
+                    Err(Fatal::Consensus { detail })
+                });
             self.fatal.check(applied)?;
         }
         Ok(())
@@ -456,6 +506,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
         self.progress.tail.restart();
         let state = self.cluster.state();
         let last_membership = state.membership.clone();
+
         Builder {
             frozen: Some(self.machine.freeze()),
             meta: SnapshotMeta { last_log_id: self.last_applied, last_membership },
@@ -476,7 +527,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for Apply<M> {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        let read = self.fatal.check(self.snapshots.read())?;
-        Ok(read.map(|(meta, _, file)| Snapshot { meta, snapshot: file }))
+        let newest = self.fatal.check(self.snapshots.read())?;
+        Ok(newest.map(|(meta, _, file)| Snapshot { meta, snapshot: file }))
     }
 }

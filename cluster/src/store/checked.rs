@@ -11,7 +11,9 @@ const VERSION: u8 = 1;
 /// Returns the CRC-32 of the concatenated `parts`.
 pub(crate) fn checksum(parts: &[&[u8]]) -> u32 {
     let mut hasher = Hasher::new();
-    parts.iter().for_each(|part| hasher.update(part));
+    for part in parts {
+        hasher.update(part);
+    }
     hasher.finalize()
 }
 
@@ -22,11 +24,15 @@ pub(crate) fn checksum(parts: &[&[u8]]) -> u32 {
 pub(crate) fn flipped_bit(difference: u32, bytes: usize) -> Option<usize> {
     /// The CRC-32 polynomial, in reflected form.
     const POLYNOMIAL: u32 = 0xedb8_8320;
-    let mut of_bit = 1_u32;
-    (0..bytes * 8).rev().find(|_| {
-        of_bit = (of_bit >> 1) ^ ((of_bit & 1) * POLYNOMIAL);
-        of_bit == difference
-    })
+
+    let mut bit_difference = 1_u32;
+    for bit in (0..bytes * 8).rev() {
+        bit_difference = (bit_difference >> 1) ^ ((bit_difference & 1) * POLYNOMIAL);
+        if bit_difference == difference {
+            return Some(bit);
+        }
+    }
+    None
 }
 
 /// Encodes `value` with a checksum that also covers `place`.
@@ -55,11 +61,13 @@ pub(crate) fn decode_in<T: DeserializeOwned>(
     place: &[u8],
     bytes: &[u8],
 ) -> Result<T, CodecError> {
-    let damaged = |detail: &str| CodecError::Malformed(detail.to_owned());
-    let (found, body) = bytes.split_first_chunk::<4>().ok_or_else(|| damaged("too few bytes"))?;
-    if checksum(&[place, body]) != u32::from_le_bytes(*found) {
-        return Err(damaged("the checksum does not match"));
+    let Some((stored_checksum, body)) = bytes.split_first_chunk::<4>() else {
+        return Err(CodecError::Malformed("too few bytes".to_owned()));
+    };
+    if checksum(&[place, body]) != u32::from_le_bytes(*stored_checksum) {
+        return Err(CodecError::Malformed("the checksum does not match".to_owned()));
     }
+
     codec::decode(version, body)
 }
 

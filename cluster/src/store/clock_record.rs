@@ -8,7 +8,7 @@
 use std::io;
 
 use super::data_dir::DataDir;
-use crate::base::clock::Reading;
+use crate::base::clock::{Reading, signed};
 use crate::base::environment::files::{File, Files};
 use crate::base::error::is_unreadable;
 use crate::base::limits::MACHINE_OFF_MAX;
@@ -36,6 +36,7 @@ impl BootId {
         let mut id = [0; 16];
         // The kernel always returns a valid id. In the simulation, the string is empty.
         let _ = hex::decode_to_slice(text.trim().replace('-', ""), &mut id);
+
         // A test clock with a different rate counts as another machine's clock.
         #[cfg(feature = "skewed-clock")]
         for (byte, rate) in id
@@ -75,15 +76,18 @@ pub(crate) struct AgedRecord {
 impl ClockRecord {
     /// Pairs the record with its age at `now`, a reading from the boot `boot_id`.
     pub(crate) fn since(self, boot_id: BootId, now: Reading) -> AgedRecord {
-        let same = boot_id.is_known() && boot_id == self.boot_id;
-        let elapsed_ms = (now.boottime_ns / 1_000_000).checked_sub(self.boottime_ms);
-        AgedRecord { record: self, elapsed_ms: elapsed_ms.filter(|_| same) }
+        let elapsed_ms = if boot_id.is_known() && boot_id == self.boot_id {
+            (now.boottime_ns / 1_000_000).checked_sub(self.boottime_ms)
+        } else {
+            None
+        };
+        AgedRecord { record: self, elapsed_ms }
     }
 
     fn encode(&self) -> Vec<u8> {
-        let ClockRecord { boot_id, boottime_ms, believed_ms, time_ms } = *self;
+        let ClockRecord { boot_id: BootId(boot_id), boottime_ms, believed_ms, time_ms } = *self;
         let mut bytes = vec![VERSION];
-        bytes.extend(boot_id.0);
+        bytes.extend(boot_id);
         for ms in [boottime_ms, believed_ms, time_ms] {
             bytes.extend(ms.to_le_bytes());
         }
@@ -97,10 +101,14 @@ impl ClockRecord {
             return None;
         }
         let (version, body) = body.split_first()?;
+        if *version != VERSION {
+            return None;
+        }
+
         let (boot_id, body) = body.split_first_chunk::<16>()?;
         let (boottime_ms, body) = body.split_first_chunk::<8>()?;
         let (believed_ms, time_ms) = body.split_first_chunk::<8>()?;
-        (*version == VERSION).then_some(ClockRecord {
+        Some(ClockRecord {
             boot_id: BootId(*boot_id),
             boottime_ms: u64::from_le_bytes(*boottime_ms),
             believed_ms: u64::from_le_bytes(*believed_ms),
@@ -120,7 +128,6 @@ impl AgedRecord {
     /// allowed skew. After a reboot, a clock up to [`MACHINE_OFF_MAX`] ahead is accepted, because
     /// the machine may have been off that long.
     pub(crate) fn jump_ms(&self, wall_ms: u64) -> i64 {
-        let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let expected_ms = self.record.believed_ms.saturating_add(self.elapsed_ms.unwrap_or(0));
         let by_ms = signed(wall_ms).saturating_sub(signed(expected_ms));
         let explained = is_plausible_downtime(by_ms) && self.may_have_been_off();
@@ -150,6 +157,7 @@ impl ClockFile {
     pub(crate) fn open(data_dir: &DataDir) -> io::Result<(ClockFile, Option<ClockRecord>)> {
         let path = data_dir.join("clock");
         let file = data_dir.files.open_to_change(&path)?;
+
         let mut bytes = [0; RECORD_BYTES];
         let record = match file.read_exact_at(&mut bytes, 0) {
             Ok(()) => ClockRecord::decode(&bytes),

@@ -52,16 +52,17 @@ impl DamageCell {
         if !matches!(fatal, Fatal::Damaged { .. }) {
             return;
         }
-        self.0.send_if_modified(|found| {
-            let first = found.is_none();
-            if first {
-                tracing::error!(
-                    damage = %fatal,
-                    "this node has found damage in its data and is not acknowledging writes"
-                );
-                *found = Some(FoundDamage { fatal: fatal.clone() });
+
+        self.0.send_if_modified(|recorded| {
+            if recorded.is_some() {
+                return false;
             }
-            first
+            tracing::error!(
+                damage = %fatal,
+                "this node has found damage in its data and is not acknowledging writes"
+            );
+            *recorded = Some(FoundDamage { fatal: fatal.clone() });
+            true
         });
     }
 

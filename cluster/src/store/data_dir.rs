@@ -48,6 +48,7 @@ impl DataDir {
         let mut file = self.files.create(&temp)?;
         file.write_all(bytes)?;
         file.sync_all()?;
+
         self.files.rename(&temp, &path)?;
         self.files.sync_dir(self)
     }
@@ -58,14 +59,17 @@ impl DataDir {
 
     /// Creates the directory if it is missing, and locks it.
     pub(crate) fn lock(&self) -> Result<Lock, StartError> {
-        let io = |p: &Path, doing: &str, e: io::Error| StartError::io(self, p, doing, &e);
-        self.create().map_err(|e| io(self, "creating", e))?;
+        self.create().map_err(|e| StartError::io(self, self, "creating", &e))?;
+
         let path = self.join("lock");
-        let file = self.files.open_to_change(&path).map_err(|e| io(&path, "opening", e))?;
+        let file = self
+            .files
+            .open_to_change(&path)
+            .map_err(|e| StartError::io(self, &path, "opening", &e))?;
         match file.try_lock() {
             Ok(()) => Ok(file),
             Err(TryLockError::WouldBlock) => Err(StartError::Locked { dir: self.path.clone() }),
-            Err(TryLockError::Error(e)) => Err(io(&path, "locking", e)),
+            Err(TryLockError::Error(e)) => Err(StartError::io(self, &path, "locking", &e)),
         }
     }
 
@@ -74,8 +78,9 @@ impl DataDir {
         let missing =
             self.ancestors().take_while(|dir| !self.files.exists(dir)).collect::<Vec<_>>();
         self.files.create_dir_all(self)?;
-        for made in missing {
-            match made.parent() {
+
+        for created in missing {
+            match created.parent() {
                 Some(parent) if parent != Path::new("") => self.files.sync_dir(parent)?,
                 _ => self.files.sync_dir(Path::new("."))?,
             }

@@ -2,6 +2,7 @@
 
 use std::fs::TryLockError;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 use std::time::Instant;
@@ -21,6 +22,12 @@ pub(crate) struct Trees {
     pub db: Box<dyn Db>,
     pub log: Tree,
     pub meta: Tree,
+}
+
+impl Trees {
+    fn open(db: Box<dyn Db>) -> sled::Result<Trees> {
+        Ok(Trees { log: db.open_tree("log")?, meta: db.open_tree("meta")?, db })
+    }
 }
 
 /// The store, until it is closed.
@@ -43,16 +50,17 @@ impl Store {
         let config =
             sled_config(&dir).cache_capacity(cache_bytes).segment_size(STORE_SEGMENT_BYTES);
         let db = open_sled(data_dir, &config)?;
-        let start =
-            |doing: &str, e| StartError::fatal(data_dir, Fatal::sled(DamagedPart::Store, doing, e));
-        let tree = |name: &str| db.open_tree(name).map_err(|e| start("opening the store", e));
-        let trees = Trees { log: tree("log")?, meta: tree("meta")?, db };
+        let trees = Trees::open(db).map_err(|e| {
+            StartError::fatal(data_dir, Fatal::sled(DamagedPart::Store, "opening the store", e))
+        })?;
+
         let path = dir.join("db");
         let file = data_dir
             .files
             .open(&path)
             .map_err(|e| StartError::io(data_dir, &path, "opening", &e))?;
         data_dir.files.sync_dir(&dir).map_err(|e| StartError::io(data_dir, &dir, "syncing", &e))?;
+
         Ok(Store {
             trees: RwLock::new(Some(trees)),
             file,
@@ -82,8 +90,8 @@ impl Store {
         })
     }
 
-    /// Has the next sync write the index of the last applied command. Unlike a write to sled, this
-    /// never waits for the disk.
+    /// Records the index of the last applied command, for the next sync to write. Unlike a write to
+    /// sled, this never waits for the disk.
     pub(crate) fn note_applied(&self, index: u64) {
         self.unwritten_applied.store(index, Ordering::Release);
     }
@@ -100,8 +108,10 @@ impl Store {
     pub(crate) fn sync(&self) -> Result<(), Fatal> {
         self.write_applied()?;
         self.with(|trees| {
-            let flushed = trees.db.flush();
-            flushed.map_err(|e| Fatal::sled(DamagedPart::Store, "flushing the store", e))?;
+            trees
+                .db
+                .flush()
+                .map_err(|e| Fatal::sled(DamagedPart::Store, "flushing the store", e))?;
             #[cfg(test)]
             if self.fail_sync.load(Ordering::SeqCst) {
                 return Err(Fatal::disk("syncing the store", &std::io::ErrorKind::Other.into()));
@@ -121,6 +131,7 @@ impl Store {
             return;
         }
         drop(trees);
+
         // sled releases its lock a moment later, when its last background task exits.
         let until = Instant::now() + STORE_RELEASE_MAX;
         while let Err(TryLockError::WouldBlock) = self.file.try_lock() {
@@ -144,8 +155,8 @@ pub(crate) fn read_value<T: DeserializeOwned>(
     doing: &str,
 ) -> Result<Option<T>, Fatal> {
     let bytes = tree.get(key).map_err(|e| Fatal::sled_read(DamagedPart::Mark, doing, e))?;
-    let value = bytes.map(|bytes| stored::decode(&bytes)).transpose();
-    value.map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
+    let Some(bytes) = bytes else { return Ok(None) };
+    stored::decode(&bytes).map(Some).map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
 }
 
 /// Returns the error for a store that cannot be opened: corruption if part of it is unreadable, and
@@ -164,15 +175,11 @@ pub(crate) fn open_error(data_dir: &DataDir, error: &std::io::Error) -> StartErr
 /// Opens sled. Some corruption makes sled panic; the panic is returned as an error.
 fn open_sled(data_dir: &DataDir, config: &sled::Config) -> Result<Box<dyn Db>, StartError> {
     let dir = data_dir.join("store");
-    let (what, place) = (DamagedPart::Store, dir.display().to_string());
-    let damaged = |reason: String| {
-        let detail = format!("the store cannot be opened: {reason}");
-        StartError::Damaged { what, place: place.clone(), detail }
-    };
     let until = Instant::now() + STORE_RELEASE_MAX;
+
     loop {
         let opened = catch_unwind(AssertUnwindSafe(|| data_dir.files.open_db(&dir, config)));
-        match opened.map_err(|panic| damaged(panic_message(&*panic)))? {
+        match opened.map_err(|panic| unopenable(&dir, &panic_message(&*panic)))? {
             Ok(db) => return Ok(db),
             // This process holds the directory lock, so sled's lock can only belong to an earlier
             // node in this process.
@@ -182,7 +189,15 @@ fn open_sled(data_dir: &DataDir, config: &sled::Config) -> Result<Box<dyn Db>, S
                 std::thread::sleep(RETRY_PAUSE);
             }
             Err(sled::Error::Io(e)) => return Err(open_error(data_dir, &e)),
-            Err(e) => return Err(damaged(e.to_string())),
+            Err(e) => return Err(unopenable(&dir, &e.to_string())),
         }
+    }
+}
+
+fn unopenable(dir: &Path, reason: &str) -> StartError {
+    StartError::Damaged {
+        what: DamagedPart::Store,
+        place: dir.display().to_string(),
+        detail: format!("the store cannot be opened: {reason}"),
     }
 }

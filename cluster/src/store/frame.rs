@@ -28,6 +28,10 @@ fn damaged(detail: &str) -> CodecError {
     CodecError::Malformed(detail.to_owned())
 }
 
+fn truncated() -> CodecError {
+    damaged("the row is truncated")
+}
+
 pub(crate) struct RowBuilder {
     prefix: Vec<u8>,
     /// The number of the first record.
@@ -72,7 +76,8 @@ pub(crate) fn count(row: &[u8]) -> Result<u64, CodecError> {
     if found != VERSION && found != COMPRESSED_VERSION {
         return Err(CodecError::Version { found, supported: COMPRESSED_VERSION });
     }
-    let count = rest.first_chunk::<4>().ok_or_else(|| damaged("the row is truncated"))?;
+
+    let count = rest.first_chunk::<4>().ok_or_else(truncated)?;
     match u32::from_le_bytes(*count) {
         0 => Err(damaged("the row has no records")),
         count => Ok(u64::from(count)),
@@ -86,6 +91,7 @@ pub(crate) fn compress(row: Vec<u8>) -> Vec<u8> {
     if header.len() + 4 + block.len() >= row.len() {
         return row;
     }
+
     // The codec limits payloads, and therefore rows, to far less than 4 GiB.
     let length = (frames.len() as u32).to_le_bytes();
     [&[COMPRESSED_VERSION], &header[1..], &length, &block].concat()
@@ -97,14 +103,15 @@ pub(crate) fn expand(row: &[u8]) -> Result<Cow<'_, [u8]>, CodecError> {
     if row.first() != Some(&COMPRESSED_VERSION) {
         return Ok(Cow::Borrowed(row));
     }
-    let cut = || damaged("the row is truncated");
-    let (header, rest) = row.split_first_chunk::<ROW_HEADER_BYTES>().ok_or_else(cut)?;
-    let (length, block) = rest.split_first_chunk::<4>().ok_or_else(cut)?;
+
+    let (header, rest) = row.split_first_chunk::<ROW_HEADER_BYTES>().ok_or_else(truncated)?;
+    let (length, block) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
     let length = u32::from_le_bytes(*length) as usize;
     // A forged length must not cause a large allocation.
     if length > EXPANDED_MAX_BYTES.min(block.len().saturating_mul(COMPRESSION_MAX)) {
         return Err(damaged("the length of the compressed records is wrong"));
     }
+
     let mut expanded = vec![0; ROW_HEADER_BYTES + length];
     let (start, frames) = expanded.split_at_mut(ROW_HEADER_BYTES);
     start.copy_from_slice(header);
@@ -134,6 +141,7 @@ pub(crate) fn records<'a>(
         }
         _ => count(row),
     };
+
     std::iter::from_fn(move || {
         // A corrupt key may hold the maximum number.
         let number = first.wrapping_add(nth);
@@ -145,6 +153,7 @@ pub(crate) fn records<'a>(
                 .map(|payload| (number, payload))
                 .map_err(|detail| (number, damaged(detail))),
         };
+
         nth += 1;
         if result.is_err() {
             // After an error, even the start of the next record is unknown.
@@ -158,14 +167,14 @@ pub(crate) fn records<'a>(
 /// Splits the first frame off `bytes`, returning its checksum, its payload and the remainder.
 fn split(bytes: &[u8]) -> Option<(u32, &[u8], &[u8])> {
     let (length, after) = bytes.split_first_chunk::<4>()?;
-    let (found, after) = after.split_first_chunk::<4>()?;
+    let (stored_checksum, after) = after.split_first_chunk::<4>()?;
     let (payload, after) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-    Some((u32::from_le_bytes(*found), payload, after))
+    Some((u32::from_le_bytes(*stored_checksum), payload, after))
 }
 
 fn take<'a>(prefix: &[u8], number: u64, rest: &mut &'a [u8]) -> Result<&'a [u8], &'static str> {
-    let (found, payload, after) = split(rest).ok_or("the record is truncated")?;
-    if checksum(&[prefix, &number.to_le_bytes(), payload]) != found {
+    let (stored_checksum, payload, after) = split(rest).ok_or("the record is truncated")?;
+    if checksum(&[prefix, &number.to_le_bytes(), payload]) != stored_checksum {
         return Err("the checksum does not match");
     }
     *rest = after;

@@ -66,8 +66,21 @@ pub(crate) fn exists(data_dir: &DataDir) -> bool {
 pub(crate) fn read_file(data_dir: &DataDir) -> Result<Option<Identity>, Fatal> {
     let path = data_dir.join(FILE);
     let place = path.display().to_string();
-    let read = if_exists(data_dir.files.read(&path));
-    let bytes = read.map_err(|e| Fatal::reading(DamagedPart::Identity, &place, &e))?;
+    let bytes = if_exists(data_dir.files.read(&path))
+        .map_err(|e| Fatal::reading(DamagedPart::Identity, &place, &e))?;
+    bytes.map(|bytes| decode(&place, &bytes)).transpose()
+}
+
+/// Reads the store's copy of the identity, or returns `None` if there is none.
+fn read_stored(data_dir: &DataDir, store: &Store) -> Result<Option<Identity>, Fatal> {
+    let bytes = store.with(|trees| {
+        trees
+            .meta
+            .get(keys::IDENTITY)
+            .map_err(|e| Fatal::sled_read(DamagedPart::Identity, "reading the identity", e))
+    })?;
+
+    let place = data_dir.join("store").display().to_string();
     bytes.map(|bytes| decode(&place, &bytes)).transpose()
 }
 
@@ -79,48 +92,43 @@ pub(crate) fn check_or_write(
     new_identity: NewIdentity,
     tasks: &Tasks,
 ) -> Result<Identity, StartError> {
-    let NewIdentity { node, cluster, joined, rebuilding } = new_identity;
-    let fatal = |e| StartError::fatal(data_dir, e);
-    let in_store = store.with(|trees| {
-        let bytes = trees.meta.get(keys::IDENTITY);
-        let bytes = bytes
-            .map_err(|e| Fatal::sled_read(DamagedPart::Identity, "reading the identity", e))?;
-        bytes.map(|bytes| decode(&data_dir.join("store").display().to_string(), &bytes)).transpose()
-    });
-    let in_store = in_store.map_err(fatal)?;
+    let NewIdentity { node, cluster, rebuilding, .. } = new_identity;
+    let in_store = read_stored(data_dir, store).map_err(|e| StartError::fatal(data_dir, e))?;
     let in_file = match read_file(data_dir) {
         // The file is rewritten from the store below.
         Err(error @ Fatal::Damaged { .. }) if in_store.is_some() => {
             tracing::warn!(%error, "the identity file is damaged and will be rewritten");
             None
         }
-        read => read.map_err(fatal)?,
+        result => result.map_err(|e| StartError::fatal(data_dir, e))?,
     };
+
     let identity = match (in_store, in_file) {
-        (Some(a), Some(b)) if a != b => {
-            return Err(StartError::foreign_cluster(&data_dir.join("store"), a.cluster, b.cluster));
+        (Some(in_store), Some(in_file)) if in_store != in_file => {
+            return Err(StartError::foreign_cluster(
+                &data_dir.join("store"),
+                in_store.cluster,
+                in_file.cluster,
+            ));
         }
         // The store is written first. If only the file has an identity, the store was lost.
         (None, Some(_)) if !rebuilding => {
             let place = data_dir.join("store").display().to_string();
             let detail = "the store is empty, although the directory belongs to a node";
-            return Err(fatal(Fatal::damaged(DamagedPart::Store, place, detail)));
+            let damage = Fatal::damaged(DamagedPart::Store, place, detail);
+            return Err(StartError::fatal(data_dir, damage));
         }
         (Some(identity), Some(_)) => identity,
         (in_store, in_file) => {
             let identity = match in_store.or(in_file) {
                 Some(identity) => identity,
-                None => Identity {
-                    cluster: cluster.map_or_else(|| random(data_dir, tasks), Ok)?,
-                    node,
-                    directory: DirectoryId::from_le_bytes(random(data_dir, tasks)?),
-                    joined,
-                },
+                None => generate(data_dir, new_identity, tasks)?,
             };
             write(data_dir, store, &identity)?;
             identity
         }
     };
+
     if identity.node != node {
         return Err(StartError::ForeignNode {
             dir: data_dir.to_path_buf(),
@@ -134,6 +142,15 @@ pub(crate) fn check_or_write(
         }
         _ => Ok(identity),
     }
+}
+
+fn generate(dir: &Path, new: NewIdentity, tasks: &Tasks) -> Result<Identity, StartError> {
+    let cluster = match new.cluster {
+        Some(cluster) => cluster,
+        None => random(dir, tasks)?,
+    };
+    let directory = DirectoryId::from_le_bytes(random(dir, tasks)?);
+    Ok(Identity { cluster, node: new.node, directory, joined: new.joined })
 }
 
 /// Returns random bytes for a new id.
@@ -150,11 +167,16 @@ pub(crate) fn random<const BYTES: usize>(
 
 fn write(dir: &DataDir, store: &Store, identity: &Identity) -> Result<(), StartError> {
     let bytes = encode(identity).map_err(|e| StartError::fatal(dir, e))?;
-    let written = store.with(|trees| {
-        let written = trees.meta.insert(keys::IDENTITY, &bytes);
-        written.map_err(|e| Fatal::sled(DamagedPart::Identity, "writing the identity", e))
-    });
-    written.and_then(|()| store.sync()).map_err(|e| StartError::fatal(dir, e))?;
+    store
+        .with(|trees| {
+            trees
+                .meta
+                .insert(keys::IDENTITY, &bytes)
+                .map_err(|e| Fatal::sled(DamagedPart::Identity, "writing the identity", e))
+        })
+        .and_then(|()| store.sync())
+        .map_err(|e| StartError::fatal(dir, e))?;
+
     dir.replace(FILE, &bytes).map_err(|e| StartError::io(dir, &dir.join(FILE), "writing", &e))
 }
 

@@ -9,12 +9,14 @@ use crate::base::roster::Roster;
 
 pub(crate) const FILE: &str = "pledge";
 
-/// Returns the roster that `dir` is pledged to. An unreadable pledge counts as one to an unknown
-/// cluster, so damage never frees the directory to found another.
+/// Returns the roster that `dir` is pledged to. An unreadable file is treated as a pledge to an
+/// unknown cluster, so that damage never lets the directory found a second one.
 pub(crate) fn read(dir: &DataDir) -> Option<Roster> {
-    let bytes = if_exists(dir.files.read(&dir.join(FILE))).transpose()?;
-    let roster = bytes.ok().and_then(|bytes| checked::decode(FILE.as_bytes(), &bytes).ok());
-    Some(roster.unwrap_or_default())
+    match if_exists(dir.files.read(&dir.join(FILE))) {
+        Ok(None) => None,
+        Ok(Some(bytes)) => Some(checked::decode(FILE.as_bytes(), &bytes).unwrap_or_default()),
+        Err(_) => Some(Roster::default()),
+    }
 }
 
 /// Durably pledges `dir` to `roster`.

@@ -40,8 +40,9 @@ pub(crate) fn is_in_progress(data_dir: &DataDir) -> bool {
 /// Returns whether the node in `data_dir` can be rebuilt: its identity and vote must be known, and
 /// there must be other voters.
 fn possible(data_dir: &DataDir) -> io::Result<bool> {
-    let others = vote_file::read(data_dir)?.is_some_and(|record| !record.others.is_empty());
-    Ok(others && identity::read_file(data_dir).is_ok_and(|identity| identity.is_some()))
+    let has_other_voters =
+        vote_file::read(data_dir)?.is_some_and(|record| !record.others.is_empty());
+    Ok(has_other_voters && identity::read_file(data_dir).is_ok_and(|identity| identity.is_some()))
 }
 
 /// Requests a rebuild on the next startup if `fatal` reports corruption. Returns whether the
@@ -49,6 +50,7 @@ fn possible(data_dir: &DataDir) -> io::Result<bool> {
 pub(crate) fn request(data_dir: &DataDir, fatal: &Fatal) -> bool {
     let Fatal::Damaged { lasting, .. } = fatal else { return false };
     let file = if *lasting { REQUEST } else { REQUEST_IF_UNREADABLE };
+
     let requested = possible(data_dir).and_then(|possible| {
         if possible {
             data_dir.replace(file, fatal.to_string().as_bytes())?;
@@ -64,11 +66,12 @@ pub(crate) fn request(data_dir: &DataDir, fatal: &Fatal) -> bool {
 /// Returns the reason for a requested or interrupted rebuild. Reads the whole store if part of it
 /// was previously unreadable.
 pub(crate) fn due(data_dir: &DataDir) -> io::Result<Option<String>> {
-    if let Some(why) = if_exists(data_dir.files.read(&data_dir.join(MARKER)))?
-        && why.first() == Some(&MOVING)
+    if let Some(marker) = if_exists(data_dir.files.read(&data_dir.join(MARKER)))?
+        && let [MOVING, reason @ ..] = marker.as_slice()
     {
-        return Ok(Some(String::from_utf8_lossy(&why[1..]).into_owned()));
+        return Ok(Some(String::from_utf8_lossy(reason).into_owned()));
     }
+
     let requested = if_exists(data_dir.files.read(&data_dir.join(REQUEST)))?;
     if requested.is_none() && data_dir.files.exists(&data_dir.join(REQUEST_IF_UNREADABLE)) {
         if let Some(error) = sled_files::log_read_error(&*data_dir.files, &data_dir.join("store")) {
@@ -76,7 +79,7 @@ pub(crate) fn due(data_dir: &DataDir) -> io::Result<Option<String>> {
         }
         remove_requests(data_dir)?;
     }
-    Ok(requested.map(|why| String::from_utf8_lossy(&why).into_owned()))
+    Ok(requested.map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }
 
 fn remove_requests(data_dir: &DataDir) -> io::Result<()> {
@@ -98,17 +101,19 @@ pub(crate) fn begin(data_dir: &DataDir, why: &str) -> io::Result<bool> {
         remove_requests(data_dir)?;
         return Ok(false);
     }
+
     tracing::error!(
         why,
         "this node is being rebuilt and is fetching all its data from the other members; until it \
          finishes, its old files stay in damaged/, which you can delete if the disk is full"
     );
-    let write_marker = |phase: u8| data_dir.replace(MARKER, &[&[phase], why.as_bytes()].concat());
-    write_marker(MOVING)?;
+    write_marker(data_dir, MOVING, why)?;
+
     let aside = data_dir.join(ASIDE);
     fs::create_dir_all(&aside)?;
     for name in ["store", "journal", "snapshots", "mark"] {
-        let (from, to) = (data_dir.join(name), aside.join(name));
+        let from = data_dir.join(name);
+        let to = aside.join(name);
         if !from.exists() {
             continue;
         }
@@ -122,11 +127,16 @@ pub(crate) fn begin(data_dir: &DataDir, why: &str) -> io::Result<bool> {
             fs::remove_file(&from)?;
         }
     }
+
     data_dir.files.sync_dir(&aside)?;
     remove_requests(data_dir)?;
     data_dir.files.sync_dir(data_dir)?;
-    write_marker(RECEIVING)?;
+    write_marker(data_dir, RECEIVING, why)?;
     Ok(true)
+}
+
+fn write_marker(data_dir: &DataDir, phase: u8, reason: &str) -> io::Result<()> {
+    data_dir.replace(MARKER, &[&[phase], reason.as_bytes()].concat())
 }
 
 /// Finishes the rebuild once the node has all its data. Removes the marker last, so a failed call

@@ -42,20 +42,23 @@ impl Removed {
         if ids.is_subset(&self.ids) {
             return Ok(());
         }
+
         let ids = &self.ids | ids;
         let bytes =
             checked::encode(b"", &ids).map_err(|e| Fatal::codec(DamagedPart::Mark, FILE, e))?;
-        let replaced = self.data_dir.replace(FILE, &bytes);
-        replaced.map_err(|e| Fatal::disk("writing the ids of removed nodes", &e))?;
+        self.data_dir
+            .replace(FILE, &bytes)
+            .map_err(|e| Fatal::disk("writing the ids of removed nodes", &e))?;
         self.ids = ids;
         Ok(())
     }
 }
 
 fn read(data_dir: &DataDir) -> io::Result<BTreeSet<u64>> {
-    let bytes = if_exists(data_dir.files.read(&data_dir.join(FILE)))?;
-    let ids = bytes.map(|bytes| checked::decode(b"", &bytes)).transpose();
-    Ok(ids.map_err(|_| io::Error::other("the file is damaged"))?.unwrap_or_default())
+    let Some(bytes) = if_exists(data_dir.files.read(&data_dir.join(FILE)))? else {
+        return Ok(BTreeSet::new());
+    };
+    checked::decode(b"", &bytes).map_err(|_| io::Error::other("the file is damaged"))
 }
 
 #[cfg(test)]

@@ -39,18 +39,26 @@ impl Skips {
         requested: &[SkipEntry],
     ) -> Result<Skips, Fatal> {
         let doing = "reading the skipped entries";
-        let recorded = store.with(|trees| read_value(&trees.meta, keys::SKIPS, PLACE, doing))?;
-        let mut recorded: BTreeMap<_, _> = recorded.unwrap_or_default();
+        let mut recorded: BTreeMap<_, _> = store
+            .with(|trees| read_value(&trees.meta, keys::SKIPS, PLACE, doing))?
+            .unwrap_or_default();
         let copied = read_copy(data_dir);
         let unsaved = recorded != copied;
         recorded.extend(copied);
+
         let applied = store.with(|trees| read_value(&trees.meta, keys::APPLIED, PLACE, doing))?;
-        let (applied, data_dir) = (applied.unwrap_or(0), data_dir.clone());
-        let mut skips = Skips { requested: BTreeMap::new(), recorded, unsaved, applied, data_dir };
+        let mut skips = Skips {
+            requested: BTreeMap::new(),
+            recorded,
+            unsaved,
+            applied: applied.unwrap_or(0),
+            data_dir: data_dir.clone(),
+        };
+
         for entry in requested {
-            let known = skips.recorded.get(&entry.index).copied();
-            let known = known.or(skips.requested.insert(entry.index, entry.sha256));
-            if known.is_some_and(|sha256| sha256 != entry.sha256) {
+            let recorded = skips.recorded.get(&entry.index).copied();
+            let duplicate = skips.requested.insert(entry.index, entry.sha256);
+            if recorded.or(duplicate).is_some_and(|sha256| sha256 != entry.sha256) {
                 return Err(rejected(entry, "a different command was given for the same index"));
             }
         }
@@ -81,8 +89,8 @@ impl Skips {
     }
 
     pub(super) fn entry_at(&self, index: u64) -> Option<SkipEntry> {
-        let sha256 = self.requested.get(&index).or_else(|| self.recorded.get(&index));
-        sha256.map(|sha256| SkipEntry { index, sha256: *sha256 })
+        let sha256 = *self.requested.get(&index).or_else(|| self.recorded.get(&index))?;
+        Some(SkipEntry { index, sha256 })
     }
 
     /// Returns the entries requested for this run.
@@ -92,7 +100,9 @@ impl Skips {
 
     /// Marks the entry as skipped. [`Skips::save`] persists it.
     pub(crate) fn record(&mut self, entry: SkipEntry) {
-        self.unsaved |= self.recorded.insert(entry.index, entry.sha256).is_none();
+        if self.recorded.insert(entry.index, entry.sha256).is_none() {
+            self.unsaved = true;
+        }
     }
 
     /// Writes the recorded entries, if they have changed.
@@ -133,11 +143,13 @@ fn damaged(error: CodecError) -> Fatal {
 /// request.
 fn read_copy(data_dir: &DataDir) -> BTreeMap<u64, [u8; 32]> {
     let path = data_dir.join(FILE);
-    let read = if_exists(data_dir.files.read(&path)).and_then(|bytes| {
-        let recorded = bytes.map(|bytes| stored::decode(&bytes)).transpose();
-        Ok(recorded.map_err(damaged)?.unwrap_or_default())
-    });
-    read.unwrap_or_else(|error| {
+    let entries = match if_exists(data_dir.files.read(&path)) {
+        Ok(Some(bytes)) => stored::decode(&bytes).map_err(|e| damaged(e).into()),
+        Ok(None) => Ok(BTreeMap::new()),
+        Err(error) => Err(error),
+    };
+
+    entries.unwrap_or_else(|error| {
         let error = error.to_string();
         tracing::warn!(path = %path.display(), error, "cannot read the skipped entries");
         BTreeMap::new()

@@ -24,7 +24,7 @@ const ORIGINAL: &str = "store/db.original";
 #[derive(Default)]
 pub(crate) struct CorruptionScan {
     /// Each corrupt spot with its file offset, preceded by its segment number.
-    found: Vec<(Option<u64>, CorruptSpot)>,
+    spots: Vec<(Option<u64>, CorruptSpot)>,
     newest_segment: u64,
 }
 
@@ -35,42 +35,47 @@ impl CorruptionScan {
     }
 
     fn in_file(files: &Files, path: &Path) -> io::Result<CorruptionScan> {
-        let mut flaws = CorruptionScan::default();
+        let mut scan = CorruptionScan::default();
         if !files.exists(path) {
-            return Ok(flaws);
+            return Ok(scan);
         }
+
         let file = files.open(path)?;
-        let (size, mut buffer) = (file.size()?, vec![0; STORE_SEGMENT_BYTES]);
+        let size = file.size()?;
+        let mut buffer = vec![0; STORE_SEGMENT_BYTES];
         for start in (0..size).step_by(STORE_SEGMENT_BYTES) {
             let bytes = &mut buffer[..(size - start).min(STORE_SEGMENT_BYTES as u64) as usize];
             match file.read_exact_at(bytes, start) {
                 Err(error) if is_unreadable(&error) => continue,
                 read => read?,
             }
-            let (number, found) = sled_format::examine(bytes);
-            flaws.newest_segment = flaws.newest_segment.max(number.unwrap_or(0));
-            let in_file = |flaw: CorruptSpot| (number, CorruptSpot { at: start + flaw.at, ..flaw });
-            flaws.found.extend(found.into_iter().map(in_file));
+
+            let (number, spots) = sled_format::examine(bytes);
+            scan.newest_segment = scan.newest_segment.max(number.unwrap_or(0));
+            for spot in spots {
+                scan.spots.push((number, CorruptSpot { at: start + spot.at, ..spot }));
+            }
         }
-        Ok(flaws)
+        Ok(scan)
     }
 
     /// Returns the number of flipped bits that [`CorruptionScan::copy_repaired`] corrects.
     pub(crate) fn flipped_bits(&self) -> u64 {
-        self.found.iter().filter(|(_, flaw)| flaw.kind != CorruptionKind::Gap).count() as u64
+        self.spots.iter().filter(|(_, spot)| spot.kind != CorruptionKind::Gap).count() as u64
     }
 
     /// Returns whether there is uncorrectable corruption followed by intact data.
     pub(crate) fn has_gaps(&self) -> bool {
-        self.found.iter().any(|(_, flaw)| flaw.kind == CorruptionKind::Gap)
+        self.spots.iter().any(|(_, spot)| spot.kind == CorruptionKind::Gap)
     }
 
     /// Returns the offset of a flipped bit that would make sled drop the newest writes. The sync
     /// mark may not reveal that data loss, because a power failure can roll the mark back.
     fn recent_flipped_bit(&self) -> Option<u64> {
-        let is_recent = |segment: u64| segment + 1 >= self.newest_segment;
-        let mut recent = self.found.iter().filter(|(segment, _)| segment.is_some_and(is_recent));
-        recent.find(|(_, flaw)| flaw.kind == CorruptionKind::Bit).map(|(_, flaw)| flaw.at)
+        self.spots.iter().find_map(|(segment, spot)| {
+            let is_recent = segment.is_some_and(|segment| segment + 1 >= self.newest_segment);
+            (is_recent && spot.kind == CorruptionKind::Bit).then_some(spot.at)
+        })
     }
 
     /// Copies the store from `from` to `to`, correcting flipped bits. With `past_gaps`, sled also
@@ -86,14 +91,19 @@ impl CorruptionScan {
         if !from.files.exists(&source) {
             return Ok(());
         }
+
         copy(&from.files, &source, &to.join(FILE))?;
-        let applies = |flaw: &&CorruptSpot| past_gaps || flaw.kind != CorruptionKind::Gap;
-        let patches: Vec<&CorruptSpot> =
-            self.found.iter().map(|(_, flaw)| flaw).filter(applies).collect();
         let file = to.files.open_to_change(&to.join(FILE))?;
-        patches.iter().try_for_each(|flaw| file.write_all_at(&flaw.patch, flaw.at))?;
+        let mut is_patched = false;
+        for (_, spot) in &self.spots {
+            if past_gaps || spot.kind != CorruptionKind::Gap {
+                file.write_all_at(&spot.patch, spot.at)?;
+                is_patched = true;
+            }
+        }
+
         // sled's index of the file is only valid for the bytes that sled has seen.
-        if patches.is_empty() && source.ends_with(FILE) {
+        if !is_patched && source.ends_with(FILE) {
             for path in from.files.files_in(&from.join("store"))? {
                 let name = path.file_name().unwrap_or_default();
                 if name.as_encoded_bytes().starts_with(b"snap.") {
@@ -113,15 +123,19 @@ fn source(dir: &DataDir) -> PathBuf {
 
 /// Scans the store before a node opens it, and preserves the original if sled could destroy data.
 pub(crate) fn guard(dir: &DataDir) -> Result<(), StartError> {
-    let (path, io) = (dir.join(FILE), |error| open_error(dir, &error));
-    dir.files.drop_cached_pages(&path).map_err(io)?;
-    let flaws = CorruptionScan::in_file(&dir.files, &path).map_err(io)?;
-    if let Some(at) = flaws.recent_flipped_bit() {
-        let (place, detail) =
-            (path.display().to_string(), format!("a bit in byte {at} is flipped"));
-        return Err(StartError::Damaged { what: DamagedPart::Store, place, detail });
+    let path = dir.join(FILE);
+    dir.files.drop_cached_pages(&path).map_err(|e| open_error(dir, &e))?;
+
+    let scan = CorruptionScan::in_file(&dir.files, &path).map_err(|e| open_error(dir, &e))?;
+    if let Some(at) = scan.recent_flipped_bit() {
+        return Err(StartError::Damaged {
+            what: DamagedPart::Store,
+            place: path.display().to_string(),
+            detail: format!("a bit in byte {at} is flipped"),
+        });
     }
-    if !flaws.found.is_empty() && !dir.files.exists(&dir.join(ORIGINAL)) {
+
+    if !scan.spots.is_empty() && !dir.files.exists(&dir.join(ORIGINAL)) {
         keep_original(dir).map_err(|e| StartError::io(dir, &path, "copying", &e))?;
     }
     Ok(())
@@ -135,6 +149,7 @@ fn keep_original(dir: &DataDir) -> io::Result<()> {
         let _ = dir.files.remove_file(&unfinished);
         return Err(error);
     }
+
     dir.files.rename(&unfinished, &dir.join(ORIGINAL))?;
     dir.files.sync_dir(&dir.join("store"))
 }
@@ -150,5 +165,6 @@ pub(crate) fn discard_original(dir: &DataDir) -> io::Result<()> {
 
 fn copy(files: &Files, from: &Path, to: &Path) -> io::Result<()> {
     let mut from = io::BufReader::with_capacity(STORE_SEGMENT_BYTES, files.open(from)?);
-    io::copy(&mut from, &mut files.create(to)?).map(drop)
+    io::copy(&mut from, &mut files.create(to)?)?;
+    Ok(())
 }

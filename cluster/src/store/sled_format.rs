@@ -55,31 +55,38 @@ struct Message {
 /// Returns the segment number of `bytes`, if its header is intact, and any corruption found.
 /// Corrects flipped bits in place.
 pub(crate) fn examine(bytes: &mut [u8]) -> (Option<u64>, Vec<CorruptSpot>) {
-    let mut flaws = Vec::new();
+    let mut spots = Vec::new();
     if bytes.len() < SEGMENT_HEADER_BYTES || bytes[..SEGMENT_HEADER_BYTES] == [0; 20] {
-        return (None, flaws);
+        return (None, spots);
     }
+
     if segment_number(bytes).is_none() {
-        let is_intact = |bytes: &[u8]| segment_number(bytes).is_some();
-        flaws.push(match correct(bytes, 0..SEGMENT_HEADER_BYTES * 8, is_intact) {
+        let header_bits = 0..SEGMENT_HEADER_BYTES * 8;
+        let corrected = correct(bytes, header_bits, |bytes| segment_number(bytes).is_some());
+        spots.push(match corrected {
             Some(at) => {
                 CorruptSpot { kind: CorruptionKind::Bit, at: at as u64, patch: vec![bytes[at]] }
             }
             None => CorruptSpot { kind: CorruptionKind::Gap, at: 0, patch: Vec::new() },
         });
     }
+
     let number = segment_number(bytes);
     if let Some(number) = number {
-        Segment { bytes, number }.find_flaws(&mut flaws);
+        Segment { bytes, number }.find_corruption(&mut spots);
     }
-    (number, flaws)
+    (number, spots)
 }
 
 fn segment_number(bytes: &[u8]) -> Option<u64> {
-    let (found, rest) = bytes.get(..SEGMENT_HEADER_BYTES)?.split_first_chunk()?;
+    let (stored, rest) = bytes.get(..SEGMENT_HEADER_BYTES)?.split_first_chunk()?;
+    let expected = !checksum(&[rest]);
+    if u32::from_le_bytes(*stored) != expected {
+        return None;
+    }
+
     let position = u64::from_le_bytes(*rest.first_chunk()?) ^ (u64::MAX >> 1);
-    (!checksum(&[rest]) == u32::from_le_bytes(*found))
-        .then_some(position / STORE_SEGMENT_BYTES as u64)
+    Some(position / STORE_SEGMENT_BYTES as u64)
 }
 
 /// Flips whichever of `bits` makes `bytes` intact, and returns that byte's offset.
@@ -104,7 +111,7 @@ struct Segment<'a> {
 }
 
 impl Segment<'_> {
-    fn find_flaws(&mut self, flaws: &mut Vec<CorruptSpot>) {
+    fn find_corruption(&mut self, spots: &mut Vec<CorruptSpot>) {
         let mut at = SEGMENT_HEADER_BYTES;
         while at + HEADER_MAX_BYTES <= STORE_SEGMENT_BYTES {
             if let Some(message) = intact(self.bytes, self.number, at) {
@@ -112,10 +119,10 @@ impl Segment<'_> {
                     return;
                 }
                 at = message.end;
-            } else if let Some(flaw) = self.correct_bit(at) {
-                flaws.push(flaw);
+            } else if let Some(spot) = self.correct_bit(at) {
+                spots.push(spot);
             } else if let Some(next) = self.next_intact(at) {
-                flaws.push(CorruptSpot {
+                spots.push(CorruptSpot {
                     kind: CorruptionKind::Gap,
                     at: at as u64,
                     patch: self.bridge(at, next),
@@ -136,10 +143,14 @@ impl Segment<'_> {
             let bit = flipped_bit(difference, message.end - at - CHECKSUM_BYTES)?;
             Some((message.end - message.body_bytes) * 8 + bit)
         });
-        let bits = in_body.into_iter().chain(at * 8..(at + HEADER_MAX_BYTES) * 8);
-        let bits = bits.filter(|bit| bit / 8 < self.bytes.len()).collect::<Vec<_>>();
-        let byte = correct(self.bytes, bits.into_iter(), |b| intact(b, number, at).is_some())?;
-        let is_last = intact(self.bytes, number, intact(self.bytes, number, at)?.end).is_none();
+        let in_header = at * 8..(at + HEADER_MAX_BYTES) * 8;
+
+        let length = self.bytes.len();
+        let candidates = in_body.into_iter().chain(in_header).filter(|bit| bit / 8 < length);
+        let byte = correct(self.bytes, candidates, |bytes| intact(bytes, number, at).is_some())?;
+
+        let corrected = intact(self.bytes, number, at)?;
+        let is_last = intact(self.bytes, number, corrected.end).is_none();
         let kind = if is_last { CorruptionKind::LastBit } else { CorruptionKind::Bit };
         Some(CorruptSpot { kind, at: byte as u64, patch: vec![self.bytes[byte]] })
     }
@@ -147,9 +158,11 @@ impl Segment<'_> {
     fn next_intact(&self, after: usize) -> Option<usize> {
         /// The newest segment is mostly zeros, which are skipped in blocks.
         const ZEROS: [u8; 4096] = [0; 4096];
-        let blocks = self.bytes.chunks(ZEROS.len()).rposition(|block| !ZEROS.starts_with(block))?;
-        (after + 1..(blocks + 1) * ZEROS.len())
-            .find(|at| intact(self.bytes, self.number, *at).is_some())
+
+        let last_used_block =
+            self.bytes.chunks(ZEROS.len()).rposition(|block| !ZEROS.starts_with(block))?;
+        let end = (last_used_block + 1) * ZEROS.len();
+        (after + 1..end).find(|at| intact(self.bytes, self.number, *at).is_some())
     }
 
     /// Returns the bytes to write at `at` so that sled reaches the message at `next`.
@@ -158,21 +171,25 @@ impl Segment<'_> {
         const FOUR_BYTES: [u8; 1] = [251];
         /// The header of the canceled message: checksum, kind, two such numbers, and page 0.
         const HEADER_BYTES: usize = CHECKSUM_BYTES + 1 + 5 + 5 + 1;
-        if let Some(message) = parse(self.bytes, self.number, at).filter(|m| m.end == next) {
+
+        if let Some(message) = parse(self.bytes, self.number, at)
+            && message.end == next
+        {
             // Keep the message, since it may contain many rows. Their own checksums show which are
             // corrupt.
             return message.checksum.to_le_bytes().to_vec();
         }
+
         let Some(body) = self.bytes.get(at + HEADER_BYTES..next) else { return Vec::new() };
-        let (length, number) =
-            ((body.len() as u32).to_le_bytes(), (self.number as u32).to_le_bytes());
+        let length = (body.len() as u32).to_le_bytes();
+        let number = (self.number as u32).to_le_bytes();
         let header = [&[CANCELED][..], &FOUR_BYTES, &length, &FOUR_BYTES, &number, &[0]].concat();
         [(!checksum(&[body, &header])).to_le_bytes().as_slice(), &header].concat()
     }
 }
 
 fn intact(bytes: &[u8], segment: u64, at: usize) -> Option<Message> {
-    parse(bytes, segment, at).filter(|m| Some(m.checksum) == stored_checksum(bytes, at))
+    parse(bytes, segment, at).filter(|message| Some(message.checksum) == stored_checksum(bytes, at))
 }
 
 fn stored_checksum(bytes: &[u8], at: usize) -> Option<u32> {
@@ -186,14 +203,20 @@ fn parse(bytes: &[u8], segment: u64, at: usize) -> Option<Message> {
     if kind == 0 || kind > LAST_KIND {
         return None;
     }
+
     let body_bytes = usize::try_from(take_number(&mut rest)?).ok()?;
-    take_number(&mut rest).filter(|number| *number == segment)?;
-    take_number(&mut rest)?;
-    let (header, body) = (&start[..start.len() - rest.len()], rest.get(..body_bytes)?);
+    if take_number(&mut rest)? != segment {
+        return None;
+    }
+    let _page = take_number(&mut rest)?;
+
+    let header = &start[..start.len() - rest.len()];
+    let body = rest.get(..body_bytes)?;
     let end = bytes.len() - rest.len() + body_bytes;
     Some(Message { kind, end, checksum: !checksum(&[body, header]), body_bytes })
 }
 
+/// Splits one of sled's variable-length numbers off the front of `bytes`.
 fn take_number(bytes: &mut &[u8]) -> Option<u64> {
     let (&first, rest) = bytes.split_first()?;
     let length = match first {
@@ -203,11 +226,15 @@ fn take_number(bytes: &mut &[u8]) -> Option<u64> {
     };
     let (digits, rest) = rest.split_at_checked(length)?;
     *bytes = rest;
-    let push = |number: u64, digit: &u8| number << 8 | u64::from(*digit);
+
     Some(match first {
         0..=240 => u64::from(first),
-        241..=248 => 240 + digits.iter().fold(u64::from(first - 241), push),
-        249 => 2288 + digits.iter().fold(0, push),
-        _ => digits.iter().rev().fold(0, push),
+        241..=248 => 240 + digits.iter().fold(u64::from(first - 241), push_digit),
+        249 => 2288 + digits.iter().fold(0, push_digit),
+        _ => digits.iter().rev().fold(0, push_digit),
     })
+}
+
+fn push_digit(number: u64, digit: &u8) -> u64 {
+    number << 8 | u64::from(*digit)
 }

@@ -137,6 +137,7 @@ pub(crate) fn encode_entry(entry: &types::Entry) -> Result<Vec<u8>, CodecError> 
             (kind::MEMBERSHIP, 0, encode(&StoredMembership::from(membership))?.into())
         }
     };
+
     encode(&StoredEntry { id: (&entry.log_id).into(), kind, at_ms, bytes })
 }
 
@@ -144,9 +145,11 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<types::Entry, CodecError> {
     let stored: StoredEntry = decode(bytes)?;
     let payload = match stored.kind {
         kind::BLANK if stored.bytes.is_empty() => EntryPayload::Blank,
-        kind::COMMAND | kind::COMMAND_EVERYWHERE => EntryPayload::Normal(Proposed::Command(
-            Command::new(stored.at_ms, stored.kind == kind::COMMAND_EVERYWHERE, stored.bytes),
-        )),
+        kind::COMMAND | kind::COMMAND_EVERYWHERE => {
+            let everywhere = stored.kind == kind::COMMAND_EVERYWHERE;
+            let command = Command::new(stored.at_ms, everywhere, stored.bytes);
+            EntryPayload::Normal(Proposed::Command(command))
+        }
         kind::BARRIER => {
             let (term, boot) = decode(&stored.bytes)?;
             EntryPayload::Normal(Proposed::Barrier { term, boot })
@@ -168,6 +171,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<types::Entry, CodecError> {
             return Err(CodecError::Malformed(format!("the entry has unknown kind {unknown}")));
         }
     };
+
     Ok(types::Entry { log_id: stored.id.into(), payload })
 }
 

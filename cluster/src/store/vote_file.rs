@@ -36,17 +36,20 @@ pub(crate) const FILE: &str = "ballot";
 pub(crate) fn read(data_dir: &DataDir) -> io::Result<Option<VoteRecord>> {
     let path = data_dir.join(FILE);
     let bytes = match if_exists(data_dir.files.read(&path)) {
+        Ok(Some(bytes)) => bytes,
+        Ok(None) => return Ok(None),
         Err(e) if is_unreadable(&e) => {
             tracing::warn!(path = %path.display(), "the second copy of the vote cannot be read");
-            None
+            return Ok(None);
         }
-        read => read?,
+        Err(e) => return Err(e),
     };
-    let record = bytes.map(|bytes| checked::decode(b"", &bytes)).transpose();
-    Ok(record.unwrap_or_else(|_| {
+
+    let record = checked::decode(b"", &bytes).ok();
+    if record.is_none() {
         tracing::warn!(path = %path.display(), "the second copy of the vote is damaged");
-        None
-    }))
+    }
+    Ok(record)
 }
 
 impl VoteFile {
@@ -57,18 +60,18 @@ impl VoteFile {
         data_dir: &DataDir,
         in_store: Option<Vote>,
     ) -> Result<(VoteFile, Option<Vote>), StartError> {
-        let read = read(data_dir);
-        let record =
-            read.map_err(|e| StartError::io(data_dir, &data_dir.join(FILE), "reading", &e))?;
+        let record = read(data_dir)
+            .map_err(|e| StartError::io(data_dir, &data_dir.join(FILE), "reading", &e))?;
         let mut file = VoteFile { data_dir: data_dir.clone(), record: record.unwrap_or_default() };
+
         let in_file = file.record.vote.map(StoredVote::vote);
-        match in_store.filter(|store| in_file.as_ref().is_none_or(|file| store > file)) {
-            Some(vote) => {
-                file.save_vote(&vote).map_err(|e| StartError::fatal(data_dir, e))?;
-                Ok((file, Some(vote)))
-            }
-            None => Ok((file, in_file)),
+        if let Some(vote) = in_store
+            && in_file.is_none_or(|in_file| vote > in_file)
+        {
+            file.save_vote(&vote).map_err(|e| StartError::fatal(data_dir, e))?;
+            return Ok((file, Some(vote)));
         }
+        Ok((file, in_file))
     }
 
     /// Returns the ids and addresses of the other voters.
@@ -93,8 +96,9 @@ impl VoteFile {
     fn write(&mut self, record: VoteRecord) -> Result<(), Fatal> {
         let bytes = checked::encode(b"", &record)
             .map_err(|e| Fatal::codec(DamagedPart::Mark, "the ballot file", e))?;
-        let replaced = self.data_dir.replace(FILE, &bytes);
-        replaced.map_err(|e| Fatal::disk("writing the second copy of the vote", &e))?;
+        self.data_dir
+            .replace(FILE, &bytes)
+            .map_err(|e| Fatal::disk("writing the second copy of the vote", &e))?;
         self.record = record;
         Ok(())
     }
