@@ -69,22 +69,21 @@ fn kibibytes(bytes: usize) -> u32 {
 impl Budgets {
     fn quota(&self, node: u64, rpc: Rpc) -> Quota {
         let mut budgets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || NodeBudget {
+        let budget = budgets.entry(node).or_insert_with(|| NodeBudget {
             urgent: Quota::new(PEER_HEARTBEAT_REQUESTS_MAX),
             forwarded: Quota::new(PEER_REQUESTS_MAX),
             data: Quota::new(PEER_REQUESTS_MAX),
             other: Quota::new(PEER_REQUESTS_MAX),
+        });
+
+        let quota = match rpc {
+            rpc if is_consensus(rpc) => &budget.urgent,
+            Rpc::Lease | Rpc::LeaseReport => &budget.urgent,
+            Rpc::Query => &budget.forwarded,
+            Rpc::Propose | Rpc::ReadIndex | Rpc::Records | Rpc::Waiting => &budget.data,
+            _ => &budget.other,
         };
-        let budget = budgets.entry(node).or_insert_with(fresh);
-        let urgent = is_consensus(rpc) || matches!(rpc, Rpc::Lease | Rpc::LeaseReport);
-        match (urgent, rpc) {
-            (true, _) => budget.urgent.clone(),
-            (false, Rpc::Query) => budget.forwarded.clone(),
-            (false, Rpc::Propose | Rpc::ReadIndex | Rpc::Records | Rpc::Waiting) => {
-                budget.data.clone()
-            }
-            (false, _) => budget.other.clone(),
-        }
+        quota.clone()
     }
 
     /// Reserves capacity for a request of `message_bytes` from `node`, and for its response. Waits
@@ -95,14 +94,16 @@ impl Budgets {
         rpc: Rpc,
         message_bytes: usize,
     ) -> Option<RequestPermit> {
-        let Quota { requests, kibibytes: bytes } = self.quota(node, rpc);
-        let request = requests.try_acquire_owned().ok()?;
-        let wanted = kibibytes(message_bytes + RequestRule::response_expected_bytes(rpc));
+        let quota = self.quota(node, rpc);
+        let request = quota.requests.try_acquire_owned().ok()?;
+
+        let size = kibibytes(message_bytes + RequestRule::response_expected_bytes(rpc));
         let wait_max = if rpc == Rpc::Propose { PEER_PROPOSE_ROOM_MAX } else { PEER_MESSAGE_MAX };
-        let room = timeout(wait_max, bytes.acquire_many_owned(wanted));
-        let kibibytes = room.await.ok()?.ok()?;
-        let held = Permits { _request: request, kibibytes: Mutex::new(kibibytes) };
-        Some(RequestPermit(Arc::new(held)))
+        let kibibytes =
+            timeout(wait_max, quota.kibibytes.acquire_many_owned(size)).await.ok()?.ok()?;
+
+        let permits = Permits { _request: request, kibibytes: Mutex::new(kibibytes) };
+        Some(RequestPermit(Arc::new(permits)))
     }
 }
 
@@ -111,14 +112,19 @@ impl RequestPermit {
     /// fit.
     pub(super) fn resize(&self, bytes: usize) -> bool {
         let mut permits = self.0.kibibytes.lock().unwrap_or_else(PoisonError::into_inner);
-        let (held, needed) = (permits.num_permits(), kibibytes(bytes) as usize);
+        let held = permits.num_permits();
+        let needed = kibibytes(bytes) as usize;
         if needed <= held {
             drop(permits.split(held - needed));
             return true;
         }
-        let more = permits.semaphore().clone();
-        let more = more.try_acquire_many_owned(kibibytes(bytes) - held as u32);
-        more.map(|more| permits.merge(more)).is_ok()
+
+        let semaphore = permits.semaphore().clone();
+        let Ok(extra) = semaphore.try_acquire_many_owned((needed - held) as u32) else {
+            return false;
+        };
+        permits.merge(extra);
+        true
     }
 }
 

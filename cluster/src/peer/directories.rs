@@ -26,10 +26,10 @@ impl Directories {
     }
 
     pub(super) fn parse(header: &HeaderValue) -> Option<Directories> {
-        let number = |text| DirectoryId::from_str_radix(text, 16).ok();
         let (from, to) = header.to_str().ok()?.split_once(' ')?;
-        let to = if to == "any" { None } else { Some(number(to)?) };
-        Some(Directories { from: number(from)?, to })
+        let from = DirectoryId::from_str_radix(from, 16).ok()?;
+        let to = if to == "any" { None } else { Some(DirectoryId::from_str_radix(to, 16).ok()?) };
+        Some(Directories { from, to })
     }
 }
 

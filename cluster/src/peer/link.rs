@@ -115,11 +115,22 @@ struct Link {
     connection: Arc<tokio::sync::Mutex<Option<SendRequest<Body>>>>,
 }
 
+impl Link {
+    fn new(target: &Target) -> Link {
+        Link { address: target.address.clone(), connection: Arc::default() }
+    }
+}
+
 impl Links {
     pub(crate) fn new(transport: Transport, own: DirectoryId, tasks: Tasks) -> Links {
-        let sent = [const { AtomicU64::new(0) }; Rpc::ALL.len()];
-        let (links, removed_by) = Default::default();
-        Links(Arc::new(Shared { transport, own, tasks, links, removed_by, sent }))
+        Links(Arc::new(Shared {
+            transport,
+            own,
+            tasks,
+            links: Mutex::default(),
+            removed_by: Mutex::default(),
+            sent: [const { AtomicU64::new(0) }; Rpc::ALL.len()],
+        }))
     }
 
     /// Sends `msg` to `target` and decodes the response.
@@ -160,6 +171,7 @@ impl Links {
     ) -> Result<Bytes, CallError> {
         let links = self.clone();
         let target = target.clone();
+
         let call = async move {
             let sent = AtomicBool::new(false);
             match timeout(deadline, links.exchange(&target, kind, rpc, body, &sent)).await {
@@ -177,11 +189,11 @@ impl Links {
     /// Records whether `node` responded that this node was removed.
     fn note_removal(&self, node: u64, response: &Result<Bytes, CallError>) {
         let mut removed_by = self.0.removed_by.lock().unwrap_or_else(PoisonError::into_inner);
-        match response {
-            Ok(_) => removed_by.remove(&node),
-            Err(CallError::Removed) => removed_by.insert(node),
-            Err(CallError::NotSent(_) | CallError::NoResponse(_) | CallError::TimedOut) => false,
-        };
+        if response.is_ok() {
+            removed_by.remove(&node);
+        } else if matches!(response, Err(CallError::Removed)) {
+            removed_by.insert(node);
+        }
     }
 
     /// Returns the peers whose last response said that this node was removed. They may be wrong or
@@ -199,8 +211,9 @@ impl Links {
         sent: &AtomicBool,
     ) -> Result<Bytes, CallError> {
         let directories = Directories { from: self.0.own, to: target.directory };
-        let invalid = || CallError::NotSent("the header is invalid".into());
-        let header = directories.header().ok_or_else(invalid)?;
+        let header = directories
+            .header()
+            .ok_or_else(|| CallError::NotSent("the header is invalid".into()))?;
         let mut request = Request::builder()
             .method(Method::POST)
             .uri(format!("https://peer{}", rpc.path()))
@@ -208,6 +221,7 @@ impl Links {
             .body(body)
             .map_err(|e| CallError::NotSent(e.to_string()))?;
         trace::send_context(&mut request);
+
         let credentials = match &self.0.transport {
             Transport::Tls(credentials) => credentials,
             Transport::Custom(network) => {
@@ -216,6 +230,7 @@ impl Links {
         };
         let mut sender = self.connection(credentials, target, kind).await?;
         sender.ready().await.map_err(|e| CallError::NotSent(closed(&e)))?;
+
         sent.store(true, Ordering::Relaxed);
         if let Some(count) = self.0.sent.get(rpc as usize) {
             count.fetch_add(1, Ordering::Relaxed);
@@ -228,20 +243,20 @@ impl Links {
         if response.status() == REMOVED {
             return Err(CallError::Removed);
         }
+
         let body = Limited::new(response.into_body(), RequestRule::of(rpc).response_max_bytes)
             .collect()
-            .await;
-        body.map(http_body_util::Collected::to_bytes)
-            .map_err(|e| CallError::NoResponse(e.to_string()))
+            .await
+            .map_err(|e| CallError::NoResponse(e.to_string()))?;
+        Ok(body.to_bytes())
     }
 
     /// Returns the link for `kind`, replacing it if the peer has moved.
     fn link(&self, target: &Target, kind: ConnectionKind) -> Link {
         let mut links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || Link { address: target.address.clone(), connection: Arc::default() };
-        let link = links.entry((target.node, kind)).or_insert_with(fresh);
+        let link = links.entry((target.node, kind)).or_insert_with(|| Link::new(target));
         if link.address != target.address {
-            *link = fresh();
+            *link = Link::new(target);
         }
         link.clone()
     }
@@ -258,15 +273,18 @@ impl Links {
         if let Some(sender) = connection.as_ref().filter(|sender| !sender.is_closed()) {
             return Ok(sender.clone());
         }
-        let (credentials, target) = (credentials.clone(), target.clone());
+
+        let credentials = credentials.clone();
+        let target = target.clone();
         let connecting = tokio::spawn(async move {
-            let connecting = connect(&credentials, &target, kind);
-            let sender = timeout(limits::PEER_CONNECT_MAX, connecting).await;
-            let sender = sender.unwrap_or_else(|_| Err(io::Error::other(NO_RESPONSE)));
+            let sender = timeout(limits::PEER_CONNECT_MAX, connect(&credentials, &target, kind))
+                .await
+                .unwrap_or_else(|_| Err(io::Error::other(NO_RESPONSE)));
             *connection = sender.as_ref().ok().cloned();
             sender
         });
-        let sender = connecting.await.unwrap_or_else(|ended| Err(ended.into()));
+
+        let sender = connecting.await.unwrap_or_else(|error| Err(error.into()));
         sender.map_err(|e| CallError::NotSent(e.to_string()))
     }
 
@@ -288,14 +306,16 @@ pub(super) async fn connect(
     target: &Target,
     kind: ConnectionKind,
 ) -> io::Result<SendRequest<Body>> {
-    let name = DnsName::try_from(certificate_name(&credentials.cluster, target.node));
-    let name = ServerName::DnsName(name.map_err(|_| io::ErrorKind::InvalidInput)?);
+    let name = DnsName::try_from(certificate_name(&credentials.cluster, target.node))
+        .map(ServerName::DnsName)
+        .map_err(|_| io::ErrorKind::InvalidInput)?;
     let stream = dial(&target.address, credentials.connect_from).await?;
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());
     let stream = connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?;
 
-    let peer = stream.get_ref().1.peer_certificates().and_then(Certified::of);
+    let (_, session) = stream.get_ref();
+    let peer = session.peer_certificates().and_then(Certified::of);
     let Some(peer) = peer.filter(|peer| peer.cluster == credentials.cluster) else {
         return Err(io::Error::other("its certificate must name exactly one node and one role"));
     };
@@ -307,6 +327,7 @@ pub(super) async fn connect(
     if kind == ConnectionKind::Founding && !is_listed {
         return Err(io::Error::other("its certificate is not the one in founding.members"));
     }
+
     let (sender, connection) = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(limits::PEER_IDLE_PROBE)
@@ -317,6 +338,7 @@ pub(super) async fn connect(
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|e| io::Error::other(closed(&e)))?;
+
     let node = target.node;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
@@ -329,13 +351,16 @@ pub(super) async fn connect(
 /// Opens a TCP connection to the first reachable address that `host:port` resolves to.
 async fn dial(address: &str, from: Option<IpAddr>) -> io::Result<TcpStream> {
     let mut last = io::Error::other("the host has no address that peers.connect_from can reach");
-    let is_reachable = |to: &SocketAddr| from.is_none_or(|from| to.is_ipv4() == from.is_ipv4());
-    for to in resolve(address).await?.filter(is_reachable) {
+    for to in resolve(address).await? {
+        if from.is_some_and(|from| from.is_ipv4() != to.is_ipv4()) {
+            continue;
+        }
         match dial_one(to, from).await {
             Ok(stream) => return Ok(stream),
             Err(error) => last = error,
         }
     }
+
     let advice = "Check that the node is running and that this is its peer address";
     Err(io::Error::new(last.kind(), format!("cannot connect: {last}. {advice}")))
 }
@@ -351,10 +376,12 @@ async fn dial_one(to: SocketAddr, from: Option<IpAddr>) -> io::Result<TcpStream>
 async fn resolve(address: &str) -> io::Result<impl Iterator<Item = SocketAddr>> {
     // Time out before the overall attempt does, so that an unresponsive DNS server is reported as
     // the cause.
-    let found = timeout(limits::PEER_CONNECT_MAX * 9 / 10, lookup_host(address)).await;
-    found.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
-        io::Error::other(format!("DNS cannot resolve the host: {error}. Check its name"))
-    })
+    timeout(limits::PEER_CONNECT_MAX * 9 / 10, lookup_host(address))
+        .await
+        .unwrap_or_else(|elapsed| Err(elapsed.into()))
+        .map_err(|error| {
+            io::Error::other(format!("DNS cannot resolve the host: {error}. Check its name"))
+        })
 }
 
 fn tls_failed(error: &io::Error) -> io::Error {

@@ -89,6 +89,7 @@ impl RequestRule {
         const LEADERS: [bool; 6] = [YES, YES, NO, NO, YES, NO];
         const VOTERS: [bool; 6] = [YES, YES, NO, NO, NO, NO];
         const MEMBERS: [bool; 6] = [YES, YES, YES, NO, NO, NO];
+
         match rpc {
             Rpc::Append => rule(LEADERS, PEER_MESSAGE_MAX_BYTES, SMALL),
             Rpc::Vote | Rpc::PreVote | Rpc::Snapshot | Rpc::TransferLeader => {
@@ -100,8 +101,8 @@ impl RequestRule {
             Rpc::Change | Rpc::Admit => rule(VOTERS, SMALL, SMALL),
             Rpc::ReadIndex | Rpc::Lease | Rpc::LeaseReport => rule(MEMBERS, SMALL, SMALL),
             Rpc::Query => {
-                let most = QUERY_MAX_BYTES + FRAME_MAX_BYTES;
-                rule(MEMBERS, most, most)
+                let max_bytes = QUERY_MAX_BYTES + FRAME_MAX_BYTES;
+                rule(MEMBERS, max_bytes, max_bytes)
             }
             Rpc::Waiting | Rpc::Voters => rule(MEMBERS, SMALL, FRAME_MAX_BYTES),
             Rpc::Records => rule(MEMBERS, FRAME_MAX_BYTES, JOURNAL_FETCH_RESPONSE_MAX_BYTES),

@@ -47,13 +47,14 @@ impl Body for ResponseBody {
         if let Some(tracked) = &self.tracked {
             tracked.note_progress();
         }
+
         // Send the last byte as its own chunk, so this body and its permit are dropped only after
         // all earlier bytes were accepted.
-        let piece = match self.left.len() {
+        let length = match self.left.len() {
             0 => return Poll::Ready(None),
             left => (left - 1).clamp(1, PEER_PIECE_BYTES),
         };
-        let piece = self.left.split_to(piece);
+        let piece = self.left.split_to(length);
         Poll::Ready(Some(Ok(Frame::data(piece))))
     }
 

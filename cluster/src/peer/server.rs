@@ -85,9 +85,12 @@ pub(crate) trait Service: Send + Sync + 'static {
 
 /// Binds the address, and returns it with the port that the system assigned.
 pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
-    let error = |e: io::Error| StartError::Listen { address, detail: e.to_string() };
-    let listener = TcpListener::bind(address).await.map_err(error)?;
-    let address = listener.local_addr().map_err(error)?;
+    bind(address).await.map_err(|e| StartError::Listen { address, detail: e.to_string() })
+}
+
+async fn bind(address: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
+    let listener = TcpListener::bind(address).await?;
+    let address = listener.local_addr()?;
     Ok((listener, address))
 }
 
@@ -109,8 +112,10 @@ pub(crate) fn serve<S: Service>(
     credentials: Credentials,
     server: Server<S>,
 ) -> Task<()> {
-    let (tasks, mut stopping) = (server.tasks.clone(), server.stopping.clone());
+    let tasks = server.tasks.clone();
+    let mut stopping = server.stopping.clone();
     let serving = Arc::new(RunningServer::new(server));
+
     tasks.spawn(async move {
         tokio::select! {
             _ = stopping.wait_for(|stopping| *stopping) => {}
@@ -121,8 +126,10 @@ pub(crate) fn serve<S: Service>(
 
 /// Serves the requests that `network` delivers, until [`Server::stopping`] becomes true.
 pub(crate) fn serve_on<S: Service>(network: Arc<dyn Network>, server: Server<S>) -> Task<()> {
-    let (tasks, mut stopping) = (server.tasks.clone(), server.stopping.clone());
+    let tasks = server.tasks.clone();
+    let mut stopping = server.stopping.clone();
     let serving = Arc::new(RunningServer::new(server));
+
     network.listen(Arc::new(move |node, request| {
         let serving = serving.clone();
         Box::pin(async move {
@@ -131,6 +138,7 @@ pub(crate) fn serve_on<S: Service>(network: Arc<dyn Network>, server: Server<S>)
             Some(response.into_body().collect().await.ok()?.to_bytes())
         })
     }));
+
     tasks.spawn(async move {
         // An error means that the node has stopped.
         let _ = stopping.wait_for(|stopping| *stopping).await;
@@ -214,6 +222,7 @@ async fn accept<S: Service>(
 ) {
     let handshakes = Arc::new(Semaphore::new(limits::PEER_HANDSHAKES_MAX));
     let mut connections = JoinSet::new();
+
     loop {
         while connections.try_join_next().is_some() {}
         let (stream, source) = match listener.accept().await {
@@ -224,6 +233,7 @@ async fn accept<S: Service>(
                 continue;
             }
         };
+
         if is_reserved(&stream) {
             continue;
         }
@@ -231,17 +241,20 @@ async fn accept<S: Service>(
         if connections.len() >= limits::PEER_CONNECTIONS_MAX {
             continue;
         }
-        let (serving, credentials) = (serving.clone(), credentials.clone());
+
+        let serving = serving.clone();
+        let credentials = credentials.clone();
         connections.spawn(async move {
             let max = limits::PEER_HANDSHAKES_PER_ADDRESS_MAX;
             let Some(counted) = CountedConnection::count(&serving.handshaking, source, max) else {
                 return;
             };
             let authenticated =
-                timeout(limits::PEER_CONNECT_MAX, authenticate(&credentials, stream));
-            let authenticated = authenticated.await.ok().flatten();
-            drop((permit, counted));
-            if let Some((peer, stream)) = authenticated {
+                timeout(limits::PEER_CONNECT_MAX, authenticate(&credentials, stream)).await;
+            drop(permit);
+            drop(counted);
+
+            if let Ok(Some((peer, stream))) = authenticated {
                 serving.connection(peer, stream).await;
             }
         });
@@ -254,15 +267,22 @@ type Stream = tokio_rustls::server::TlsStream<TcpStream>;
 async fn authenticate(credentials: &Credentials, stream: TcpStream) -> Option<(Certified, Stream)> {
     stream.set_nodelay(true).ok()?;
     let stream = TlsAcceptor::from(credentials.server.clone()).accept(stream).await.ok()?;
-    let peer = Certified::of(stream.get_ref().1.peer_certificates()?)?;
-    let ours = peer.cluster == credentials.cluster && peer.node != credentials.node;
-    ours.then_some((peer, stream))
+
+    let (_, session) = stream.get_ref();
+    let peer = Certified::of(session.peer_certificates()?)?;
+    let is_peer = peer.cluster == credentials.cluster && peer.node != credentials.node;
+    is_peer.then_some((peer, stream))
 }
 
 impl<S: Service> RunningServer<S> {
     pub(crate) fn new(server: Server<S>) -> RunningServer<S> {
-        let (open, handshaking, budgets) = Default::default();
-        RunningServer { server, receiving: Semaphore::new(1), open, handshaking, budgets }
+        RunningServer {
+            server,
+            receiving: Semaphore::new(1),
+            open: Mutex::default(),
+            handshaking: Mutex::default(),
+            budgets: Budgets::default(),
+        }
     }
 
     async fn connection(self: Arc<Self>, peer: Certified, stream: Stream) {
@@ -277,10 +297,12 @@ impl<S: Service> RunningServer<S> {
             );
             return;
         };
+
         let mut cluster = self.server.members.watch();
         let unsent = UnsentResponses::default();
         let service = service_fn(|request: Request<Incoming>| {
-            let (serving, unsent) = (self.clone(), unsent.clone());
+            let serving = self.clone();
+            let unsent = unsent.clone();
             let request = request.map(|body| body.map_err(io::Error::other).boxed_unsync());
             async move {
                 let response = serving.request(peer, request).await?;
@@ -297,6 +319,7 @@ impl<S: Service> RunningServer<S> {
             .initial_stream_window_size(limits::PEER_WINDOW_BYTES)
             .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
             .serve_connection(TokioIo::new(stream), service);
+
         // Keep a removed node's connection open just long enough to tell it that it was removed.
         let was_removed = cluster.borrow().removed.contains(&node);
         let cut_off = async {
@@ -307,6 +330,7 @@ impl<S: Service> RunningServer<S> {
                 let _ = cluster.wait_for(|cluster| cluster.removed.contains(&node)).await;
             }
         };
+
         tokio::select! {
             () = cut_off => {}
             () = unsent.stalled() => tracing::debug!(node, "a peer is not reading its responses"),
@@ -323,14 +347,21 @@ impl<S: Service> RunningServer<S> {
         request: Request<Body>,
     ) -> Result<Response<ResponseBody>, Rejected> {
         let Certified { node, fingerprint, voter: may_vote, .. } = peer;
-        let rpc = Rpc::at(request.uri().path()).filter(|_| request.method() == Method::POST);
-        let rpc = rpc.ok_or(Rejected)?;
-        let directories = request.headers().get(DIRECTORIES).and_then(Directories::parse);
-        let Directories { from, to } = directories.ok_or(Rejected)?;
-        // The request must be addressed to this node's data directory.
-        if !to.map_or(is_first_contact(rpc), |to| to == self.server.own) {
+        if request.method() != Method::POST {
             return Err(Rejected);
         }
+        let rpc = Rpc::at(request.uri().path()).ok_or(Rejected)?;
+
+        let Directories { from, to } =
+            request.headers().get(DIRECTORIES).and_then(Directories::parse).ok_or(Rejected)?;
+        let is_for_this_directory = match to {
+            Some(to) => to == self.server.own,
+            None => is_first_contact(rpc),
+        };
+        if !is_for_this_directory {
+            return Err(Rejected);
+        }
+
         let peer_role = self.server.members.peer_role(node, from).limited_by_certificate(may_vote);
         if !is_allowed(peer_role, rpc) {
             if peer_role == PeerRole::Removed {
@@ -344,7 +375,18 @@ impl<S: Service> RunningServer<S> {
             }
             return Err(Rejected);
         }
+
         let from = Requester { node, fingerprint, may_vote, peer_role };
+        self.dispatch(from, rpc, request).await
+    }
+
+    /// Reads an authorized request within its sender's budget, and passes it to the service.
+    async fn dispatch(
+        &self,
+        from: Requester,
+        rpc: Rpc,
+        request: Request<Body>,
+    ) -> Result<Response<ResponseBody>, Rejected> {
         let span = trace::server_span(request.headers(), rpc.as_str());
         let body = request.into_body();
         let max = RequestRule::of(rpc).message_max_bytes;
@@ -355,29 +397,37 @@ impl<S: Service> RunningServer<S> {
         if size > max {
             return Err(Rejected);
         }
-        let Some(permit) = self.budgets.acquire(node, rpc, size).await else {
+
+        let Some(permit) = self.budgets.acquire(from.node, rpc, size).await else {
             let response = overloaded(rpc).ok_or(Rejected)?;
             return Ok(Response::new(ResponseBody::new(response, None)));
         };
+
         let response = match rpc {
             Rpc::Snapshot => self.receive(from, body).await?,
             _ => {
-                let body = Limited::new(body, size).collect();
-                let body = timeout(limits::PEER_MESSAGE_MAX, body).await.map_err(|_| Rejected)?;
-                let message = body.map_err(|_| Rejected)?.to_bytes();
+                let reading = timeout(limits::PEER_MESSAGE_MAX, Limited::new(body, size).collect());
+                let Ok(Ok(body)) = reading.await else { return Err(Rejected) };
+                let message = body.to_bytes();
                 self.server.service.respond(from, rpc, message, &permit).instrument(span).await?
             }
         };
+
         // The proposal may have taken effect, so send its response even over budget.
-        let is_sent = permit.resize(response.len()) || rpc == Rpc::Propose;
-        is_sent.then(|| Response::new(ResponseBody::new(response, Some(permit)))).ok_or(Rejected)
+        if !permit.resize(response.len()) && rpc != Rpc::Propose {
+            return Err(Rejected);
+        }
+        Ok(Response::new(ResponseBody::new(response, Some(permit))))
     }
 
     async fn receive(&self, from: Requester, body: Body) -> Result<Vec<u8>, Rejected> {
-        let _turn = self.receiving.try_acquire().map_err(|_| Rejected)?;
-        let own = |head: &SnapshotHead| head.vote.leader_id().node_id == from.node;
+        let _permit = self.receiving.try_acquire().map_err(|_| Rejected)?;
+
         let Server { tasks, files, incoming, .. } = &self.server;
-        let received = snapshot::incoming(tasks, files, body, incoming, own).await;
+        let received = snapshot::incoming(tasks, files, body, incoming, |head| {
+            head.vote.leader_id().node_id == from.node
+        })
+        .await;
         let (head, file) = received.map_err(|error| {
             log_limited!(
                 warn, format_args!("node {}", from.node),
@@ -386,6 +436,7 @@ impl<S: Service> RunningServer<S> {
             );
             Rejected
         })?;
+
         self.server.service.snapshot(from, head, file).await
     }
 }

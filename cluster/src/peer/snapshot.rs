@@ -31,6 +31,7 @@ pub(crate) fn outgoing(tasks: &Tasks, head: &SnapshotHead, mut file: File) -> io
     // The codec limits the length, so the cast cannot truncate.
     let mut first = (head.len() as u32).to_le_bytes().to_vec();
     first.extend_from_slice(&head);
+
     let tasks = tasks.clone();
     let pieces = stream::try_unfold(file, move |file| {
         let tasks = tasks.clone();
@@ -39,6 +40,7 @@ pub(crate) fn outgoing(tasks: &Tasks, head: &SnapshotHead, mut file: File) -> io
             Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, file)))
         }
     });
+
     let whole = stream::once(async move { Ok(Bytes::from(first)) }).chain(pieces);
     Ok(StreamBody::new(whole.map(|piece| piece.map(Frame::data))).boxed_unsync())
 }
@@ -66,42 +68,51 @@ pub(super) async fn incoming(
     path: &Path,
     check: impl Fn(&SnapshotHead) -> bool,
 ) -> io::Result<(SnapshotHead, File)> {
-    let bad = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
     let mut start = Vec::new();
     let head_end = loop {
         if let Some(length) = start.first_chunk::<LENGTH_BYTES>() {
             let length = u32::from_le_bytes(*length) as usize;
             if length > limits::SNAPSHOT_META_MAX_BYTES {
-                return Err(bad("the header exceeds its limit"));
+                return Err(invalid_data("the header exceeds its limit"));
             }
             if start.len() >= LENGTH_BYTES + length {
                 break LENGTH_BYTES + length;
             }
         }
-        let piece = next(&mut body).await?.ok_or_else(|| bad("the body ends inside the header"))?;
+        let piece = next(&mut body)
+            .await?
+            .ok_or_else(|| invalid_data("the body ends inside the header"))?;
         start.extend_from_slice(&piece);
     };
+
     let head = SnapshotHead::from_wire(&start[LENGTH_BYTES..head_end]).map_err(io::Error::other)?;
     if !check(&head) {
-        return Err(bad("the sender is not permitted to send this snapshot"));
+        return Err(invalid_data("the sender is not permitted to send this snapshot"));
     }
+
     let mut bytes = (start.len() - head_end) as u64;
     let rest = Bytes::from(start).slice(head_end..);
-    let (files, path) = (files.clone(), path.to_owned());
-    let create = move || {
+    let files = files.clone();
+    let path = path.to_owned();
+    let mut file = blocking(tasks, move || {
         let file = files.create(&path)?;
         files.remove_file(&path)?;
         write_piece(file, &rest)
-    };
-    let mut file = blocking(tasks, create).await?;
+    })
+    .await?;
+
     while let Some(piece) = next(&mut body).await? {
         bytes += piece.len() as u64;
         if bytes > limits::SNAPSHOT_MAX_BYTES {
-            return Err(bad("the snapshot exceeds its limit"));
+            return Err(invalid_data("the snapshot exceeds its limit"));
         }
         file = blocking(tasks, move || write_piece(file, &piece)).await?;
     }
     Ok((head, file))
+}
+
+fn invalid_data(message: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 fn write_piece(mut file: File, piece: &[u8]) -> io::Result<File> {

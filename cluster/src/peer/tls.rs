@@ -56,7 +56,8 @@ fn parse_name(name: &str) -> Option<(ClusterId, u64)> {
 /// Parses a cluster id of 32 hex digits.
 pub fn parse_hex(digits: &str) -> Option<ClusterId> {
     let mut cluster = ClusterId::default();
-    hex::decode_to_slice(digits, &mut cluster).ok().map(|()| cluster)
+    hex::decode_to_slice(digits, &mut cluster).ok()?;
+    Some(cluster)
 }
 
 /// What a certificate says about the node that holds it.
@@ -146,28 +147,33 @@ impl Credentials {
             PrivateKeyDer::from_pem_file(&config.key).map_err(|e| unusable(&config.key, &e))?;
         let Certified { cluster, node: named, fingerprint, .. } =
             Certified::of_file(&config.certificate, &chain)?;
-        let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
-        let wrong = |e: rustls::Error| unusable(&config.certificate, &e);
+
+        let roots = Arc::new(roots);
+        let provider = Arc::new(ring::default_provider());
+        let tls_error = |e: rustls::Error| unusable(&config.certificate, &e);
+
         let mut client = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&TLS13])
-            .map_err(wrong)?
+            .map_err(tls_error)?
             .with_root_certificates(roots.clone())
             .with_client_auth_cert(chain.clone(), key.clone_key())
-            .map_err(wrong)?;
+            .map_err(tls_error)?;
         client.alpn_protocols = vec![ALPN.to_vec()];
         client.resumption = Resumption::disabled();
+
         let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
             .build()
             .map_err(|e| unusable(&config.ca, &e))?;
         let mut server = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
-            .map_err(wrong)?
+            .map_err(tls_error)?
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain, key)
-            .map_err(wrong)?;
+            .map_err(tls_error)?;
         server.alpn_protocols = vec![ALPN.to_vec()];
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
+
         if named != node {
             let detail = format!("it names node {named}, but this is node {node}");
             return Err(unusable(&config.certificate, &detail));
@@ -202,12 +208,13 @@ impl Credentials {
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, StartError> {
-    let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-    let read: Vec<_> = read.map_err(|e| unusable(path, &e))?;
-    if read.is_empty() {
+    let chain: Vec<_> = CertificateDer::pem_file_iter(path)
+        .and_then(Iterator::collect)
+        .map_err(|e| unusable(path, &e))?;
+    if chain.is_empty() {
         return Err(unusable(path, &"it contains no certificate"));
     }
-    Ok(read)
+    Ok(chain)
 }
 
 fn unusable(path: &Path, detail: &dyn std::fmt::Display) -> StartError {

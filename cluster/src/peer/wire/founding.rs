@@ -10,7 +10,7 @@ use crate::base::roster::{Roster, SettingsDigest};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FoundingRequest {}
 
-/// What a node has committed itself to.
+/// A node's progress in founding a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FoundingReport {
     pub directory: DirectoryId,
