@@ -22,7 +22,7 @@ use crate::base::error::{Fatal, ProposeError, Unavailable};
 use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX, INLINE_COMMAND_MAX_BYTES};
 use crate::base::machine::{Machine, Unproposable};
 use crate::base::metrics;
-use crate::base::types::{Command, Proposed};
+use crate::base::types::{Command, Outcome, Proposed};
 use crate::lease::EntryLeader;
 use crate::node::state::in_flight::{InFlight, InFlightPermits};
 use crate::node::state::leasing::Acked;
@@ -61,22 +61,24 @@ impl<M: Machine> Core<M> {
     /// Proposes the command to the leader, which may be this node.
     pub(crate) async fn write(
         &self,
-        writing: &PendingWrite,
+        pending: &PendingWrite,
         permits: &mut Option<InFlightPermits>,
     ) -> Attempt<M::Reply> {
         let Some(leader) = self.leader_elsewhere() else {
-            return self.append(writing, permits).await;
+            return self.append(pending, permits).await;
         };
-        if !writing.everywhere {
-            return self.forward(&leader, writing).await;
+        if !pending.everywhere {
+            return self.forward(&leader, pending).await;
         }
+
         // No need to wait for a deposed leader: the command is safe to apply twice, and the caller
         // proposes it again.
-        let (node, mut metrics) = (leader.node, self.raft.server_metrics());
-        let replaced = metrics.wait_until(|now| now.current_leader.is_some_and(|id| id != node));
+        let mut metrics = self.raft.server_metrics();
+        let replaced = metrics
+            .wait_until(|metrics| metrics.current_leader.is_some_and(|id| id != leader.node));
         tokio::select! {
             biased;
-            attempt = self.forward(&leader, writing) => attempt,
+            attempt = self.forward(&leader, pending) => attempt,
             _ = replaced => Attempt::Unknown,
         }
     }
@@ -95,16 +97,18 @@ impl<M: Machine> Core<M> {
             Ok(at_ms) => at_ms,
             // Only the leader's clock matters.
             Err(_) if !self.is_leader() => return Attempt::NotAppended,
-            Err(fault) => return Attempt::Clock(fault),
+            Err(error) => return Attempt::Clock(error),
         };
+
         let span = tracing::debug_span!("commit");
         let traced = Attached::new((!span.is_disabled()).then(|| span.clone()));
         let command =
             Command { at_ms, everywhere: *everywhere, bytes: bytes.clone(), decoded, span: traced };
         let raft = self.raft.clone();
-        let write = async move { raft.client_write(Proposed::Command(command)).await };
-        let write = write.instrument(span);
+        let write =
+            async move { raft.client_write(Proposed::Command(command)).await }.instrument(span);
         let mut attempt = InFlight::new(self.environment.tasks.clone(), write, permits.take());
+
         let response = match timeout_at(*until, &mut attempt).await {
             Ok(Ok(response)) => response,
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
@@ -113,16 +117,21 @@ impl<M: Machine> Core<M> {
             }
             Ok(Err(_)) | Err(_) => return Attempt::Unknown,
         };
+
         let index = response.log_id.index();
-        let reply = response.data.0.and_then(|r| r.downcast::<M::Reply>().ok());
+        let Outcome(reply) = response.data;
+        let reply = reply.and_then(|reply| reply.downcast::<M::Reply>().ok());
         // The state machine replies to every command, so this cannot fail.
         let Some(reply) = reply else { return Attempt::Unknown };
+
         if *everywhere {
             let leader = response.log_id.committed_leader_id();
             let appended_by = EntryLeader { term: leader.term, node: leader.node_id };
             let applied = Instant::now();
-            let acked = self.leasing.acked(appended_by, index);
-            let acked = acked.instrument(tracing::debug_span!("lease_wait"));
+            let acked = self
+                .leasing
+                .acked(appended_by, index)
+                .instrument(tracing::debug_span!("lease_wait"));
             match timeout_at(*until, acked).await {
                 Ok(Acked::Everywhere) => metrics::revoke_waited(applied.elapsed()),
                 Ok(Acked::EpochEnded) => {
@@ -132,28 +141,20 @@ impl<M: Machine> Core<M> {
                 Err(_) => return Attempt::Unknown,
             }
         }
+
         Attempt::Committed { index, reply: *reply }
     }
 
-    async fn forward(&self, leader: &Target, writing: &PendingWrite) -> Attempt<M::Reply> {
-        let PendingWrite { bytes, everywhere, until } = writing;
+    async fn forward(&self, leader: &Target, pending: &PendingWrite) -> Attempt<M::Reply> {
+        let PendingWrite { bytes, everywhere, until } = pending;
         let message =
             Propose { everywhere: *everywhere, wait_ms: wait_ms(*until), command: bytes.to_vec() };
-        let decode = |reply: &[u8]| {
-            M::decode_reply(reply).inspect_err(|error| {
-                log_limited!(
-                    error, error,
-                    "cannot decode the leader's reply",
-                    %error, node = leader.node
-                );
-            })
-        };
+
         match self.ask(leader, Rpc::Propose, &message, *until).await {
-            Ok(ProposeResponse::Committed { index, reply }) => {
-                decode(&reply).map_or(Attempt::Unknown, |reply| Attempt::Committed { index, reply })
-            }
+            Ok(ProposeResponse::Committed { index, reply }) => decode_reply::<M>(leader, &reply)
+                .map_or(Attempt::Unknown, |reply| Attempt::Committed { index, reply }),
             Ok(ProposeResponse::EpochEnded { reply }) => {
-                decode(&reply).map_or(Attempt::Unknown, Attempt::EpochEnded)
+                decode_reply::<M>(leader, &reply).map_or(Attempt::Unknown, Attempt::EpochEnded)
             }
             Ok(ProposeResponse::NotAppended) | Err(CallError::NotSent(_) | CallError::Removed) => {
                 Attempt::NotAppended
@@ -175,6 +176,7 @@ impl<M: Machine> Core<M> {
         let Some(leader) = self.leader_elsewhere() else {
             return self.read_index_here(until).await;
         };
+
         let message = ReadIndex { wait_ms: wait_ms(until) };
         let response = self.ask(&leader, Rpc::ReadIndex, &message, until).await;
         // Reads have no side effects, so the caller can retry after any error.
@@ -200,9 +202,25 @@ impl<M: Machine> Core<M> {
                 LinearizableReadError::QuorumNotEnough(_) => ReadIndexResponse::NoQuorum,
             }),
             Err(RaftError::Fatal(e)) => {
-                let engine = || Fatal::Consensus { detail: e.to_string() };
-                Err(Unavailable::Fatal(self.fatal.get().unwrap_or_else(engine)))
+                let fatal =
+                    self.fatal.get().unwrap_or_else(|| Fatal::Consensus { detail: e.to_string() });
+                Err(Unavailable::Fatal(fatal))
             }
+        }
+    }
+}
+
+/// Decodes the reply to a forwarded command, and logs a failure.
+fn decode_reply<M: Machine>(leader: &Target, reply: &[u8]) -> Option<M::Reply> {
+    match M::decode_reply(reply) {
+        Ok(reply) => Some(reply),
+        Err(error) => {
+            log_limited!(
+                error, &error,
+                "cannot decode the leader's reply",
+                %error, node = leader.node
+            );
+            None
         }
     }
 }
@@ -236,7 +254,7 @@ pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Comman
     } else {
         M::check_command(bytes)
     };
-    checked.map_err(|why| match why {
+    checked.map_err(|error| match error {
         Unproposable::TooLarge { limit } => ProposeError::DecodedTooLarge { limit },
         Unproposable::Unreadable(detail) => ProposeError::Unreadable { detail },
     })

@@ -90,15 +90,14 @@ impl Config {
 
     /// Returns the consensus engine's settings.
     pub(crate) fn raft(&self) -> openraft::Config {
-        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: "authrai".into(),
             // The engine also uses this as the heartbeat timeout, which is its only role here:
             // `node::leadership` triggers the heartbeats.
-            heartbeat_interval: ms(self.timing.heartbeat_timeout()),
+            heartbeat_interval: millis(self.timing.heartbeat_timeout()),
             enable_heartbeat: false,
-            election_timeout_min: ms(self.timing.election_timeout_min()),
-            election_timeout_max: ms(self.timing.election_timeout_max()),
+            election_timeout_min: millis(self.timing.election_timeout_min()),
+            election_timeout_max: millis(self.timing.election_timeout_max()),
             max_payload_entries: LOG_READ_MAX_ENTRIES,
             // The default of 200 ms is too short to write a whole state.
             install_snapshot_timeout: 60_000,
@@ -117,4 +116,8 @@ impl Config {
             ..openraft::Config::default()
         }
     }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -157,7 +157,10 @@ impl<M: Machine> Core<M> {
     /// corruption.
     pub(crate) fn check_writable(&self) -> Result<(), Unavailable> {
         self.check_running()?;
-        self.journal.damage.get().map_or(Ok(()), |found| Err(Unavailable::Fatal(found.fatal)))
+        match self.journal.damage.get() {
+            Some(damage) => Err(Unavailable::Fatal(damage.fatal)),
+            None => Ok(()),
+        }
     }
 
     pub(crate) fn is_rebuilding(&self) -> bool {

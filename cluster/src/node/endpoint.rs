@@ -50,33 +50,46 @@ impl Endpoint {
             Some(listed) if peers.advertise.is_empty() => listed.address.clone(),
             Some(_) | None => peers.advertise.clone(),
         };
+
         if let Some(network) = &environment.network {
             let listener = Some(Listener::Custom(network.clone()));
-            let nodes = config.founding.nodes.iter();
-            let certificates = nodes.map(|node| (node.id, Fingerprint::default())).collect();
+            let certificates = config
+                .founding
+                .nodes
+                .iter()
+                .map(|node| (node.id, Fingerprint::default()))
+                .collect();
             let listed = ListedNodes::new(&config.founding, &certificates);
             return Ok(Endpoint { listener, address, listed, ..Endpoint::default() });
         }
+
         let credentials = Credentials::of_node(peers, config.node_id)?;
         check_role(&peers.certificate, "peers.voter", config.voter)?;
         let credentials = credentials.with_listed(&config.founding.nodes)?;
-        if let Some(expected) = config.cluster_id.filter(|id| *id != credentials.cluster) {
+        if let Some(expected) = config.cluster_id
+            && expected != credentials.cluster
+        {
             return Err(StartError::foreign_cluster(
                 &config.data_dir,
                 expected,
                 credentials.cluster,
             ));
         }
+
         let (listener, bound) =
             environment.tasks.run(Box::pin(server::listen(peers.listen))).await?;
         if address.is_empty() {
             address = bound.to_string();
         }
         config.cluster_id = Some(credentials.cluster);
-        let (fingerprint, bound_address) = (credentials.fingerprint, Some(bound));
-        let listed = ListedNodes::new(&config.founding, &credentials.listed);
-        let listener = Some(Listener::Tls(listener, credentials));
-        Ok(Endpoint { listener, address, fingerprint, bound_address, listed })
+
+        Ok(Endpoint {
+            address,
+            fingerprint: credentials.fingerprint,
+            bound_address: Some(bound),
+            listed: ListedNodes::new(&config.founding, &credentials.listed),
+            listener: Some(Listener::Tls(listener, credentials)),
+        })
     }
 
     /// Creates the peer links, if the node has peers. `own` identifies this node's data directory.
@@ -100,6 +113,7 @@ impl Endpoint {
             tasks: core.environment.tasks.clone(),
             stopping: core.stopping.subscribe(),
         };
+
         Some(match listener {
             Listener::Tls(listener, credentials) => server::serve(listener, credentials, server),
             Listener::Custom(network) => server::serve_on(network, server),

@@ -24,7 +24,8 @@ pub(crate) async fn seal_when_due<M: Machine>(core: Arc<Core<M>>) {
         if (has_waited || core.journal.is_tail_full())
             && let Err(fatal) = core.with_journal(JournalShared::seal).await
         {
-            return core.fatal.fail(fatal);
+            core.fatal.fail(fatal);
+            return;
         }
     }
 }
@@ -36,6 +37,7 @@ pub(crate) async fn compact_when_due<M: Machine>(core: Arc<Core<M>>) {
     loop {
         let may_erase = Instant::now() >= erase_from;
         let changed = core.journal.compaction_due.notified();
+
         match core.with_journal(move |journal| journal.compact(may_erase)).await {
             Ok(Compacted::Segments) => {}
             Ok(Compacted::Erased { bytes }) => {

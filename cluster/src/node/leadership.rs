@@ -2,6 +2,7 @@
 //! this node is unfit to lead.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use authrai_sys::log_limit::log_limited;
 use openraft::async_runtime::WatchReceiver;
@@ -11,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::core::Core;
 use crate::base::limits;
 use crate::base::machine::Machine;
-use crate::base::types::Metrics;
+use crate::base::types::{LogId, Metrics};
 
 impl<M: Machine> Core<M> {
     /// Transfers leadership to `node` and returns whether it took over. This leader accepts no
@@ -20,11 +21,13 @@ impl<M: Machine> Core<M> {
         if self.raft.trigger().transfer_leader(node).await.is_err() {
             return false;
         }
+
         let mut metrics = self.raft.metrics();
-        let taken_over = metrics.wait_until(|now| now.current_leader == Some(node));
+        let taken_over = metrics.wait_until(|metrics| metrics.current_leader == Some(node));
         if matches!(timeout(limits::TRANSFER_MAX, taken_over).await, Ok(Ok(_))) {
             return true;
         }
+
         // Skip the election if the disk is hanging. The blocked engine may have missed a successful
         // transfer, and would run the election much later and depose the new leader.
         if self.log.writing.hanging_secs().is_none() {
@@ -39,10 +42,10 @@ impl<M: Machine> Core<M> {
     /// voter always has a quorum.
     pub(crate) fn lacks_quorum(&self) -> bool {
         let metrics = self.metrics();
-        let others = metrics.membership_config.membership().voter_ids().count() > 1;
+        let has_other_voters = metrics.membership_config.membership().voter_ids().count() > 1;
         let silent_max = self.timing.election_timeout_max();
-        let heard = metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < silent_max);
-        metrics.state == ServerState::Leader && others && !heard
+        let has_quorum = metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < silent_max);
+        metrics.state == ServerState::Leader && has_other_voters && !has_quorum
     }
 
     /// If this node is the leader, transfers leadership to the voter with the longest log, provided
@@ -52,10 +55,15 @@ impl<M: Machine> Core<M> {
         if metrics.state != ServerState::Leader {
             return;
         }
-        let voters = metrics.membership_config.membership().voter_ids();
-        let able = voters.filter(|id| *id != self.identity.node && can_lead(&metrics, *id));
-        if let Some(next) = able.min_by_key(|id| lag(&metrics, *id)) {
-            self.transfer_to(next).await;
+
+        let successor = metrics
+            .membership_config
+            .membership()
+            .voter_ids()
+            .filter(|id| *id != self.identity.node && can_lead(&metrics, *id))
+            .min_by_key(|id| lag(&metrics, *id));
+        if let Some(successor) = successor {
+            self.transfer_to(successor).await;
         }
     }
 
@@ -99,30 +107,42 @@ pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
 /// Returns whether `node` is responsive and nearly caught up, as far as the leader knows.
 pub(in crate::node) fn caught_up(metrics: &Metrics, node: u64) -> bool {
     let is_close = lag(metrics, node) <= limits::PROMOTE_LAG_MAX_ENTRIES;
-    node == metrics.id || is_close && is_responsive(metrics, node)
+    node == metrics.id || (is_close && is_responsive(metrics, node))
 }
 
 /// Returns how many entries `node` lags behind, as far as the leader knows.
 fn lag(metrics: &Metrics, node: u64) -> u64 {
     let next = metrics.last_log_index.map_or(0, |last| last + 1);
-    let matched = metrics.replication.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    next.saturating_sub(matched.map_or(0, |id| id.index() + 1))
+    let next_on_node = matched(metrics, node).map_or(0, |id| id.index() + 1);
+    next.saturating_sub(next_on_node)
+}
+
+/// Returns the last entry that this leader knows `node` to have.
+pub(in crate::node) fn matched(metrics: &Metrics, node: u64) -> Option<LogId> {
+    *metrics.replication.as_ref()?.get(&node)?
+}
+
+/// Returns the age of the newest message that `node` has acknowledged to this leader.
+pub(in crate::node) fn last_ack_age(metrics: &Metrics, node: u64) -> Option<Duration> {
+    let sent_at = metrics.heartbeat.as_ref()?.get(&node)?.as_ref()?;
+    Some(sent_at.elapsed())
 }
 
 /// Returns whether the responsive voters form a majority without the leader.
 fn others_form_a_quorum(metrics: &Metrics) -> bool {
-    let voters = || metrics.membership_config.membership().voter_ids();
-    let others = voters().filter(|id| *id != metrics.id && is_responsive(metrics, *id));
-    2 * others.count() > voters().count()
+    let membership = metrics.membership_config.membership();
+    let others =
+        membership.voter_ids().filter(|id| *id != metrics.id && is_responsive(metrics, *id));
+    2 * others.count() > membership.voter_ids().count()
 }
 
 /// Returns whether `node` has responded to the leader recently.
 pub(in crate::node) fn is_responsive(metrics: &Metrics, node: u64) -> bool {
-    let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    node == metrics.id || heard.is_some_and(|heard| heard.elapsed() < limits::MEMBER_SILENCE_MAX)
+    node == metrics.id
+        || last_ack_age(metrics, node).is_some_and(|age| age < limits::MEMBER_SILENCE_MAX)
 }
 
 pub(in crate::node) fn can_lead(metrics: &Metrics, node: u64) -> bool {
-    let voter = metrics.membership_config.membership().voter_ids().any(|voter| voter == node);
-    voter && caught_up(metrics, node)
+    let is_voter = metrics.membership_config.membership().voter_ids().any(|voter| voter == node);
+    is_voter && caught_up(metrics, node)
 }

@@ -90,7 +90,9 @@ impl Peer {
     /// a member moves.
     fn current_target(&self) -> Target {
         let mut target = self.target.clone();
-        target.address = self.network.peer_roles.address(target.node).unwrap_or(target.address);
+        if let Some(address) = self.network.peer_roles.address(target.node) {
+            target.address = address;
+        }
         target
     }
 
@@ -107,7 +109,9 @@ impl Peer {
             Some(links) => links.ask(&self.current_target(), kind, rpc, msg, timeout).await,
             None => Err(CallError::NotSent("this node has no peers".into())),
         };
-        let (id, target) = (self.network.own, self.target.node);
+
+        let id = self.network.own;
+        let target = self.target.node;
         response.map_err(|e| match e {
             CallError::TimedOut => RPCError::Timeout(Timeout { action, id, target, timeout }),
             CallError::NoResponse(_) => {
@@ -128,16 +132,17 @@ impl Peer {
         Unreachable::from_string(format!("node {node}: {why}"))
     }
 
-    /// Validates the vote `answered` in the response to a message with the vote `sent`. A leader
+    /// Validates the vote `received` in the response to a message with the vote `sent`. A leader
     /// steps down when it sees a higher vote, so only a voter may report one, and only with a
     /// plausible term.
-    fn check_vote(&self, sent: &Vote, answered: &Vote) -> Checked {
-        if answered <= sent {
+    fn check_vote(&self, sent: &Vote, received: &Vote) -> Checked {
+        if received <= sent {
             return Ok(());
         }
-        let (own, term) = (sent.leader_id().term, answered.leader_id().term);
-        let votes = self.network.peer_roles.has_vote(self.target.node);
-        if votes && is_plausible_term(PeerRole::Voter, own, term) {
+
+        let own_term = sent.leader_id().term;
+        let is_voter = self.network.peer_roles.has_vote(self.target.node);
+        if is_voter && is_plausible_term(PeerRole::Voter, own_term, received.leader_id().term) {
             return Ok(());
         }
         Err(self.reject_response("the response reports a vote that the peer cannot know"))
@@ -145,13 +150,13 @@ impl Peer {
 
     /// Validates the vote in a response to a leader's message. No peer can make this node the
     /// leader of a later term.
-    fn check_follower_vote(&self, sent: &Vote, answered: &Vote) -> Checked {
-        let own = answered.leader_id().node_id == self.network.own;
-        if answered > sent && answered.is_committed() && own {
+    fn check_follower_vote(&self, sent: &Vote, received: &Vote) -> Checked {
+        let names_this_node = received.leader_id().node_id == self.network.own;
+        if received > sent && received.is_committed() && names_this_node {
             let why = "the response names this node as the leader of a later term";
             return Err(self.reject_response(why));
         }
-        self.check_vote(sent, answered)
+        self.check_vote(sent, received)
     }
 
     /// Validates the response to entries sent with the vote `sent`. `has_previous` says whether the
@@ -178,12 +183,12 @@ impl Peer {
         Err(self.reject_response(why))
     }
 
-    async fn ask_vote(&self, rpc: Rpc, ask: &RequestVote) -> RpcResult<RequestVoteResponse> {
-        let (kind, timeout) =
-            (ConnectionKind::Heartbeat, self.network.timing.election_timeout_min());
+    async fn ask_vote(&self, rpc: Rpc, request: &RequestVote) -> RpcResult<RequestVoteResponse> {
+        let kind = ConnectionKind::Heartbeat;
+        let timeout = self.network.timing.election_timeout_min();
         let response: RequestVoteResponse =
-            self.ask(kind, rpc, RPCTypes::Vote, ask, timeout).await?;
-        self.check_vote(&ask.vote, &response.vote)?;
+            self.ask(kind, rpc, RPCTypes::Vote, request, timeout).await?;
+        self.check_vote(&request.vote, &response.vote)?;
         Ok(response)
     }
 
@@ -207,6 +212,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             let slow = "the peer is replicating too slowly; sending it a snapshot";
             return Err(Unreachable::from_string(slow).into());
         }
+
         let action = RPCTypes::AppendEntries;
         let response = self.ask(self.kind, Rpc::Append, action, &rpc, timeout).await?;
         self.check_append_response(&rpc.vote, rpc.prev_log_id.is_some(), &response)?;
@@ -228,23 +234,25 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<InstallSnapshotResponse, StreamingError<TypeConfig>> {
-        let unreachable = |why: String| StreamingError::Unreachable(Unreachable::from_string(why));
         let Some(links) = &self.network.links else {
-            return Err(unreachable("this node has no peers".into()));
+            return Err(stream_unreachable("this node has no peers".into()));
         };
         // The peer fetches journal records from this node at the address stored in the snapshot.
         if !self.network.peer_roles.is_current(self.network.own, &snapshot.meta.last_membership) {
             self.network.peer_roles.snapshot_request.notify_one();
-            return Err(unreachable("the newest snapshot lacks this node's address".into()));
+            return Err(stream_unreachable("the newest snapshot lacks this node's address".into()));
         }
+
         // The peer needs this snapshot's records, and then the entries after it.
         let _records = self.network.journal.needs.hold();
         let next = next_index(snapshot.meta.last_log_id.as_ref());
         self.network.log_retention.sending_snapshot(self.target.node, next);
+
         let head = SnapshotHead { vote, meta: snapshot.meta };
         let body = snapshot::outgoing(&self.network.tasks, &head, snapshot.snapshot)
             .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        let (target, kind) = (self.current_target(), ConnectionKind::Snapshot);
+        let target = self.current_target();
+        let kind = ConnectionKind::Snapshot;
         let sending =
             links.call_streaming(&target, kind, Rpc::Snapshot, body, SNAPSHOT_TRANSFER_MAX);
         let response = tokio::select! {
@@ -252,10 +260,11 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             closed = cancel => return Err(StreamingError::Closed(closed)),
             response = sending => response,
         };
+
         let response =
-            response.map_err(|e| unreachable(format!("node {}: {e}", self.target.node)))?;
+            response.map_err(|e| stream_unreachable(format!("node {}: {e}", self.target.node)))?;
         let response = InstallSnapshotResponse::from_wire(&response)
-            .map_err(|e| unreachable(e.to_string()))?;
+            .map_err(|e| stream_unreachable(e.to_string()))?;
         self.check_follower_vote(&head.vote, &response.vote)?;
         Ok(response)
     }
@@ -265,7 +274,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         req: Transfer,
         option: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
-        let (kind, action) = (ConnectionKind::Heartbeat, RPCTypes::TransferLeader);
+        let kind = ConnectionKind::Heartbeat;
+        let action = RPCTypes::TransferLeader;
         match self.ask(kind, Rpc::TransferLeader, action, &req, option.hard_ttl()).await? {
             TransferResponse::Taken => Ok(Ok(())),
             TransferResponse::Declined => {
@@ -274,4 +284,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             }
         }
     }
+}
+
+fn stream_unreachable(reason: String) -> StreamingError<TypeConfig> {
+    StreamingError::Unreachable(Unreachable::from_string(reason))
 }

@@ -52,7 +52,8 @@ impl Opened {
         self.writer.send(Job::Barrier(done));
         self.writer.send(Job::Stop);
         self.writer_thread.ended("the writer").await;
-        let (store, lock) = (self.store, self._lock);
+
+        let Opened { store, _lock: lock, .. } = self;
         let closing = self.tasks.spawn_blocking(move || {
             store.close();
             drop(lock);
@@ -60,6 +61,7 @@ impl Opened {
         if closing.await.is_err() {
             tracing::error!("closing the store panicked");
         }
+
         result.await.unwrap_or(Err(Fatal::Closed))
     }
 }
@@ -111,10 +113,12 @@ pub(crate) fn open<M: Machine>(
     if dir.is_restoring() {
         return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() });
     }
-    let io = |e: io::Error| StartError::io(&dir, &dir, "moving damaged files aside in", &e);
-    if let Some(why) = rebuild::due(&dir).map_err(io)? {
-        rebuild::begin(&dir, &why).map_err(io)?;
+
+    let move_error = |e: io::Error| StartError::io(&dir, &dir, "moving damaged files aside in", &e);
+    if let Some(why) = rebuild::due(&dir).map_err(move_error)? {
+        rebuild::begin(&dir, &why).map_err(move_error)?;
     }
+
     let read_parts = || {
         sled_damage::guard(&dir)?;
         let store = Arc::new(Store::open(&dir, config.cache_bytes)?);
@@ -124,17 +128,19 @@ pub(crate) fn open<M: Machine>(
     };
     let stored = match read_parts() {
         Err(error @ StartError::Damaged { .. }) => {
-            if !rebuild::begin(&dir, &error.to_string()).map_err(io)? {
+            if !rebuild::begin(&dir, &error.to_string()).map_err(move_error)? {
                 return Err(error);
             }
             read_parts()?
         }
         read => read?,
     };
+
     let store = stored.store.clone();
     match assemble(config, &dir, tasks, stored, machine) {
         Ok((parts, writer_thread)) => {
-            let (writer, tasks) = (parts.log.writer.clone(), tasks.clone());
+            let writer = parts.log.writer.clone();
+            let tasks = tasks.clone();
             Ok((Opened { store, writer, writer_thread, tasks, _lock: lock }, parts))
         }
         Err(error) => {
@@ -143,10 +149,11 @@ pub(crate) fn open<M: Machine>(
             // `assemble` consumed the state machine, so the rebuild has to wait for the next
             // startup. It only happens if there are other voters.
             let damage = Fatal::damaged(what, place.clone(), detail.clone());
-            Err(match rebuild::request(&dir, &damage) {
-                true => StartError::RebuildsAtNextStart(damage),
-                false => StartError::Damaged { what, place, detail },
-            })
+            if rebuild::request(&dir, &damage) {
+                Err(StartError::RebuildsAtNextStart(damage))
+            } else {
+                Err(StartError::Damaged { what, place, detail })
+            }
         }
     }
 }
@@ -181,13 +188,18 @@ impl StoredParts {
             rebuilding: rebuild::is_in_progress(path),
         };
         let identity = identity::check_or_write(path, store, fresh, tasks)?;
-        let (place, doing) = ("the state machine version", "reading the active version");
-        let version =
-            store.with(|trees| read_value(&trees.meta, keys::ACTIVE_VERSION, place, doing));
-        let version = version.map_err(start_error)?.unwrap_or(FIRST_VERSION);
+
+        let version = store
+            .with(|trees| {
+                let place = "the state machine version";
+                read_value(&trees.meta, keys::ACTIVE_VERSION, place, "reading the active version")
+            })
+            .map_err(start_error)?
+            .unwrap_or(FIRST_VERSION);
         if version > newest_version {
             return Err(start_error(Fatal::VersionUnknown { version, newest: newest_version }));
         }
+
         let snapshots = Snapshots::open(path, identity.cluster)?;
         let (log, metadata) = LogShared::open(path, store.clone(), fatal.clone())?;
         let newest = snapshots.last_log_id();
@@ -199,6 +211,7 @@ impl StoredParts {
             // restores it.
             snapshots.check_newest().map_err(start_error)?;
         }
+
         let journal = JournalShared::open(path, config.journal_tail_bytes).map_err(start_error)?;
         if let Some(mark_error) = &metadata.mark_error {
             journal.damage.report(mark_error);
@@ -216,14 +229,16 @@ fn assemble<M: Machine>(
     machine: M,
 ) -> Result<(Parts<M>, Worker), StartError> {
     let StoredParts { store, identity, snapshots, log, metadata, journal, skips, fatal } = stored;
-    let journal = journal.with_remnants(M::remnant);
-    let (snapshots, shared, journal) = (Arc::new(snapshots), Arc::new(log), Arc::new(journal));
+    let journal = Arc::new(journal.with_remnants(M::remnant));
+    let snapshots = Arc::new(snapshots);
+    let shared = Arc::new(log);
     let (clock_file, clock_record) = ClockFile::open(path)
         .map_err(|e| StartError::io(path, &path.join("clock"), "opening", &e))?;
     let tail = Tail::new(config.snapshot_every_entries, config.snapshot_every_bytes);
     let progress = Arc::new(Progress::new(tail));
     let others = metadata.vote_file.others().to_vec();
     let members = Arc::new(Members::new(identity.node, metadata.removed.ids().clone()));
+
     let (writer, thread) = writer::spawn(tasks, shared.clone(), metadata);
     let stores = Stores {
         store,
@@ -240,15 +255,13 @@ fn assemble<M: Machine>(
         fatal.clone(),
         tasks.clone(),
     );
-    let restored = apply.restore_newest().and_then(|()| apply.replay(&shared)).and_then(|()| {
-        let discarded = sled_damage::discard_original(path);
-        discarded.map_err(|e| Fatal::disk("deleting the original store", &e))
-    });
-    if let Err(e) = restored {
+
+    if let Err(e) = restore_state(&mut apply, &shared, path) {
         // The writer is idle, so just stop it and report the restore error.
         writer.send(Job::Stop);
         return Err(StartError::fatal(path, e));
     }
+
     let parts = Parts {
         identity,
         log: Log { shared, writer },
@@ -267,18 +280,33 @@ fn assemble<M: Machine>(
     Ok((parts, thread))
 }
 
+/// Restores the newest snapshot and replays the committed entries after it.
+fn restore_state<M: Machine>(
+    apply: &mut Apply<M>,
+    log: &LogShared,
+    dir: &DataDir,
+) -> Result<(), Fatal> {
+    apply.restore_newest()?;
+    apply.replay(log)?;
+    sled_damage::discard_original(dir).map_err(|e| Fatal::disk("deleting the original store", &e))
+}
+
+fn index_or_zero(id: Option<&LogId>) -> u64 {
+    id.map_or(0, LogId::index)
+}
+
 /// Validates the `--skip-entry` entries. They must not have been applied, and committed ones must
 /// match the log. Uncommitted ones are checked when they are applied.
 fn check_skips(log: &LogShared, snapshot: Option<&LogId>, skips: &Skips) -> Result<(), Fatal> {
-    let index = |id: Option<&LogId>| id.map_or(0, LogId::index);
     for entry in skips.requested() {
-        if entry.index <= index(snapshot) {
+        if entry.index <= index_or_zero(snapshot) {
             tracing::warn!(
                 %entry,
                 "`--skip-entry` has no effect, because a snapshot already covers this entry"
             );
             continue;
         }
+
         skips.check_applied(&entry)?;
         if entry.index > log.last_index() {
             tracing::warn!(
@@ -287,7 +315,8 @@ fn check_skips(log: &LogShared, snapshot: Option<&LogId>, skips: &Skips) -> Resu
                  the message that the node logged when it stopped"
             );
         }
-        if entry.index > index(log.committed().as_ref()) {
+
+        if entry.index > index_or_zero(log.committed().as_ref()) {
             continue;
         }
         match log.read(entry.index, entry.index + 1)?.first().map(|entry| &entry.payload) {
@@ -303,15 +332,15 @@ fn check_skips(log: &LogShared, snapshot: Option<&LogId>, skips: &Skips) -> Resu
 
 /// Checks that the log and the snapshot together contain every committed entry.
 fn check_completeness(log: &LogShared, snapshot: Option<&LogId>) -> Result<(), Fatal> {
-    let index = |id: Option<&LogId>| id.map_or(0, LogId::index);
-    let committed = index(log.committed().as_ref());
-    let purged = index(log.purged().as_ref());
-    let end = log.last_index().max(index(snapshot));
+    let committed = index_or_zero(log.committed().as_ref());
+    let purged = index_or_zero(log.purged().as_ref());
+    let end = log.last_index().max(index_or_zero(snapshot));
+
     if committed > end {
         let detail = format!("this is the last entry, although index {committed} is committed");
         return Err(Fatal::damaged(DamagedPart::Log, format!("index {end}"), detail));
     }
-    if purged > index(snapshot) {
+    if purged > index_or_zero(snapshot) {
         let place = snapshot.map_or("no file".into(), |id| format!("index {}", id.index()));
         let detail = format!("the log begins after index {purged}");
         return Err(Fatal::damaged(DamagedPart::Snapshot, place, detail));

@@ -34,15 +34,18 @@ impl<M: Machine> Core<M> {
 
     /// Returns the other voters, leader first.
     pub(crate) fn voters(&self) -> Vec<Target> {
-        let known = self.members.state();
+        let cluster = self.members.state();
         let leader = self.leader_elsewhere();
-        let first = leader.as_ref().map(|leader| leader.node);
-        let nodes = known.membership.membership().nodes();
-        let rest = nodes.filter(|(id, _)| {
-            let votes = known.is_voter(**id) && !self.members.was_removed(**id);
-            votes && **id != self.identity.node && Some(**id) != first
-        });
-        leader.into_iter().chain(rest.map(|(id, member)| Target::member(*id, member))).collect()
+        let leader_id = leader.as_ref().map(|leader| leader.node);
+
+        let mut voters: Vec<_> = leader.into_iter().collect();
+        for (&id, member) in cluster.membership.membership().nodes() {
+            let is_voter = cluster.is_voter(id) && !self.members.was_removed(id);
+            if is_voter && id != self.identity.node && Some(id) != leader_id {
+                voters.push(Target::member(id, member));
+            }
+        }
+        voters
     }
 
     pub(crate) fn has_other_voters(&self) -> bool {

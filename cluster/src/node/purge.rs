@@ -61,20 +61,28 @@ impl Policy {
     }
 
     /// Returns the first index to keep.
-    fn keep_from(&mut self, situation: PurgeInputs) -> u64 {
-        let PurgeInputs { newest, snapshot_bytes, items_per_entry, needed_from } = situation;
+    fn keep_from(&mut self, inputs: PurgeInputs) -> u64 {
+        let PurgeInputs { newest, snapshot_bytes, items_per_entry, needed_from } = inputs;
         if self.checkpoints.back().is_none_or(|last| last.next < newest.next) {
             self.checkpoints.push_back(newest);
         }
-        let expired =
-            self.checkpoints.partition_point(|it| newest.seen_at - it.seen_at >= self.keep_time);
+
+        let expired = self
+            .checkpoints
+            .partition_point(|checkpoint| newest.seen_at - checkpoint.seen_at >= self.keep_time);
         self.checkpoints.drain(..expired.saturating_sub(1));
-        let by_time = self.checkpoints.front().filter(|_| expired > 0).map_or(0, |it| it.next);
+        let by_time = match self.checkpoints.front() {
+            Some(checkpoint) if expired > 0 => checkpoint.next,
+            _ => 0,
+        };
+
         // A large state takes longer to transfer, and its snapshots are further apart.
         let oldest_bytes =
             newest.applied_bytes.saturating_sub(self.catch_up_bytes.max(snapshot_bytes));
-        let affordable = self.checkpoints.iter().find(|it| it.applied_bytes >= oldest_bytes);
-        let by_size = affordable.map_or(newest.next, |it| it.next);
+        let affordable =
+            self.checkpoints.iter().find(|checkpoint| checkpoint.applied_bytes >= oldest_bytes);
+        let by_size = affordable.map_or(newest.next, |checkpoint| checkpoint.next);
+
         let for_members = needed_from.map_or(u64::MAX, |next| next.max(by_size));
         let recent = newest.next.saturating_sub(self.keep_items / items_per_entry);
         recent.min(for_members).max(by_time)
@@ -83,12 +91,14 @@ impl Policy {
 
 /// Applies `policy` for as long as the node runs.
 pub(crate) async fn purge_log<M: Machine>(core: Arc<Core<M>>, mut policy: Policy) {
-    let (retention, tail) = (&core.log_retention, &core.progress.tail);
+    let retention = &core.log_retention;
+    let tail = &core.progress.tail;
     loop {
         sleep(PURGE_INTERVAL).await;
+
         let metrics = core.metrics();
-        let first = next_index(core.log.purged().as_ref());
-        let first = first.max(retention.keep_from.load(Ordering::Relaxed));
+        let first =
+            next_index(core.log.purged().as_ref()).max(retention.keep_from.load(Ordering::Relaxed));
         let next = next_index(metrics.snapshot.as_ref());
         let keep_from = policy.keep_from(PurgeInputs {
             newest: Checkpoint {
@@ -100,6 +110,7 @@ pub(crate) async fn purge_log<M: Machine>(core: Arc<Core<M>>, mut policy: Policy
             items_per_entry: tail.items_per_entry(),
             needed_from: retention.needed_from(&metrics, first),
         });
+
         if keep_from > first {
             // An error means that the engine has stopped, which `watch_consensus` handles.
             let _ = core.raft.trigger().purge_log(keep_from - 1).await;

@@ -61,10 +61,11 @@ fn check_vote<'a>(
 ) -> Result<(), Rejected> {
     check_sender(from, vote.leader_id().node_id)?;
     let term = vote.leader_id().term;
-    let later = stored.into_iter().any(|id| id.committed_leader_id().term > term);
-    if !later && is_plausible_term(from.peer_role, own_term, term) {
+    let has_later_entry = stored.into_iter().any(|id| id.committed_leader_id().term > term);
+    if !has_later_entry && is_plausible_term(from.peer_role, own_term, term) {
         return Ok(());
     }
+
     let node = from.node;
     log_limited!(
         warn,
@@ -82,6 +83,7 @@ fn check_sender(from: Requester, node: u64) -> Result<(), Rejected> {
     if node == from.node {
         return Ok(());
     }
+
     log_limited!(
         warn,
         format_args!("node {}", from.node),
@@ -107,24 +109,31 @@ impl<M: Machine> Service for Arc<Core<M>> {
             Rpc::Append => {
                 let append: Append = decode(from, &message)?;
                 let Append { vote, prev_log_id, entries, leader_commit } = &append;
-                let stored = entries.iter().map(|entry| &entry.log_id);
-                let stored = stored.chain(prev_log_id).chain(leader_commit);
+                let stored = entries
+                    .iter()
+                    .map(|entry| &entry.log_id)
+                    .chain(prev_log_id)
+                    .chain(leader_commit);
                 check_vote(from, self.own_term(), vote, stored)?;
                 encode(&raft.append_entries(append).await.map_err(|_| Rejected)?)
             }
             Rpc::Vote | Rpc::PreVote => {
-                let ask: RequestVote = decode(from, &message)?;
-                check_vote(from, self.own_term(), &ask.vote, &ask.last_log_id)?;
-                let response =
-                    if rpc == Rpc::Vote { raft.vote(ask).await } else { raft.pre_vote(ask).await };
+                let request: RequestVote = decode(from, &message)?;
+                check_vote(from, self.own_term(), &request.vote, &request.last_log_id)?;
+                let response = if rpc == Rpc::Vote {
+                    raft.vote(request).await
+                } else {
+                    raft.pre_vote(request).await
+                };
                 encode(&response.map_err(|_| Rejected)?)
             }
             Rpc::TransferLeader => {
                 let transfer: Transfer = decode(from, &message)?;
-                let (vote, last) = (transfer.from_leader(), transfer.last_log_id());
-                check_vote(from, self.own_term(), vote, last)?;
-                let taken = raft.handle_transfer_leader(transfer).await.map_err(|_| Rejected)?;
-                encode(&taken.map_or(TransferResponse::Declined, |()| TransferResponse::Taken))
+                check_vote(from, self.own_term(), transfer.from_leader(), transfer.last_log_id())?;
+                match raft.handle_transfer_leader(transfer).await.map_err(|_| Rejected)? {
+                    Ok(()) => encode(&TransferResponse::Taken),
+                    Err(_) => encode(&TransferResponse::Declined),
+                }
             }
             Rpc::Propose => self.propose(from, &message).await,
             Rpc::ReadIndex => {
@@ -175,7 +184,8 @@ impl<M: Machine> Service for Arc<Core<M>> {
                 encode(&self.own_status())
             }
             Rpc::Records => {
-                let (request, journal) = (decode(from, &message)?, self.journal.clone());
+                let request = decode(from, &message)?;
+                let journal = self.journal.clone();
                 let permit = permit.clone();
                 let serving = self.environment.tasks.spawn_blocking(move || {
                     let _permit = permit;
@@ -199,8 +209,8 @@ impl<M: Machine> Service for Arc<Core<M>> {
         mut file: File,
     ) -> Result<Vec<u8>, Rejected> {
         check_vote(from, self.own_term(), &vote, &meta.last_log_id)?;
-        let (node, members) = (from.node, meta.last_membership.membership());
-        let Some(sender) = members.get_node(&node) else {
+        let node = from.node;
+        let Some(sender) = meta.last_membership.membership().get_node(&node) else {
             log_limited!(
                 warn,
                 format_args!("node {node}"),
@@ -210,12 +220,16 @@ impl<M: Machine> Service for Arc<Core<M>> {
             return Err(Rejected);
         };
         let sender = Target::member(node, sender);
+
         // Verify the file before handing it to the engine, where a corrupt snapshot would halt this
         // node.
         let snapshots = self.snapshots.clone();
-        let checking = move || Some((snapshots.check_received::<M>(node, &mut file)?, file));
-        let checked = self.environment.tasks.spawn_blocking(checking).await;
-        let (retained_ranges, file) = checked.ok().flatten().ok_or(Rejected)?;
+        let checking = self.environment.tasks.spawn_blocking(move || {
+            let retained_ranges = snapshots.check_received::<M>(node, &mut file)?;
+            Some((retained_ranges, file))
+        });
+        let Ok(Some((retained_ranges, file))) = checking.await else { return Err(Rejected) };
+
         let index = meta.last_log_id.map_or(0, |id| id.index());
         if let Err(error) = backfill(self, &sender, index, retained_ranges).await {
             log_limited!(
@@ -225,6 +239,7 @@ impl<M: Machine> Service for Arc<Core<M>> {
             );
             return Err(Rejected);
         }
+
         let snapshot = Snapshot { meta, snapshot: file };
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         encode(&installed.map_err(|_| Rejected)?)
@@ -246,9 +261,9 @@ impl<M: Machine> Core<M> {
         let Ok(permits) = self.in_flight.acquire(command.len()) else {
             return encode(&ProposeResponse::Overloaded);
         };
-        let writing = PendingWrite { bytes: command.into(), everywhere, until: until(wait_ms) };
-        let attempt = self.append(&writing, &mut Some(permits)).await;
-        encode(&match attempt {
+
+        let pending = PendingWrite { bytes: command.into(), everywhere, until: until(wait_ms) };
+        let response = match self.append(&pending, &mut Some(permits)).await {
             Attempt::Committed { index, reply } => {
                 ProposeResponse::Committed { index, reply: M::encode_reply(&reply) }
             }
@@ -267,7 +282,8 @@ impl<M: Machine> Core<M> {
             Attempt::EpochEnded(reply) => {
                 ProposeResponse::EpochEnded { reply: M::encode_reply(&reply) }
             }
-        })
+        };
+        encode(&response)
     }
 
     /// Sets or removes the application that handles queries.
@@ -284,18 +300,20 @@ impl<M: Machine> Core<M> {
     ) -> Result<QueryResponse, Rejected> {
         let Query { wait_ms, bytes } = query;
         let application = self.application.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let running = application.filter(|_| self.check_running().is_ok());
-        let Some(Application { handler, runtime }) = running else {
+        let Some(Application { handler, runtime }) = application else {
             return Ok(QueryResponse::NotAccepted);
         };
+        if self.check_running().is_err() {
+            return Ok(QueryResponse::NotAccepted);
+        }
 
         // The task completes even if the sender disconnects.
-        let answering = runtime.spawn(async move {
+        let task = runtime.spawn(async move {
             let response = handler.answer(from, bytes).await;
             drop(permit);
             response
         });
-        match timeout_at(until(wait_ms), answering).await {
+        match timeout_at(until(wait_ms), task).await {
             Ok(Ok(None)) => Ok(QueryResponse::NotAccepted),
             Ok(Ok(Some(response))) => Ok(QueryResponse::Responded(response)),
             Ok(Err(_)) | Err(_) => Err(Rejected),

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
@@ -52,6 +53,7 @@ use crate::store::identity::Identity;
 use crate::store::journal::JournalShared;
 use crate::store::journal::scrub::Scrub;
 use crate::store::log::Log;
+use crate::store::log::writer::WriterHandle;
 
 /// A running node. Stop it with [`Node::shutdown`]; if it is merely dropped, it keeps running until
 /// the process exits.
@@ -110,12 +112,14 @@ impl<M: Machine> Node<M> {
             let detail = "this node has no certificate and no peer address; configure both".into();
             return Err(StartError::NotAdmitted { detail });
         }
+
         let targets = join_targets.clone();
         let node = Node::begin(environment, config, machine, NewDirectory::Join, targets).await?;
         let joined = tokio::select! {
             joined = joining::wait_until_member(&node.core, &join_targets, on_waiting) => joined,
             fatal = node.fatal() => Err(node.failure(fatal)),
         };
+
         if let Err(error) = joined {
             // Report the rejection rather than a shutdown error.
             let _ = node.shutdown().await;
@@ -130,28 +134,31 @@ impl<M: Machine> Node<M> {
         mut config: Config,
         machine: M,
         new_directory: NewDirectory,
-        join_targets: Vec<JoinTarget>,
+        mut join_targets: Vec<JoinTarget>,
     ) -> Result<Node<M>, StartError> {
         let dir = config.data_dir.clone();
         let endpoint = Endpoint::new(&mut config, &environment).await?;
         let tasks = environment.tasks.clone();
         let boot = Boot(u64::from_le_bytes(identity::random(&dir, &tasks)?));
         let newest_version = machine.newest_version();
-        let (opening, inside) = (config.clone(), environment.clone());
-        let opened =
-            tasks.spawn_blocking(move || open(&opening, &inside, machine, new_directory)).await;
-        let opened =
-            opened.map_err(|e| consensus(&format!("panicked while opening the store: {e}")))?;
-        let (opened, parts) = opened?;
+
+        let (opened, parts) =
+            open_in_background(&config, &environment, machine, new_directory).await?;
         let Parts { identity, rebuilding, .. } = parts;
+
         // A node that is being rebuilt has lost its membership, so it contacts the voters from its
         // last run.
-        let others = parts.others.into_iter().map(|(node, address)| JoinTarget { node, address });
-        let join_targets =
-            if join_targets.is_empty() && rebuilding { others.collect() } else { join_targets };
+        if join_targets.is_empty() && rebuilding {
+            join_targets = parts
+                .others
+                .into_iter()
+                .map(|(node, address)| JoinTarget { node, address })
+                .collect();
+        }
         if !join_targets.is_empty() {
             parts.members.trust_join_targets();
         }
+
         let network = EngineNetwork {
             tasks: tasks.clone(),
             own: identity.node,
@@ -162,28 +169,39 @@ impl<M: Machine> Node<M> {
             log_retention: Arc::default(),
         };
         let EngineNetwork { links, peer_roles, log_retention, .. } = network.clone();
-        let (log, purge_policy) = (parts.log.shared.clone(), purge::Policy::new(&config));
-        let (address, directory) = (endpoint.address.clone(), identity.directory);
-        let own = Member { address, directory, founded_ms: config.wall_clock.now_ms() };
-        let founder = (new_directory == NewDirectory::Bootstrap).then_some(own);
+
+        let log = parts.log.shared.clone();
+        let purge_policy = purge::Policy::new(&config);
+        let member = Member {
+            address: endpoint.address.clone(),
+            directory: identity.directory,
+            founded_ms: config.wall_clock.now_ms(),
+        };
+        let founder = (new_directory == NewDirectory::Bootstrap).then_some(member);
         let starting =
             start_raft(&config, identity, rebuilding, founder, network, parts.log, parts.apply);
         let raft = match starting.await {
             Ok(raft) => raft,
             Err(error) => {
-                let reason = parts.fatal.get().map_or(error, |f| StartError::fatal(&dir, f));
+                let reason =
+                    parts.fatal.get().map_or(error, |fatal| StartError::fatal(&dir, fatal));
                 // Report the startup error rather than a close error.
                 let _ = opened.close().await;
                 return Err(reason);
             }
         };
-        let (bytes_per_second, between) = (config.scrub_bytes_per_second, config.scrub_pause);
-        let (scrub, scrub_thread) = Scrub::spawn(&tasks, &parts.journal, bytes_per_second, between);
-        let (clock, boot_id) = (environment.clock.clone(), BootId::read(&environment.files));
-        let record = parts.clock_record.as_ref();
-        let timestamps = Timestamps::new(clock, config.wall_clock.clone(), boot_id, record);
+
+        let (scrub, scrub_thread) =
+            Scrub::spawn(&tasks, &parts.journal, config.scrub_bytes_per_second, config.scrub_pause);
+        let timestamps = Timestamps::new(
+            environment.clock.clone(),
+            config.wall_clock.clone(),
+            BootId::read(&environment.files),
+            parts.clock_record.as_ref(),
+        );
         let holder = Holder::new(config.lease, identity.node, boot);
         let (leasing, lease_events) = Leasing::new(holder.gate());
+
         let core = Arc::new(Core {
             data_dir: DataDir::new(&dir, &environment.files),
             environment,
@@ -205,7 +223,7 @@ impl<M: Machine> Node<M> {
             desired: WaitingNode {
                 id: identity.node,
                 address: endpoint.address.clone(),
-                directory,
+                directory: identity.directory,
                 fingerprint: endpoint.fingerprint,
                 voter: config.voter,
                 replaces: false,
@@ -231,37 +249,18 @@ impl<M: Machine> Node<M> {
             rebuilding: watch::Sender::new(rebuilding),
             rolled_back: watch::Sender::default(),
         });
-        let leasing = driver::run(core.clone(), config.lease, boot, holder, lease_events);
-        let leasing = tasks.spawn(leasing);
+
+        let leasing =
+            tasks.spawn(driver::run(core.clone(), config.lease, boot, holder, lease_events));
         let peer_address = endpoint.bound_address;
         let server = endpoint.serve(&core);
-        let background_tasks = vec![
-            tasks.spawn(stop_serving_on_fatal(core.clone())),
-            tasks.spawn(watch_consensus(core.clone())),
-            tasks.spawn(snapshots::write_when_due(core.clone())),
-            tasks.spawn(purge::purge_log(core.clone(), purge_policy)),
-            tasks.spawn(journal_upkeep::seal_when_due(core.clone())),
-            tasks.spawn(journal_upkeep::compact_when_due(core.clone())),
-            tasks.spawn(snapshots::write_for_removal(core.clone())),
-            tasks.spawn(snapshots::write_on_request(core.clone())),
-            tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
-            tasks.spawn(stale::look_up_voters(core.clone(), join_targets)),
-            tasks.spawn(leadership::send_heartbeats(core.clone())),
-            tasks.spawn(version::activate_or_remind(core.clone())),
-            tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
-            tasks.spawn(readiness::watch(core.clone())),
-            tasks.spawn(next_start::keep_clock(core.clone())),
-            tasks.spawn(next_start::keep_voters(core.clone(), opened.writer.clone())),
-            tasks.spawn(next_start::keep_commit(core.clone(), opened.writer.clone())),
-            tasks.spawn(rolled_back::watch_logs(core.clone())),
-            tasks.spawn(returned::withdraw_replacements(core.clone())),
-            tasks.spawn(changes::finish_changes(core.clone())),
-            tasks.spawn(repair::repair(core.clone())),
-            tasks.spawn(repair::repair_journal(core.clone())),
-            tasks.spawn(repair::check_snapshots(core.clone(), config.scrub_pause)),
-            tasks.spawn(rebuild::enable_elections(core.clone())),
-            tasks.spawn(founding::found(core.clone())),
-        ];
+        let background_tasks = spawn_background_tasks(
+            &core,
+            &opened.writer,
+            purge_policy,
+            join_targets,
+            config.scrub_pause,
+        );
         Ok(Node { core, opened, scrub_thread, leasing, server, peer_address, background_tasks })
     }
 
@@ -300,31 +299,39 @@ impl<M: Machine> Node<M> {
     /// unlocked. A leader first transfers leadership, if another member can take over.
     pub async fn shutdown(self) -> Result<(), Fatal> {
         let core = self.core;
+
         // Without a quorum, no other node can take over, and no further entry can be committed.
         if !core.lacks_quorum() {
-            let led = core.is_leader();
+            let was_leader = core.is_leader();
             let _ = timeout(HANDOVER_MAX, core.hand_over()).await;
-            if led && core.leader_elsewhere().is_some() {
+            if was_leader && core.leader_elsewhere().is_some() {
                 // Followers keep forwarding writes here until they hear from the successor, and
                 // need to be told that those were not appended.
                 tokio::time::sleep(core.timing.heartbeat_timeout()).await;
             }
+
             // Other nodes are still waiting for the outcome of writes that this node appended.
-            let (last, mut applied) = (core.log.last_index(), core.progress.subscribe());
+            let last = core.log.last_index();
+            let mut applied = core.progress.subscribe();
             let _ = timeout(HANDOVER_MAX, applied.wait_for(|applied| *applied >= last)).await;
         }
+
         // Stop serving before telling the leader that revocations need not wait for this node.
         core.serving.store(false, Ordering::Release);
         core.leasing.shut_down(self.leasing).await;
         core.shorten_tail().await;
         core.write_clock_record().await;
+
         core.stopping.send_replace(true);
-        self.background_tasks.iter().for_each(Task::abort);
+        for task in &self.background_tasks {
+            task.abort();
+        }
         if let Some(server) = self.server
             && let Err(error) = server.await
         {
             tracing::error!(%error, "the peer accept task panicked");
         }
+
         // An error means that the engine's task panicked, in which case it has stopped anyway.
         if let Err(e) = core.raft.shutdown().await {
             tracing::warn!(error = %e, "the consensus engine did not stop cleanly");
@@ -335,6 +342,7 @@ impl<M: Machine> Node<M> {
             links.close();
         }
         core.scrub.stop();
+
         // The tail can be replayed from the log, but sealing it lets it survive log corruption.
         let sealed = core.with_journal(JournalShared::seal_and_close).await;
         let closed = self.opened.close().await.and(sealed);
@@ -345,6 +353,61 @@ impl<M: Machine> Node<M> {
 
 fn consensus(error: &dyn fmt::Display) -> StartError {
     StartError::Fatal(Fatal::Consensus { detail: error.to_string() })
+}
+
+/// Opens the data directory on a blocking thread.
+async fn open_in_background<M: Machine>(
+    config: &Config,
+    environment: &Environment,
+    machine: M,
+    new_directory: NewDirectory,
+) -> Result<(Opened, Parts<M>), StartError> {
+    let tasks = &environment.tasks;
+    let config = config.clone();
+    let environment = environment.clone();
+
+    tasks
+        .spawn_blocking(move || open(&config, &environment, machine, new_directory))
+        .await
+        .map_err(|e| consensus(&format!("panicked while opening the store: {e}")))?
+}
+
+/// Spawns the tasks that run until a shutdown aborts them.
+fn spawn_background_tasks<M: Machine>(
+    core: &Arc<Core<M>>,
+    writer: &WriterHandle,
+    purge_policy: purge::Policy,
+    join_targets: Vec<JoinTarget>,
+    scrub_pause: Duration,
+) -> Vec<Task<()>> {
+    let tasks = &core.environment.tasks;
+    vec![
+        tasks.spawn(stop_serving_on_fatal(core.clone())),
+        tasks.spawn(watch_consensus(core.clone())),
+        tasks.spawn(snapshots::write_when_due(core.clone())),
+        tasks.spawn(purge::purge_log(core.clone(), purge_policy)),
+        tasks.spawn(journal_upkeep::seal_when_due(core.clone())),
+        tasks.spawn(journal_upkeep::compact_when_due(core.clone())),
+        tasks.spawn(snapshots::write_for_removal(core.clone())),
+        tasks.spawn(snapshots::write_on_request(core.clone())),
+        tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
+        tasks.spawn(stale::look_up_voters(core.clone(), join_targets)),
+        tasks.spawn(leadership::send_heartbeats(core.clone())),
+        tasks.spawn(version::activate_or_remind(core.clone())),
+        tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
+        tasks.spawn(readiness::watch(core.clone())),
+        tasks.spawn(next_start::keep_clock(core.clone())),
+        tasks.spawn(next_start::keep_voters(core.clone(), writer.clone())),
+        tasks.spawn(next_start::keep_commit(core.clone(), writer.clone())),
+        tasks.spawn(rolled_back::watch_logs(core.clone())),
+        tasks.spawn(returned::withdraw_replacements(core.clone())),
+        tasks.spawn(changes::finish_changes(core.clone())),
+        tasks.spawn(repair::repair(core.clone())),
+        tasks.spawn(repair::repair_journal(core.clone())),
+        tasks.spawn(repair::check_snapshots(core.clone(), scrub_pause)),
+        tasks.spawn(rebuild::enable_elections(core.clone())),
+        tasks.spawn(founding::found(core.clone())),
+    ]
 }
 
 /// Starts the engine. If the log is empty, bootstraps a cluster with `founder` as its only member.
@@ -361,14 +424,18 @@ async fn start_raft<M: Machine>(
     let settings = openraft::Config { enable_elect: false, ..config.raft() };
     metrics::register(Reason::ALL.map(Reason::as_str));
     let settings = settings.validate().map_err(|e| consensus(&e))?;
-    let (tasks, peer_roles) = (network.tasks.clone(), network.peer_roles.clone());
+
+    let tasks = network.tasks.clone();
+    let peer_roles = network.peer_roles.clone();
     let starting = Raft::new(identity.node, Arc::new(settings), network, log, apply);
     let raft = tasks.scope(starting).await.map_err(|e| consensus(&e))?;
+
     let metrics = raft.server_metrics();
     peer_roles.read_engine(move || {
-        let now = metrics.borrow_watched();
-        [now.membership_config.clone(), now.committed_membership_config.clone()]
+        let current = metrics.borrow_watched();
+        [current.membership_config.clone(), current.committed_membership_config.clone()]
     });
+
     let started = found_or_elect(&raft, identity, rebuilding, founder, &config.data_dir).await;
     if let Err(error) = started {
         // Report the startup error rather than a shutdown error.
@@ -386,7 +453,7 @@ async fn found_or_elect<M: Machine>(
     dir: &Path,
 ) -> Result<(), StartError> {
     let initialized = raft.is_initialized().await.map_err(|e| consensus(&e))?;
-    if rebuilding || joined && !initialized {
+    if rebuilding || (joined && !initialized) {
         // The leader sends the log to this node.
         return Ok(());
     }
@@ -394,10 +461,11 @@ async fn found_or_elect<M: Machine>(
         let member = founder.ok_or_else(|| StartError::NotInitialized { dir: dir.into() })?;
         raft.initialize(BTreeMap::from([(node, member)])).await.map_err(|e| consensus(&e))?;
     }
+
     // A sole voter need not wait for an election timeout.
     let members = raft.server_metrics().borrow_watched().membership_config.clone();
     let is_replacing =
-        members.membership().get_node(&node).is_some_and(|it| it.directory != directory);
+        members.membership().get_node(&node).is_some_and(|member| member.directory != directory);
     if raft.voter_ids().eq([node]) && !is_replacing {
         raft.trigger().elect(false).await.map_err(|e| consensus(&e))?;
     }

@@ -21,7 +21,9 @@ pub(crate) async fn write_when_due<M: Machine>(core: Arc<Core<M>>) {
         let before = core.progress.tail.items();
         let is_due = timeout(QUIET_TIME, core.progress.tail.due()).await.is_ok();
         let applied = core.progress.tail.items().saturating_sub(before);
-        if is_due || applied <= QUIET_MAX_ENTRIES && core.has_long_tail() {
+
+        let is_idle = applied <= QUIET_MAX_ENTRIES;
+        if is_due || (is_idle && core.has_long_tail()) {
             // An error means that the engine has stopped, which `watch_consensus` handles.
             let _ = core.raft.trigger().snapshot().await;
             // The engine ignores requests while it is writing a snapshot.
@@ -84,6 +86,7 @@ impl<M: Machine> Core<M> {
             if let Some(detail) = self.snapshots.recently_rejected() {
                 return Err(Unavailable::SnapshotRejected { detail });
             }
+
             // The engine ignores requests until it learns that its previous snapshot is complete,
             // and that one may be too old, so keep retrying.
             if let Err(e) = self.raft.trigger().snapshot().await {

@@ -25,6 +25,7 @@ impl<M: Machine> Core<M> {
         if version <= self.members.state().version {
             return ChangeResponse::Done;
         }
+
         // A wrong clock does not block activation, because the state machine's own time never goes
         // backward.
         let at_ms = self.timestamps.stamp(self.progress.newest_ms()).unwrap_or(0);
@@ -40,9 +41,9 @@ impl<M: Machine> Core<M> {
     /// Returns the newest version that every member supports, or `None` if a member does not
     /// respond.
     async fn common_version(&self) -> Option<u32> {
-        let known = self.members.state();
+        let cluster = self.members.state();
         let mut version = self.newest_version;
-        for (id, member) in known.membership.membership().nodes() {
+        for (id, member) in cluster.membership.membership().nodes() {
             if *id == self.identity.node {
                 continue;
             }
@@ -58,13 +59,15 @@ impl<M: Machine> Core<M> {
 pub(crate) async fn activate_or_remind<M: Machine>(core: Arc<Core<M>>) {
     // The core owns the sender, so this cannot fail.
     let _ = core.ready.subscribe().wait_for(|ready| *ready).await;
-    let known = core.members.state();
-    if core.newest_version > known.version
-        && known.was_always_sole_member(core.identity.node)
+
+    let cluster = core.members.state();
+    if core.newest_version > cluster.version
+        && cluster.was_always_sole_member(core.identity.node)
         && core.has_lease()
     {
         core.activate_newest_version().await;
     }
+
     loop {
         let active = core.members.state().version;
         if core.newest_version > active
