@@ -20,6 +20,7 @@ use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
 use tokio::time::{sleep, timeout};
 
+use crate::base::cluster_state::ClusterState;
 use crate::base::ids::Fingerprint;
 use crate::base::limits::{
     ADMITTED_MAX_NODES, CHANGE_MAX, MEMBER_ADDRESS_MAX_BYTES, RETRY_PAUSE_MAX,
@@ -27,7 +28,7 @@ use crate::base::limits::{
 use crate::base::machine::Machine;
 use crate::base::types::{Admit, Admitted, Member, Metrics, Proposed};
 use crate::node::core::Core;
-use crate::node::leadership::{can_lead, caught_up, is_responsive};
+use crate::node::leadership::{can_lead, caught_up, is_responsive, matched};
 use crate::peer::link::Target;
 use crate::peer::wire::members::{
     Admission, AdmitRequest, Change, ChangeResponse, Join, JoinResponse, Rejection, WaitingNode,
@@ -46,108 +47,138 @@ impl<M: Machine> Core<M> {
             return JoinResponse::NotLeader(elsewhere.map(|leader| (leader.node, leader.address)));
         }
 
-        // Without a quorum, no operator could admit the node. A member's new address may restore one.
+        // Without a quorum, no operator could admit a new node. An existing member may proceed,
+        // because its new address might restore the quorum.
         let member = metrics.membership_config.membership().get_node(&join.node);
         if member.is_none_or(|member| member.directory != join.directory) && self.lacks_quorum() {
             return JoinResponse::NotLeader(None);
         }
 
-        let Ok(_turn) = self.changes.try_lock() else { return JoinResponse::Busy };
+        let Ok(_guard) = self.changes.try_lock() else { return JoinResponse::Busy };
         if !has_applied_earlier_terms(&metrics) {
             return JoinResponse::Busy;
         }
-        let waiting = || WaitingNode {
-            id: join.node,
-            address: join.address.clone(),
-            directory: join.directory,
-            fingerprint,
-            voter: join.voter,
-            replaces: false,
-        };
-        if !is_address(&join.address) {
-            return JoinResponse::Rejected(Rejection::InvalidAddress);
+
+        let cluster = self.members.state();
+        if let Err(rejection) = self.check_join(&cluster, join) {
+            return JoinResponse::Rejected(rejection);
         }
-        if self.links.is_none() {
-            return JoinResponse::Rejected(Rejection::NoPeers);
-        }
-        let known = self.members.state();
-        if known.removed.contains(&join.node) {
-            return JoinResponse::Rejected(Rejection::Removed);
-        }
-        if join.version < known.version {
-            return JoinResponse::Rejected(Rejection::TooOld);
-        }
-        if !known.allows_role(join.node, join.directory, join.voter) {
-            return JoinResponse::Rejected(Rejection::OtherRole);
-        }
-        let membership = metrics.membership_config.membership();
-        let desired = Member::new(join.address.clone(), join.directory);
-        let fits = |admitted: &&Admitted| {
-            (admitted.fingerprint, admitted.directory) == (fingerprint, join.directory)
-        };
-        let admitted = known.admitted.get(&join.node).filter(fits);
-        let step = match membership.get_node(&join.node) {
-            None if admitted.is_some() => {
-                self.waiting.remove(join.node, fingerprint);
-                let nodes = BTreeMap::from([(join.node, desired)]);
-                let description = format!("add node {} as a learner", join.node);
-                self.commit(ChangeMembers::AddNodes(nodes), description)
-                    .await
-                    .map(|()| JoinResponse::Learner)
-            }
-            // The configuration admits an id only once: it then has an admission, is a member, or
-            // was removed.
-            None if let Some(listed) = self.listed.find(join.node, fingerprint)
-                && !known.admitted.contains_key(&join.node) =>
-            {
-                let voter = listed.voter;
-                let admitted = Admitted { fingerprint, directory: join.directory, voter };
-                let written = self.write_admission(join.node, Some(admitted), String::new()).await;
-                as_step(written)
-            }
-            None => {
-                self.waiting.add(waiting());
-                Ok(JoinResponse::Waiting)
-            }
-            Some(member) if member.directory != join.directory && admitted.is_some() => {
-                // If the old directory has returned, `returned` is about to withdraw the admission.
-                if is_responsive(&metrics, join.node) {
-                    return JoinResponse::Busy;
-                }
-                as_step(self.evict(&metrics, join.node).await)
-            }
+
+        let step = match member {
+            None => self.join_as_new(&cluster, join, fingerprint).await,
             Some(member) if member.directory != join.directory => {
-                self.waiting.add(WaitingNode { replaces: true, ..waiting() });
-                Ok(JoinResponse::WaitingToReplace)
+                self.join_as_replacement(&metrics, &cluster, join, fingerprint).await
             }
-            Some(member) if member.address != join.address => {
-                if !self.waiting.try_move(join.node) {
-                    return JoinResponse::Busy;
-                }
-                let nodes = BTreeMap::from([(join.node, desired)]);
-                let description = format!("update node {}", join.node);
-                self.commit(ChangeMembers::SetNodes(nodes), description)
-                    .await
-                    .map(|()| JoinResponse::Busy)
-            }
-            Some(_) if membership.voter_ids().any(|voter| voter == join.node) => {
-                Ok(JoinResponse::Voter)
-            }
-            Some(_) if join.voter && !admitted.is_some_and(|admitted| admitted.voter) => {
-                self.waiting.add(waiting());
-                Ok(JoinResponse::Learner)
-            }
-            Some(_) if join.voter && can_get_vote(&metrics, join.node) => {
-                self.waiting.remove(join.node, fingerprint);
-                let ids = BTreeSet::from([join.node]);
-                let description = format!("make node {} a voter", join.node);
-                self.commit(ChangeMembers::AddVoterIds(ids), description)
-                    .await
-                    .map(|()| JoinResponse::Voter)
-            }
-            Some(_) => Ok(JoinResponse::Learner),
+            Some(member) if member.address != join.address => self.update_address(join).await,
+            Some(_) => self.promote(&metrics, &cluster, join, fingerprint).await,
         };
         step.unwrap_or(JoinResponse::Busy)
+    }
+
+    /// Rejects a join request that no admission could make valid.
+    fn check_join(&self, cluster: &ClusterState, join: &Join) -> Result<(), Rejection> {
+        if !is_address(&join.address) {
+            return Err(Rejection::InvalidAddress);
+        }
+        if self.links.is_none() {
+            return Err(Rejection::NoPeers);
+        }
+        if cluster.removed.contains(&join.node) {
+            return Err(Rejection::Removed);
+        }
+        if join.version < cluster.version {
+            return Err(Rejection::TooOld);
+        }
+        if !cluster.allows_role(join.node, join.directory, join.voter) {
+            return Err(Rejection::OtherRole);
+        }
+        Ok(())
+    }
+
+    /// Takes the next step for a node whose id is not in the membership.
+    async fn join_as_new(
+        &self,
+        cluster: &ClusterState,
+        join: &Join,
+        fingerprint: Fingerprint,
+    ) -> Result<JoinResponse, ChangeFailed> {
+        if admission_of(cluster, join, fingerprint).is_some() {
+            self.waiting.remove(join.node, fingerprint);
+            let member = Member::new(join.address.clone(), join.directory);
+            let change = ChangeMembers::AddNodes(BTreeMap::from([(join.node, member)]));
+            self.commit(change, format!("add node {} as a learner", join.node)).await?;
+            return Ok(JoinResponse::Learner);
+        }
+
+        // The configuration admits an id only once: it then has an admission, is a member, or was
+        // removed.
+        if let Some(listed) = self.listed.find(join.node, fingerprint)
+            && !cluster.admitted.contains_key(&join.node)
+        {
+            let admitted = Admitted { fingerprint, directory: join.directory, voter: listed.voter };
+            return as_step(self.write_admission(join.node, Some(admitted), String::new()).await);
+        }
+
+        self.waiting.add(waiting_node(join, fingerprint));
+        Ok(JoinResponse::Waiting)
+    }
+
+    /// Evicts the member that has this node's id, once an operator has admitted the replacement.
+    async fn join_as_replacement(
+        &self,
+        metrics: &Metrics,
+        cluster: &ClusterState,
+        join: &Join,
+        fingerprint: Fingerprint,
+    ) -> Result<JoinResponse, ChangeFailed> {
+        if admission_of(cluster, join, fingerprint).is_none() {
+            self.waiting.add(WaitingNode { replaces: true, ..waiting_node(join, fingerprint) });
+            return Ok(JoinResponse::WaitingToReplace);
+        }
+
+        // If the old directory has returned, `returned` is about to withdraw the admission.
+        if is_responsive(metrics, join.node) {
+            return Ok(JoinResponse::Busy);
+        }
+        as_step(self.evict(metrics, join.node).await)
+    }
+
+    /// Stores a member's new address. The response tells the member to send its request again.
+    async fn update_address(&self, join: &Join) -> Result<JoinResponse, ChangeFailed> {
+        if self.waiting.try_move(join.node) {
+            let member = Member::new(join.address.clone(), join.directory);
+            let change = ChangeMembers::SetNodes(BTreeMap::from([(join.node, member)]));
+            self.commit(change, format!("update node {}", join.node)).await?;
+        }
+        Ok(JoinResponse::Busy)
+    }
+
+    /// Makes a member a voter if it requests that role, is admitted to it, and has caught up.
+    async fn promote(
+        &self,
+        metrics: &Metrics,
+        cluster: &ClusterState,
+        join: &Join,
+        fingerprint: Fingerprint,
+    ) -> Result<JoinResponse, ChangeFailed> {
+        if metrics.membership_config.membership().voter_ids().any(|voter| voter == join.node) {
+            return Ok(JoinResponse::Voter);
+        }
+        if !join.voter {
+            return Ok(JoinResponse::Learner);
+        }
+        if !admission_of(cluster, join, fingerprint).is_some_and(|admitted| admitted.voter) {
+            self.waiting.add(waiting_node(join, fingerprint));
+            return Ok(JoinResponse::Learner);
+        }
+        if !can_get_vote(metrics, join.node) {
+            return Ok(JoinResponse::Learner);
+        }
+
+        self.waiting.remove(join.node, fingerprint);
+        let change = ChangeMembers::AddVoterIds(BTreeSet::from([join.node]));
+        self.commit(change, format!("make node {} a voter", join.node)).await?;
+        Ok(JoinResponse::Voter)
     }
 
     /// Writes an operator's admission to the log. The node joins or is promoted on its next
@@ -157,27 +188,29 @@ impl<M: Machine> Core<M> {
         if metrics.state != ServerState::Leader || !has_applied_earlier_terms(&metrics) {
             return ChangeResponse::Retry;
         }
-        let Ok(_turn) = self.changes.try_lock() else { return ChangeResponse::Retry };
+        let Ok(_guard) = self.changes.try_lock() else { return ChangeResponse::Retry };
+
         let Admission { node, fingerprint, directory, voter } = admit.admission;
         if self.links.is_none() {
             return ChangeResponse::Rejected(Rejection::NoPeers);
         }
-        let known = self.members.state();
-        if known.removed.contains(&node) {
+        let cluster = self.members.state();
+        if cluster.removed.contains(&node) {
             return ChangeResponse::Rejected(Rejection::Removed);
         }
+
         let membership = metrics.membership_config.membership();
         let member = membership.get_node(&node);
-        let votes = membership.voter_ids().any(|id| id == node);
+        let is_voter = membership.voter_ids().any(|id| id == node);
         match member {
-            Some(member) if member.directory == directory && (votes || !voter) => {
+            Some(member) if member.directory == directory && (is_voter || !voter) => {
                 return ChangeResponse::Done;
             }
             Some(member) if member.directory != directory => {
                 if !admit.replace {
                     return ChangeResponse::Rejected(Rejection::IdTaken);
                 }
-                if voter != known.is_or_will_be_voter(node) {
+                if voter != cluster.is_or_will_be_voter(node) {
                     return ChangeResponse::Rejected(Rejection::OtherRole);
                 }
                 if node == metrics.id
@@ -188,28 +221,32 @@ impl<M: Machine> Core<M> {
             }
             Some(_) | None => {}
         }
+
         let waiting = self.waiting.with_id(node);
-        let is_admitted =
-            |other: &&WaitingNode| (other.fingerprint, other.directory) == (fingerprint, directory);
-        match waiting.iter().find(is_admitted) {
-            Some(admitted) if voter != admitted.voter => {
+        let request = waiting
+            .iter()
+            .find(|request| request.fingerprint == fingerprint && request.directory == directory);
+        match request {
+            Some(request) if voter != request.voter => {
                 return ChangeResponse::Rejected(Rejection::OtherRole);
             }
             None if !waiting.is_empty() => return ChangeResponse::Rejected(Rejection::OtherNode),
             Some(_) | None => {}
         }
+
         let admitted = Admitted { fingerprint, directory, voter };
-        if known.admitted.get(&node) == Some(&admitted) {
+        if cluster.admitted.get(&node) == Some(&admitted) {
             return ChangeResponse::Done;
         }
-        let full = known.admitted.len() >= ADMITTED_MAX_NODES;
-        if full && !known.admitted.contains_key(&node) {
+        let is_full = cluster.admitted.len() >= ADMITTED_MAX_NODES;
+        if is_full && !cluster.admitted.contains_key(&node) {
             return ChangeResponse::Rejected(Rejection::TooManyAdmitted);
         }
-        let adds_voter = voter && !known.is_or_will_be_voter(node);
+        let adds_voter = voter && !cluster.is_or_will_be_voter(node);
         if adds_voter && self.could_strand_a_voter(&metrics, node).await {
             return ChangeResponse::Rejected(Rejection::VoterAbsent);
         }
+
         self.write_admission(node, Some(admitted), admit.by.clone()).await
     }
 
@@ -223,6 +260,7 @@ impl<M: Machine> Core<M> {
         let Ok(at_ms) = self.timestamps.stamp(self.progress.newest_ms()) else {
             return ChangeResponse::Retry;
         };
+
         let proposed = Proposed::Admit(Admit { node, admitted, by, at_ms });
         match timeout(CHANGE_MAX, self.raft.client_write(proposed)).await {
             Ok(Ok(_)) => {
@@ -285,7 +323,8 @@ impl<M: Machine> Core<M> {
         if metrics.state != ServerState::Leader || !has_applied_earlier_terms(&metrics) {
             return ChangeResponse::Retry;
         }
-        let Ok(_turn) = self.changes.try_lock() else { return ChangeResponse::Retry };
+        let Ok(_guard) = self.changes.try_lock() else { return ChangeResponse::Retry };
+
         match change {
             Change::Remove(node) => self.remove(&metrics, node).await,
             Change::Transfer(node) => self.transfer(&metrics, node).await,
@@ -295,20 +334,21 @@ impl<M: Machine> Core<M> {
 
     /// Removes `node` and retires its id.
     async fn remove(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
-        let known = self.members.state();
+        let cluster = self.members.state();
         let is_member = metrics.membership_config.membership().get_node(&node).is_some();
-        if is_member && known.is_being_replaced(node) {
+
+        if is_member && cluster.is_being_replaced(node) {
             // Otherwise the replacement would inherit the id.
             self.write_admission(node, None, String::new()).await;
             ChangeResponse::Retry
         } else if is_member {
             self.evict(metrics, node).await
-        } else if known.member(node).is_some() {
+        } else if cluster.member(node).is_some() {
             // The node has just joined or left, and the metrics and the applied state disagree.
             ChangeResponse::Retry
-        } else if known.removed.contains(&node) {
+        } else if cluster.removed.contains(&node) {
             ChangeResponse::Done
-        } else if known.admitted.contains_key(&node) {
+        } else if cluster.admitted.contains_key(&node) {
             self.write_admission(node, None, String::new()).await
         } else {
             ChangeResponse::Rejected(Rejection::NoMember)
@@ -318,41 +358,48 @@ impl<M: Machine> Core<M> {
     /// Takes the member `node` out of the membership, if a quorum remains.
     async fn evict(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
         let membership = metrics.membership_config.membership();
-        let left: BTreeSet<u64> = membership.voter_ids().filter(|voter| *voter != node).collect();
-        if left.is_empty() {
+        let remaining: BTreeSet<u64> =
+            membership.voter_ids().filter(|voter| *voter != node).collect();
+        if remaining.is_empty() {
             return ChangeResponse::Rejected(Rejection::LastVoter);
         }
+
         let mut available = 0;
-        for voter in left.iter().filter(|voter| is_responsive(metrics, **voter)) {
+        for voter in remaining.iter().filter(|voter| is_responsive(metrics, **voter)) {
             // A voter that is being rebuilt does not vote.
-            let can_vote =
-                *voter == metrics.id || self.is_being_rebuilt(*voter).await != Some(true);
-            available += usize::from(can_vote);
+            if *voter == metrics.id || self.is_being_rebuilt(*voter).await != Some(true) {
+                available += 1;
+            }
         }
-        if available * 2 <= left.len() {
+        if available * 2 <= remaining.len() {
             return ChangeResponse::Rejected(Rejection::QuorumLost);
         }
-        let known = self.members.state();
-        let drops_voter = known.is_voter(node) && !known.is_being_replaced(node);
+
+        let cluster = self.members.state();
+        let drops_voter = cluster.is_voter(node) && !cluster.is_being_replaced(node);
         if drops_voter && self.could_strand_a_voter(metrics, node).await {
             return ChangeResponse::Rejected(Rejection::VoterAbsent);
         }
+
         if node == self.identity.node {
             // A leader does not remove itself. The next leader does.
-            let next = left.iter().copied().find(|voter| can_lead(metrics, *voter));
+            let next = remaining.iter().copied().find(|voter| can_lead(metrics, *voter));
             if let Some(next) = next {
                 self.transfer_to(next).await;
             }
             return ChangeResponse::Retry;
         }
+
         let ids = BTreeSet::from([node]);
-        let voter = membership.voter_ids().any(|voter| voter == node);
-        let change =
-            if voter { ChangeMembers::RemoveVoters(ids) } else { ChangeMembers::RemoveNodes(ids) };
-        let description = format!("remove node {node}");
-        self.commit(change, description)
-            .await
-            .map_or(ChangeResponse::Retry, |()| ChangeResponse::Done)
+        let change = if membership.voter_ids().any(|voter| voter == node) {
+            ChangeMembers::RemoveVoters(ids)
+        } else {
+            ChangeMembers::RemoveNodes(ids)
+        };
+        match self.commit(change, format!("remove node {node}")).await {
+            Ok(()) => ChangeResponse::Done,
+            Err(ChangeFailed) => ChangeResponse::Retry,
+        }
     }
 
     async fn transfer(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
@@ -365,13 +412,32 @@ impl<M: Machine> Core<M> {
         if !can_lead(metrics, node) {
             return ChangeResponse::Rejected(Rejection::CannotLead);
         }
+
         if self.transfer_to(node).await { ChangeResponse::Done } else { ChangeResponse::Retry }
     }
 }
 
-/// Converts the outcome of a change that clears the way for a joining node.
+/// Returns the admission that matches the joining node's certificate and data directory.
+fn admission_of(cluster: &ClusterState, join: &Join, fingerprint: Fingerprint) -> Option<Admitted> {
+    let admitted = *cluster.admitted.get(&join.node)?;
+    (admitted.fingerprint == fingerprint && admitted.directory == join.directory)
+        .then_some(admitted)
+}
+
+fn waiting_node(join: &Join, fingerprint: Fingerprint) -> WaitingNode {
+    WaitingNode {
+        id: join.node,
+        address: join.address.clone(),
+        directory: join.directory,
+        fingerprint,
+        voter: join.voter,
+        replaces: false,
+    }
+}
+
+/// Converts the outcome of an admission or eviction that must precede a node's join.
 fn as_step(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
-    (response == ChangeResponse::Done).then_some(JoinResponse::Admitted).ok_or(ChangeFailed)
+    if response == ChangeResponse::Done { Ok(JoinResponse::Admitted) } else { Err(ChangeFailed) }
 }
 
 /// While this node is the leader, completes voter changes that were canceled or that an earlier
@@ -385,11 +451,11 @@ fn as_step(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
 pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
     let mut metrics = core.raft.server_metrics();
     loop {
-        let now = metrics.borrow_and_update().membership_config.clone();
-        let is_unfinished = now.membership().get_joint_config().len() > 1;
+        let config = metrics.borrow_and_update().membership_config.clone();
+        let is_unfinished = config.membership().get_joint_config().len() > 1;
         if is_unfinished && core.is_leader() {
             // If the lock is taken, another task is changing the membership.
-            if let Ok(_turn) = core.changes.try_lock() {
+            if let Ok(_guard) = core.changes.try_lock() {
                 // Adding no voters makes the engine commit the new configuration on its own.
                 let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
                 let _ = core.commit(no_change, "finish an interrupted change".into()).await;
@@ -404,14 +470,18 @@ pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
 /// Returns whether `text` is a valid peer address: `host:port`, with no terminal control
 /// characters.
 fn is_address(text: &str) -> bool {
-    let is_name = |host: &str| {
-        let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-        !host.is_empty() && host.bytes().all(fits)
-    };
-    let is_port =
-        |port: &str| port.bytes().all(|byte| byte.is_ascii_digit()) && port.parse::<u16>().is_ok();
-    let named = text.rsplit_once(':').is_some_and(|(host, port)| is_name(host) && is_port(port));
-    text.len() <= MEMBER_ADDRESS_MAX_BYTES && (named || text.parse::<SocketAddr>().is_ok())
+    if text.len() > MEMBER_ADDRESS_MAX_BYTES {
+        return false;
+    }
+    if text.parse::<SocketAddr>().is_ok() {
+        return true;
+    }
+
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    !host.is_empty()
+        && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+        && port.bytes().all(|byte| byte.is_ascii_digit())
+        && port.parse::<u16>().is_ok()
 }
 
 /// Returns whether this leader has applied all entries from earlier terms, and so knows every
@@ -425,8 +495,7 @@ pub(super) fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
 /// membership: without it, the node votes for no candidate, and its vote may be needed after a full
 /// cluster restart.
 fn can_get_vote(metrics: &Metrics, node: u64) -> bool {
-    let matched = metrics.replication.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    matched.as_ref() >= metrics.membership_config.log_id().as_ref() && caught_up(metrics, node)
+    matched(metrics, node) >= *metrics.membership_config.log_id() && caught_up(metrics, node)
 }
 
 #[cfg(test)]

@@ -53,6 +53,23 @@ struct Polled {
     report: Result<FoundingReport, String>,
 }
 
+impl Polled {
+    /// Returns whether the node responded that it has no pledge.
+    fn is_unpledged(&self) -> bool {
+        self.report.as_ref().is_ok_and(|report| report.pledge.is_none())
+    }
+
+    /// Returns whether the node responded that its directory is neither a member nor a founder.
+    fn is_empty(&self) -> bool {
+        let Ok(report) = &self.report else { return false };
+        let is_founder = report
+            .pledge
+            .as_ref()
+            .is_some_and(|roster| roster.contains(self.node, report.directory));
+        !report.has_joined && !is_founder
+    }
+}
+
 /// What an empty node does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
@@ -97,6 +114,7 @@ async fn poll<M: Machine>(core: &Core<M>, listed: &ListedNode) -> Polled {
         }
         Some(_) | None => Ok(core.founding_report()),
     };
+
     let report = report.map_err(|error| match error {
         CallError::NotSent(cause) => format!("at {}: {cause}", target.address),
         CallError::NoResponse(_) => {
@@ -109,56 +127,66 @@ async fn poll<M: Machine>(core: &Core<M>, listed: &ListedNode) -> Polled {
 
 /// Decides the next step of node `own`, whose own report is among those `polled`.
 fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
-    let voters = || polled.iter().filter(|it| it.voter);
-    let reports = || voters().filter_map(|it| Some((it.node, it.report.as_ref().ok()?)));
-    let Some((_, mine)) = reports().find(|(node, _)| *node == own) else {
+    let reports: Vec<(u64, &FoundingReport)> = polled
+        .iter()
+        .filter(|peer| peer.voter)
+        .filter_map(|voter| Some((voter.node, voter.report.as_ref().ok()?)))
+        .collect();
+    let Some((_, local)) = reports.iter().find(|(node, _)| *node == own) else {
         return Step::Wait("this node is not in founding.members".into());
     };
-    match &mine.pledge {
+
+    match &local.pledge {
         None => {
-            if let Some(roster) = reports().find_map(|(_, report)| report.pledge.clone()) {
+            if let Some(roster) = reports.iter().find_map(|(_, report)| report.pledge.clone()) {
                 return Step::Pledge(roster);
             }
         }
-        Some(roster) if roster.settings != mine.settings => {
+        Some(roster) if roster.settings != local.settings => {
             let why = "this node's [founding] settings changed during the founding. Restore them";
             return Step::Wait(why.into());
         }
-        // A member proves that every founder was pledged, so the others need not be running.
-        Some(roster) if reports().any(|(_, it)| it.has_joined && it.pledge == mine.pledge) => {
-            return Step::Found(roster.clone());
+        Some(roster) => {
+            // A member proves that every founder was pledged, so the others need not be running.
+            if reports.iter().any(|(_, report)| report.has_joined && report.pledge == local.pledge)
+            {
+                return Step::Found(roster.clone());
+            }
         }
-        Some(_) => {}
     }
+
     // A learner may have the only surviving disk of an earlier cluster.
-    let is_empty = |it: &Polled| it.report.as_ref().is_ok_and(|report| report.pledge.is_none());
-    let is_needed = |it: &&Polled| it.voter || mine.pledge.is_none() && !is_empty(it);
-    let missing: Vec<String> =
-        polled.iter().filter(is_needed).filter_map(|it| obstacle(mine, it)).collect();
+    let missing: Vec<String> = polled
+        .iter()
+        .filter(|peer| peer.voter || (local.pledge.is_none() && !peer.is_unpledged()))
+        .filter_map(|peer| obstacle(local, peer))
+        .collect();
     if !missing.is_empty() {
         return Step::Wait(missing.join("; "));
     }
-    if let Some(roster) = &mine.pledge {
+    if let Some(roster) = &local.pledge {
         return Step::Found(roster.clone());
     }
+
     // With a single proposer, two rosters arise only if its disk is lost while it proposes.
-    match voters().map(|it| it.node).min().filter(|proposer| *proposer != own) {
-        Some(proposer) => Step::Wait(format!("node {proposer} has not begun. Check its log")),
-        None => {
-            let directory = |it: &Polled| Some((it.node, it.report.as_ref().ok()?.directory));
-            let directories = voters().filter_map(directory).collect();
-            Step::Pledge(Roster { directories, settings: mine.settings, at_ms: now_ms })
-        }
+    let proposer = polled.iter().filter(|peer| peer.voter).map(|voter| voter.node).min();
+    if let Some(proposer) = proposer
+        && proposer != own
+    {
+        return Step::Wait(format!("node {proposer} has not begun. Check its log"));
     }
+
+    let directories = reports.iter().map(|(node, report)| (*node, report.directory)).collect();
+    Step::Pledge(Roster { directories, settings: local.settings, at_ms: now_ms })
 }
 
 /// Explains how the `other` node differs from this node, if it does.
-fn obstacle(mine: &FoundingReport, other: &Polled) -> Option<String> {
+fn obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
     let why = match &other.report {
         Err(cause) => cause,
         Ok(_) if !other.voter => NOT_EMPTY,
-        Ok(report) if mine.pledge.is_none() && report.settings != mine.settings => OTHER_SETTINGS,
-        Ok(report) if report.pledge == mine.pledge => return None,
+        Ok(report) if local.pledge.is_none() && report.settings != local.settings => OTHER_SETTINGS,
+        Ok(report) if report.pledge == local.pledge => return None,
         Ok(FoundingReport { pledge: None, .. }) => "has not confirmed yet. Check its log",
         Ok(_) => OTHER_ROSTER,
     };
@@ -172,14 +200,8 @@ pub(super) async fn advise<M: Machine>(core: &Core<M>) -> String {
 }
 
 fn advice(voters: &[Polled]) -> String {
-    let is_empty = |voter: &&Polled| {
-        voter.report.as_ref().is_ok_and(|report| {
-            let roster = report.pledge.as_ref();
-            !report.has_joined
-                && !roster.is_some_and(|roster| roster.contains(voter.node, report.directory))
-        })
-    };
-    let empty: Vec<u64> = voters.iter().filter(is_empty).map(|voter| voter.node).collect();
+    let empty: Vec<u64> =
+        voters.iter().filter(|voter| voter.is_empty()).map(|voter| voter.node).collect();
 
     if empty.len() * 2 < voters.len() {
         "This node is empty, but its cluster already exists. Start the other voters. If most of \
@@ -201,20 +223,28 @@ fn advice(voters: &[Polled]) -> String {
 }
 
 async fn write_pledge<M: Machine>(core: &Core<M>, roster: Roster) -> Result<(), Fatal> {
-    let (dir, written) = (core.data_dir.clone(), roster.clone());
-    let writing = core.environment.tasks.spawn_blocking(move || pledge::write(&dir, &written));
-    let result = writing.await.unwrap_or_else(|e| Err(std::io::Error::other(e.to_string())));
-    result.map_err(|error| Fatal::disk("writing the pledge", &error))?;
+    let dir = core.data_dir.clone();
+    let to_write = roster.clone();
+    core.environment
+        .tasks
+        .spawn_blocking(move || pledge::write(&dir, &to_write))
+        .await
+        .unwrap_or_else(|e| Err(std::io::Error::other(e.to_string())))
+        .map_err(|error| Fatal::disk("writing the pledge", &error))?;
+
     core.pledge.get_or_init(|| roster);
     Ok(())
 }
 
 async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
-    let member = |ListedNode { id, address, .. }: &ListedNode| {
-        let directory = *roster.directories.get(id)?;
-        Some((*id, Member { address: address.clone(), directory, founded_ms: roster.at_ms }))
-    };
-    let members: BTreeMap<u64, Member> = core.listed.all().filter_map(member).collect();
+    let mut members = BTreeMap::new();
+    for node in core.listed.all() {
+        if let Some(&directory) = roster.directories.get(&node.id) {
+            let address = node.address.clone();
+            members.insert(node.id, Member { address, directory, founded_ms: roster.at_ms });
+        }
+    }
+
     match core.raft.initialize(members).await {
         Ok(()) => tracing::info!("all founders have confirmed; starting the cluster"),
         // Usually, a leader has already sent the log.
@@ -225,20 +255,23 @@ async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
 impl<M: Machine> Core<M> {
     /// Returns whether this directory is one of the cluster's founders, or may still become one.
     pub(crate) fn may_found(&self) -> bool {
-        let own = self.listed.find(self.identity.node, self.desired.fingerprint);
-        own.is_some_and(|own| own.voter) && (self.pledge.get().is_none() || self.is_founder())
+        let listed = self.listed.find(self.identity.node, self.desired.fingerprint);
+        listed.is_some_and(|listed| listed.voter)
+            && (self.pledge.get().is_none() || self.is_founder())
     }
 
     /// Returns whether this directory is in the roster that it is pledged to.
     pub(crate) fn is_founder(&self) -> bool {
-        let (node, directory) = (self.identity.node, self.identity.directory);
-        self.pledge.get().is_some_and(|roster| roster.contains(node, directory))
+        self.pledge
+            .get()
+            .is_some_and(|roster| roster.contains(self.identity.node, self.identity.directory))
     }
 
     pub(crate) fn founding_report(&self) -> FoundingReport {
         let has_joined = self.has_joined();
         // A node that is catching up has entries before it becomes a member.
         let has_data = has_joined || self.metrics().last_log_index.is_some();
+
         FoundingReport {
             directory: self.identity.directory,
             settings: self.listed.settings,

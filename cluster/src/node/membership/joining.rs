@@ -45,6 +45,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
     let mut last_response = Instant::now();
     let mut last_warning = None::<Instant>;
     let mut last_advice = None;
+
     while !core.has_joined() {
         match send_join(core, join_targets).await {
             Ok(JoinResponse::Learner | JoinResponse::Voter) => break,
@@ -69,6 +70,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
                 if last_response.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
                     return Err(StartError::NotAdmitted { detail });
                 }
+
                 // A leader is briefly busy with every change, including this node's own.
                 let is_brief = detail == BUSY && last_response.elapsed() < JOIN_REMINDER;
                 if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
@@ -96,22 +98,26 @@ pub(crate) async fn keep_membership<M: Machine>(core: Arc<Core<M>>, join_targets
     if core.links.is_none() {
         return;
     }
+
     let mut members = core.members.subscribe();
-    let mut rejected = false;
+    let mut has_warned = false;
     loop {
-        let known = members.borrow_and_update().clone();
-        let member = known.member(core.identity.node);
-        let fits = core.is_in(&known.membership)
+        let cluster = members.borrow_and_update().clone();
+        let member = cluster.member(core.identity.node);
+        let is_as_desired = core.is_in(&cluster.membership)
             && member.is_some_and(|member| member.address == core.desired.address)
-            && known.is_voter(core.identity.node) == core.desired.voter;
-        if fits {
+            && cluster.is_voter(core.identity.node) == core.desired.voter;
+        if is_as_desired {
             return;
         }
+
         if let Ok(JoinResponse::Rejected(rejection)) = send_join(&core, &join_targets).await
-            && !std::mem::replace(&mut rejected, true)
+            && !has_warned
         {
             tracing::warn!(%rejection, "the cluster rejected a membership request");
+            has_warned = true;
         }
+
         // Check a new membership immediately; otherwise retry after a pause.
         let changed = timeout(JOIN_PAUSE, members.changed()).await;
         if matches!(changed, Ok(Err(_))) {
@@ -141,6 +147,7 @@ async fn send_join<M: Machine>(
     if core.is_leader() {
         return Ok(core.handle_join(&join, fingerprint).await);
     }
+
     let mut causes = Vec::new();
     let mut learners = 0;
     for mut target in request_targets(core, join_targets) {
@@ -151,13 +158,16 @@ async fn send_join<M: Machine>(
             target = target_of(*leader, address);
             response = send_to(core, &target, &join).await;
         }
+
         let cause = match response {
             Ok(JoinResponse::NotLeader(_)) => NO_LEADER.to_owned(),
             Ok(response) => return Ok(response),
             Err(CallError::NotSent(cause) | CallError::NoResponse(cause)) => cause,
             Err(error @ (CallError::TimedOut | CallError::Removed)) => error.to_string(),
         };
-        learners += usize::from(cause == NOT_A_VOTER);
+        if cause == NOT_A_VOTER {
+            learners += 1;
+        }
         causes.push(format!("node {} at {}: {cause}", target.node, target.address));
     }
 
@@ -179,8 +189,10 @@ async fn send_to<M: Machine>(
     // A change takes time to commit. The request is retried after a timeout.
     let until = Instant::now() + CHANGE_MAX;
     let response = core.ask(target, Rpc::Join, join, until).await;
-    let response =
-        response.inspect_err(|error| tracing::debug!(node = target.node, %error, "joining"));
+    if let Err(error) = &response {
+        tracing::debug!(node = target.node, %error, "joining");
+    }
+
     // The peer is authenticated by its certificate, so this response can be trusted.
     if matches!(response, Err(CallError::Removed)) {
         return Ok(JoinResponse::Rejected(Rejection::Removed));
@@ -189,6 +201,7 @@ async fn send_to<M: Machine>(
     if core.has_lease() {
         return response;
     }
+
     // Requests only go to join targets, voters and the leaders they reported, so responses are
     // trusted.
     match &response {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use openraft::{Instant as _, ServerState};
+use openraft::ServerState;
 use tokio::time::{Instant, sleep};
 
 use super::changes::has_applied_earlier_terms;
@@ -14,6 +14,7 @@ use crate::base::limits::HEARTBEAT_INTERVAL;
 use crate::base::machine::Machine;
 use crate::base::types::Metrics;
 use crate::node::core::Core;
+use crate::node::leadership::last_ack_age;
 use crate::peer::wire::members::ChangeResponse;
 
 /// Watches the members that are being replaced. Only the leader acts.
@@ -21,9 +22,9 @@ pub(crate) async fn withdraw_replacements<M: Machine>(core: Arc<Core<M>>) {
     let mut members = core.members.subscribe();
     let mut approved = BTreeMap::new();
     loop {
-        let known = members.borrow_and_update().clone();
-        approved.retain(|node, _| known.is_being_replaced(*node));
-        for node in known.admitted.keys().filter(|node| known.is_being_replaced(**node)) {
+        let cluster = members.borrow_and_update().clone();
+        approved.retain(|node, _| cluster.is_being_replaced(*node));
+        for node in cluster.admitted.keys().filter(|node| cluster.is_being_replaced(**node)) {
             let since = *approved.entry(*node).or_insert_with(Instant::now);
             if has_responded(&core.metrics(), *node, since) {
                 withdraw(&core, *node).await;
@@ -41,23 +42,22 @@ pub(crate) async fn withdraw_replacements<M: Machine>(core: Arc<Core<M>>) {
 /// Returns whether the member `node` has acknowledged a message that this leader sent after
 /// `since`. Messages are addressed to a data directory, so a replacement cannot acknowledge them.
 fn has_responded(metrics: &Metrics, node: u64, since: Instant) -> bool {
-    let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&node).copied().flatten());
-    node == metrics.id || heard.is_some_and(|heard| heard.elapsed() < since.elapsed())
+    node == metrics.id || last_ack_age(metrics, node).is_some_and(|age| age < since.elapsed())
 }
 
 async fn withdraw<M: Machine>(core: &Core<M>, node: u64) {
-    let _turn = core.changes.lock().await;
+    let _guard = core.changes.lock().await;
     let metrics = core.metrics();
     if metrics.state != ServerState::Leader || !has_applied_earlier_terms(&metrics) {
         return;
     }
 
     // An eviction that has begun will complete, and would retire the id without the admission.
-    let known = core.members.state();
-    let is_settled = known.membership.log_id() == metrics.membership_config.log_id()
-        && known.membership.membership().get_joint_config().len() == 1;
+    let cluster = core.members.state();
+    let is_settled = cluster.membership.log_id() == metrics.membership_config.log_id()
+        && cluster.membership.membership().get_joint_config().len() == 1;
     if is_settled
-        && known.is_being_replaced(node)
+        && cluster.is_being_replaced(node)
         && core.write_admission(node, None, String::new()).await == ChangeResponse::Done
     {
         tracing::warn!(node, "canceled a replacement, because the member returned with its data");

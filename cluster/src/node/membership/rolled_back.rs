@@ -9,6 +9,7 @@ use std::sync::Arc;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::base::machine::Machine;
+use crate::base::types::StoredMembership;
 use crate::node::core::Core;
 use crate::node::state::not_ready::NotReady;
 use crate::peer::link::Target;
@@ -16,57 +17,72 @@ use crate::peer::link::Target;
 /// While this node is the leader, detects members that have lost acknowledged entries.
 pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
     let mut metrics = core.raft.metrics();
-    let mut matched_logs = (0, BTreeMap::new());
+    let mut last_term = 0;
+    let mut log_lengths = BTreeMap::new();
     // Members with a truncated log that have not yet reported whether they are being rebuilt.
     let mut suspects = BTreeSet::new();
     let mut members = metrics.borrow_watched().membership_config.clone();
+
     loop {
-        let (term, replication, before) = {
-            let now = metrics.borrow_and_update();
-            let before = std::mem::replace(&mut members, now.membership_config.clone());
-            (now.current_term, now.replication.clone(), before)
+        let previous = members;
+        let (term, replication) = {
+            let metrics = metrics.borrow_and_update();
+            members = metrics.membership_config.clone();
+            (metrics.current_term, metrics.replication.clone())
         };
+
         // Another leader could not detect a loss again, so keep reporting it until the member is
         // removed or replaced.
-        let remains = |node: &u64| {
-            let [old, new] = [&before, &members].map(|it| it.membership().get_node(node));
-            old.zip(new).is_some_and(|(old, new)| old.directory == new.directory)
-        };
-        matched_logs.1.retain(|node, _| remains(node));
-        suspects.retain(remains);
+        log_lengths.retain(|node, _| keeps_directory(&previous, &members, *node));
+        suspects.retain(|node| keeps_directory(&previous, &members, *node));
         core.rolled_back.send_if_modified(|nodes| {
             let before = nodes.len();
-            nodes.retain(remains);
+            nodes.retain(|node| keeps_directory(&previous, &members, *node));
             nodes.len() < before
         });
-        if matched_logs.0 != term {
-            matched_logs = (term, BTreeMap::new());
+
+        if term != last_term {
+            last_term = term;
+            log_lengths.clear();
             suspects.clear();
         }
-        for (node, matched) in replication.into_iter().flatten() {
-            let next = matched.map_or(0, |id| id.index() + 1);
-            if next < matched_logs.1.insert(node, next).unwrap_or(0) {
+        for (node, matched) in replication.unwrap_or_default() {
+            let length = matched.map_or(0, |id| id.index() + 1);
+            let previous_length = log_lengths.insert(node, length).unwrap_or(0);
+            if length < previous_length {
                 suspects.insert(node);
             }
         }
+
         for node in suspects.clone() {
             let Some(rebuilding) = core.is_being_rebuilt(node).await else { continue };
             suspects.remove(&node);
             record_result(&core, node, rebuilding);
         }
+
         if metrics.changed().await.is_err() {
             return;
         }
     }
 }
 
+/// Returns whether `node` is in both memberships, with the same data directory.
+fn keeps_directory(old: &StoredMembership, new: &StoredMembership, node: u64) -> bool {
+    match (old.membership().get_node(&node), new.membership().get_node(&node)) {
+        (Some(old), Some(new)) => old.directory == new.directory,
+        _ => false,
+    }
+}
+
 /// Records that `node` has lost entries, unless it is being rebuilt.
 fn record_result<M: Machine>(core: &Core<M>, node: u64, rebuilding: bool) {
-    let changed = core.rolled_back.send_if_modified(|nodes| match rebuilding {
-        true => nodes.remove(&node),
-        false => nodes.insert(node),
-    });
-    if changed && !rebuilding {
+    if rebuilding {
+        core.rolled_back.send_if_modified(|nodes| nodes.remove(&node));
+        return;
+    }
+
+    let is_new = core.rolled_back.send_if_modified(|nodes| nodes.insert(node));
+    if is_new {
         tracing::error!(
             node,
             "a member has lost entries that it had acknowledged, because its data directory is an \

@@ -18,6 +18,7 @@ use crate::base::limits::{LEADER_QUERY_PAUSE, STATUS_TIMEOUT};
 use crate::base::machine::Machine;
 use crate::base::types::{LogId, Member, Metrics, StoredMembership};
 use crate::node::core::Core;
+use crate::node::leadership::matched;
 use crate::peer::link::Target;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{VotersRequest, VotersResponse};
@@ -37,7 +38,7 @@ pub(crate) async fn look_up_voters<M: Machine>(core: Arc<Core<M>>, join_targets:
                     "voters",
                     "an unknown node is campaigning or leading, and no known voter responds. If \
                      the voters have changed, run `authrai cluster join` with a current voter",
-                    asked = voters.len()
+                    queried = voters.len()
                 );
             }
         }
@@ -48,11 +49,11 @@ pub(crate) async fn look_up_voters<M: Machine>(core: Arc<Core<M>>, join_targets:
 /// Returns the nodes that the log or an operator has named as voters. They are addressed without a
 /// data directory, so that a replacement can respond under the same certified id.
 fn trusted_voters<M: Machine>(core: &Core<M>, join_targets: &[JoinTarget]) -> Vec<Target> {
-    let known = core.members.state();
+    let cluster = core.members.state();
     let newest = core.metrics().membership_config;
-    let members = known.membership.membership().nodes().chain(newest.membership().nodes());
+    let members = cluster.membership.membership().nodes().chain(newest.membership().nodes());
     let mut voters: BTreeSet<(u64, &str)> = members
-        .filter(|(id, _)| core.peer_roles.has_vote(**id) || known.is_or_will_be_voter(**id))
+        .filter(|(id, _)| core.peer_roles.has_vote(**id) || cluster.is_or_will_be_voter(**id))
         .map(|(id, member)| (*id, member.address.as_str()))
         .collect();
 
@@ -109,9 +110,10 @@ impl<M: Machine> Core<M> {
     /// Returns whether adding or removing the voter `node` could let the absent voters form a
     /// quorum with voters that they have never heard of.
     ///
-    /// Together, those two groups must be at most half of the voters. Among an odd number, they are
-    /// then fewer than half, so one more change is safe. Among an even number, only removing an
-    /// absent voter is. Replacements do not count, because they keep their ids.
+    /// The absent voters and the voters unknown to them must together be at most half of all
+    /// voters. With an odd voter count they are fewer than half, so any single change is safe. With
+    /// an even count, the only safe change is to remove an absent voter. Replacements do not count,
+    /// because they keep their ids.
     pub(super) async fn could_strand_a_voter(&self, metrics: &Metrics, node: u64) -> bool {
         let membership = &metrics.membership_config;
         let voters = voters_in(membership);
@@ -121,8 +123,7 @@ impl<M: Machine> Core<M> {
 
         let mut absent = BTreeSet::new();
         for (id, member) in voters {
-            let matched = metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
-            let is_current = id == metrics.id || matched.as_ref() >= membership.log_id().as_ref();
+            let is_current = id == metrics.id || matched(metrics, id) >= *membership.log_id();
             if !is_current && self.ask_status(&Target::member(id, &member)).await.is_err() {
                 absent.insert(id);
             }
