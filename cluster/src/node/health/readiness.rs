@@ -38,32 +38,38 @@ struct Conditions {
     paused_ms: Option<u64>,
 }
 
-/// Returns the reasons implied by `c`, most severe first.
-fn reasons(c: Conditions) -> impl Iterator<Item = NotReady> {
-    // A lease requires a quorum, so it outweighs one voter's report.
-    let removed_by = c.removed_by.filter(|_| !c.has_lease);
-    let snapshot_rejected = c.snapshot_rejected.filter(|_| !c.has_lease);
-    let stuck = c.stuck.filter(|_| !c.has_lease);
-    let found = [
-        c.stopping.then_some(NotReady::Stopping),
-        c.fatal.map(NotReady::Failed),
-        c.damage.map(NotReady::Damaged),
-        c.removed.then_some(NotReady::Removed),
-        removed_by.map(|by| NotReady::ReportedRemoved { by }),
-        (c.diverged && !c.has_lease).then_some(NotReady::Diverged),
-        c.disk_hangs.map(|seconds| NotReady::DiskHangs { seconds }),
-        c.clock.map(NotReady::Clock),
-        c.rebuilding.then_some(NotReady::Rebuilding),
-        (!c.has_leader).then_some(NotReady::NoLeader),
-        snapshot_rejected.map(NotReady::SnapshotRejected),
-        stuck.map(|(applied_index, seconds)| NotReady::Stuck { applied_index, seconds }),
-        c.backfill.filter(|_| !c.has_lease).map(NotReady::Backfilling),
-        (!c.has_lease).then_some(NotReady::CatchingUp),
-        c.leader_rejects_writes
+/// Returns the reasons implied by `node`'s conditions, most severe first.
+fn reasons(mut node: Conditions) -> impl Iterator<Item = NotReady> {
+    // These conditions only explain a missing lease. In particular, a lease requires a quorum, so
+    // it outweighs one voter's report of a removal.
+    if node.has_lease {
+        node.removed_by = None;
+        node.diverged = false;
+        node.snapshot_rejected = None;
+        node.stuck = None;
+        node.backfill = None;
+    }
+
+    let reasons = [
+        node.stopping.then_some(NotReady::Stopping),
+        node.fatal.map(NotReady::Failed),
+        node.damage.map(NotReady::Damaged),
+        node.removed.then_some(NotReady::Removed),
+        node.removed_by.map(|by| NotReady::ReportedRemoved { by }),
+        node.diverged.then_some(NotReady::Diverged),
+        node.disk_hangs.map(|seconds| NotReady::DiskHangs { seconds }),
+        node.clock.map(NotReady::Clock),
+        node.rebuilding.then_some(NotReady::Rebuilding),
+        (!node.has_leader).then_some(NotReady::NoLeader),
+        node.snapshot_rejected.map(NotReady::SnapshotRejected),
+        node.stuck.map(|(applied_index, seconds)| NotReady::Stuck { applied_index, seconds }),
+        node.backfill.map(NotReady::Backfilling),
+        (!node.has_lease).then_some(NotReady::CatchingUp),
+        node.leader_rejects_writes
             .map(|(leader, reason)| NotReady::LeaderRejectsWrites { leader, reason }),
-        c.paused_ms.map(|ms| NotReady::ClusterTimePaused { ms }),
+        node.paused_ms.map(|ms| NotReady::ClusterTimePaused { ms }),
     ];
-    found.into_iter().flatten()
+    reasons.into_iter().flatten()
 }
 
 impl<M: Machine> Core<M> {
@@ -73,25 +79,29 @@ impl<M: Machine> Core<M> {
     }
 
     fn conditions(&self) -> Conditions {
-        let (id, known) = (self.identity.node, self.members.state());
-        let (leader, leads) = (self.leader(), self.is_leader());
+        let cluster = self.members.state();
+        let leader = self.leader();
+        let is_leader = self.is_leader();
         let has_lease = self.has_lease();
-        let clock = match (leads, has_lease) {
-            (true, _) => {
-                let fault = self.timestamps.stamp(self.progress.newest_ms()).err();
-                // Without responses from other voters, there is no clock to agree with.
-                fault.filter(|fault| has_lease || *fault != ClockError::Skewed)
-            }
-            (false, true) => self.timestamps.follower_fault(self.time_bounds()),
+
+        let clock = if is_leader {
+            let error = self.timestamps.stamp(self.progress.newest_ms()).err();
+            // Without responses from other voters, there is no clock to agree with.
+            error.filter(|error| has_lease || *error != ClockError::Skewed)
+        } else if has_lease {
+            self.timestamps.follower_error(self.time_bounds())
+        } else {
             // Without a lease, there is nothing to compare the clock with.
-            (false, false) => None,
+            None
         };
-        let damage = self.journal.damage.get().and_then(|f| f.damage(self.has_other_voters()));
+        let damage =
+            self.journal.damage.get().and_then(|report| report.damage(self.has_other_voters()));
+
         Conditions {
             stopping: *self.stopping.borrow(),
             fatal: self.fatal.get(),
             damage: damage.map(|damage| damage.to_string()),
-            removed: known.removed.contains(&id),
+            removed: cluster.removed.contains(&self.identity.node),
             removed_by: self.removed_by(),
             diverged: self.leasing.rejected() == Some(Reason::Diverged),
             disk_hangs: self.log.writing.hanging_secs(),
@@ -124,37 +134,44 @@ impl<M: Machine> Core<M> {
 
 /// Checks readiness every second, and logs when a reason appears or clears.
 pub(crate) async fn watch<M: Machine>(core: Arc<Core<M>>) {
-    let (mut logged, mut rejected) = (None, None);
+    let mut logged = None;
+    let mut last_rejection = None;
     loop {
         let ((), rejection) =
             tokio::join!(sleep(READINESS_CHECK_INTERVAL), survey::ask_voters(&core));
+
         // A single report may be stale, so require two in a row.
-        let before = std::mem::replace(&mut rejected, rejection);
-        core.leader_rejects_writes.send_replace(rejection.filter(|_| rejection == before));
+        let confirmed = if rejection == last_rejection { rejection } else { None };
+        core.leader_rejects_writes.send_replace(confirmed);
+        last_rejection = rejection;
+
         // A penalized or backfilling node is not stuck: it regains a lease without a restart.
         let has_penalty = core.leasing.rejected() == Some(Reason::Slow);
         let is_busy = has_penalty || core.backfill.borrow().is_some();
-        let waits = core.leader().is_some() && !core.has_lease() && !is_busy;
-        core.stalls.note(Instant::now(), core.progress.published(), waits);
+        let is_waiting = core.leader().is_some() && !core.has_lease() && !is_busy;
+        core.stalls.note(Instant::now(), core.progress.published(), is_waiting);
+
         let reason = core.reasons_not_ready().next();
         let name = reason.as_ref().map(NotReady::name);
         if name != logged {
-            match &reason {
-                // A joining node knows no voters, so it cannot tell whether they are down.
-                Some(NotReady::NoLeader)
-                    if core.members.state().member(core.identity.node).is_none() =>
-                {
-                    let address = &core.desired.address;
-                    tracing::info!(
-                        "not ready: this node is not a member yet; the other nodes must be able \
-                         to reach it at {address}"
-                    );
-                }
-                Some(reason) => tracing::warn!(reason = reason.name(), "not ready: {reason}"),
-                None => tracing::info!("ready"),
-            }
+            log_readiness(&core, reason.as_ref());
             logged = name;
         }
+    }
+}
+
+fn log_readiness<M: Machine>(core: &Core<M>, reason: Option<&NotReady>) {
+    match reason {
+        // A joining node knows no voters, so it cannot tell whether they are down.
+        Some(NotReady::NoLeader) if core.members.state().member(core.identity.node).is_none() => {
+            let address = &core.desired.address;
+            tracing::info!(
+                "not ready: this node is not a member yet; the other nodes must be able to reach \
+                 it at {address}"
+            );
+        }
+        Some(reason) => tracing::warn!(reason = reason.name(), "not ready: {reason}"),
+        None => tracing::info!("ready"),
     }
 }
 

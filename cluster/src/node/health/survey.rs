@@ -10,6 +10,7 @@
 //! single voter cannot remove a member.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -18,26 +19,48 @@ use crate::node::core::Core;
 use crate::node::state::not_ready::{NotReady, REJECTS_WRITES};
 use crate::peer::link::Target;
 
+/// One voter's response to a poll.
+struct Sample {
+    node: u64,
+    round_trip: Duration,
+    /// The code of the reason why the voter is not ready.
+    not_ready: u8,
+}
+
 /// Polls every other voter once and records the round-trip times. If another node is the leader and
 /// is rejecting writes, returns its id and reason.
 pub(crate) async fn ask_voters<M: Machine>(core: &Arc<Core<M>>) -> Option<(u64, &'static str)> {
-    let ask = |target: Target| {
-        let asking = core.clone();
-        core.environment.tasks.spawn(async move {
-            let sent = Instant::now();
-            let status = asking.ask_status(&target).await.inspect_err(|error| {
-                tracing::debug!(node = target.node, %error, "a voter returned no status");
-            });
-            Some((target.node, sent.elapsed(), status.ok()?.not_ready))
-        })
-    };
-    let asking: Vec<_> = core.voters().into_iter().map(ask).collect();
-    let mut responses = Vec::new();
-    for asked in asking {
-        responses.extend(asked.await.ok().flatten());
+    let mut polls = Vec::new();
+    for voter in core.voters() {
+        polls.push(core.environment.tasks.spawn(poll_voter(core.clone(), voter)));
     }
-    core.round_trips.record(responses.iter().map(|(node, took, _)| (*node, *took)));
+
+    let mut samples = Vec::new();
+    for poll in polls {
+        if let Ok(Some(sample)) = poll.await {
+            samples.push(sample);
+        }
+    }
+    core.round_trips.record(samples.iter().map(|sample| (sample.node, sample.round_trip)));
+
     let leader = core.leader_elsewhere()?.node;
-    let (_, _, reason) = responses.into_iter().find(|(node, ..)| *node == leader)?;
-    REJECTS_WRITES.contains(&reason).then_some((leader, NotReady::name_of(reason)?))
+    let reason = samples.iter().find(|sample| sample.node == leader)?.not_ready;
+    if !REJECTS_WRITES.contains(&reason) {
+        return None;
+    }
+    Some((leader, NotReady::name_of(reason)?))
+}
+
+async fn poll_voter<M: Machine>(core: Arc<Core<M>>, voter: Target) -> Option<Sample> {
+    let node = voter.node;
+    let sent = Instant::now();
+    match core.ask_status(&voter).await {
+        Ok(status) => {
+            Some(Sample { node, round_trip: sent.elapsed(), not_ready: status.not_ready })
+        }
+        Err(error) => {
+            tracing::debug!(node, %error, "a voter returned no status");
+            None
+        }
+    }
 }

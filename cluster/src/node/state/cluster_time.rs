@@ -72,24 +72,27 @@ impl ClusterTime {
     /// clock, if trusted.
     pub(crate) fn advance(&mut self, elapsed_ns: u64, wall_ms: Option<u64>) {
         self.handover_ns = self.handover_ns.saturating_sub(elapsed_ns);
-        let on = self.ns.saturating_add(elapsed_ns);
+        let advanced = self.ns.saturating_add(elapsed_ns);
         let Some(wall_ms) = wall_ms else {
-            self.ns = on;
+            self.ns = advanced;
             return;
         };
+
         let wall_ns = wall_ms.saturating_mul(1_000_000);
-        let (ahead, behind) = (on.saturating_sub(wall_ns), wall_ns.saturating_sub(on));
+        let ahead = advanced.saturating_sub(wall_ns);
+        let behind = wall_ns.saturating_sub(advanced);
         let slew = elapsed_ns / SLEW_DIVISOR;
-        let first = !std::mem::replace(&mut self.followed, true);
+
         self.ns = if ahead > SLEW_MAX_NS {
             self.ns
         } else if ahead > 0 {
-            (on - slew).max(wall_ns)
-        } else if first || behind > SLEW_MAX_NS {
+            (advanced - slew).max(wall_ns)
+        } else if !self.followed || behind > SLEW_MAX_NS {
             wall_ns
         } else {
-            on.saturating_add(slew).min(wall_ns)
+            advanced.saturating_add(slew).min(wall_ns)
         };
+        self.followed = true;
     }
 }
 

@@ -32,9 +32,13 @@ impl InFlightLimit {
     pub(crate) fn acquire(&self, bytes: usize) -> Result<InFlightPermits, ProposeError> {
         // `bytes` is at most `COMMAND_MAX_BYTES`, so the cast cannot truncate.
         let kibibytes = bytes.div_ceil(1024) as u32;
-        let overloaded = |_| ProposeError::Overloaded;
-        let proposal = self.proposals.clone().try_acquire_owned().map_err(overloaded)?;
-        let size = self.kibibytes.clone().try_acquire_many_owned(kibibytes).map_err(overloaded)?;
+        let proposal =
+            self.proposals.clone().try_acquire_owned().map_err(|_| ProposeError::Overloaded)?;
+        let size = self
+            .kibibytes
+            .clone()
+            .try_acquire_many_owned(kibibytes)
+            .map_err(|_| ProposeError::Overloaded)?;
         Ok((proposal, size))
     }
 }
@@ -71,9 +75,9 @@ impl<F: Future + Send + 'static> Future for InFlight<F> {
 
 impl<F: Future + Send + 'static> Drop for InFlight<F> {
     fn drop(&mut self) {
-        let (Some(future), Some(permits)) = (self.future.take(), self.permits.take()) else {
-            return;
-        };
+        let Some(future) = self.future.take() else { return };
+        let Some(permits) = self.permits.take() else { return };
+
         if tokio::runtime::Handle::try_current().is_ok() {
             self.tasks.spawn(async move {
                 future.await;

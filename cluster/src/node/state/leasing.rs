@@ -65,8 +65,14 @@ impl Leasing {
     /// Creates the handle and the lease task's event receiver.
     pub(crate) fn new(gate: Arc<Gate>) -> (Leasing, mpsc::Receiver<Event>) {
         let (events, inbox) = mpsc::channel(LEASE_EVENTS_MAX);
-        let (rejected, no_response, permits) = Default::default();
-        (Leasing { events, gate, rejected, no_response, permits }, inbox)
+        let leasing = Leasing {
+            events,
+            gate,
+            rejected: AtomicU8::new(0),
+            no_response: AtomicBool::new(false),
+            permits: Mutex::default(),
+        };
+        (leasing, inbox)
     }
 
     /// Returns why the last lease request was rejected, or `None` if it was granted.
@@ -84,17 +90,19 @@ impl Leasing {
     /// Acquires a permit for an event from `from`, unless that node has too many pending.
     fn permit(&self, from: NodeId) -> Option<Permit> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || Arc::new(Semaphore::new(LEASE_EVENTS_PER_NODE_MAX));
-        permits.entry(from).or_insert_with(fresh).clone().try_acquire_owned().ok()
+        let semaphore = permits
+            .entry(from)
+            .or_insert_with(|| Arc::new(Semaphore::new(LEASE_EVENTS_PER_NODE_MAX)));
+        semaphore.clone().try_acquire_owned().ok()
     }
 
     /// Forwards a peer's lease request to the task. Returns `None` during shutdown, or if the peer
     /// has too many pending requests.
     pub(crate) async fn request(&self, from: NodeId, request: Request) -> Option<LeaseResponse> {
         let permit = self.permit(from)?;
-        let (response, answered) = oneshot::channel();
+        let (response, receiver) = oneshot::channel();
         self.events.send(Event::Request { from, request, response, permit }).await.ok()?;
-        answered.await.ok()
+        receiver.await.ok()
     }
 
     /// Forwards a peer's report to the task.

@@ -18,8 +18,13 @@ pub(crate) struct ListedNodes {
 
 impl ListedNodes {
     pub(crate) fn new(founding: &Founding, certificates: &BTreeMap<u64, Fingerprint>) -> Self {
-        let entry = |it: &ListedNode| Some((it.id, (it.clone(), *certificates.get(&it.id)?)));
-        let nodes: BTreeMap<_, _> = founding.nodes.iter().filter_map(entry).collect();
+        let mut nodes = BTreeMap::new();
+        for node in &founding.nodes {
+            if let Some(certificate) = certificates.get(&node.id) {
+                nodes.insert(node.id, (node.clone(), *certificate));
+            }
+        }
+
         let mut digest = Sha256::new().chain_update(founding.secrets);
         for (node, certificate) in nodes.values().filter(|(node, _)| node.voter) {
             digest.update(certificate);
@@ -35,6 +40,7 @@ impl ListedNodes {
 
     /// Returns the node `id`, if it is listed with this certificate.
     pub(crate) fn find(&self, id: u64, certificate: Fingerprint) -> Option<&ListedNode> {
-        self.nodes.get(&id).filter(|(_, listed)| *listed == certificate).map(|(node, _)| node)
+        let (node, listed_certificate) = self.nodes.get(&id)?;
+        (*listed_certificate == certificate).then_some(node)
     }
 }

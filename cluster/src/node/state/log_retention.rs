@@ -39,16 +39,33 @@ impl LogRetention {
     /// need an earlier index are ignored, since they get a snapshot anyway.
     pub(in crate::node) fn needed_from(&self, metrics: &Metrics, first: u64) -> Option<u64> {
         let mut transfers = self.transfers();
-        let matched =
-            |node: &u64| Some(next_index(metrics.replication.as_ref()?.get(node)?.as_ref()));
         let caught_up = next_index(metrics.snapshot.as_ref());
-        transfers.retain(|node, _| matched(node).is_some_and(|next| next < caught_up));
-        let needs = metrics.heartbeat.iter().flatten().filter_map(|(node, heard)| {
-            let sent = transfers.get(node).copied();
-            let patience = if sent.is_some() { CATCH_UP_SILENCE_MAX } else { MEMBER_SILENCE_MAX };
-            let is_responsive = heard.is_some_and(|heard| heard.elapsed() < patience);
-            matched(node).max(sent).filter(|next| is_responsive && *next >= first)
-        });
-        needs.min()
+        transfers
+            .retain(|node, _| next_needed(metrics, *node).is_some_and(|next| next < caught_up));
+
+        metrics
+            .heartbeat
+            .as_ref()?
+            .iter()
+            .filter_map(|(node, last_ack)| {
+                let after_snapshot = transfers.get(node).copied();
+                let silence_max = if after_snapshot.is_some() {
+                    CATCH_UP_SILENCE_MAX
+                } else {
+                    MEMBER_SILENCE_MAX
+                };
+                if last_ack.is_none_or(|at| at.elapsed() >= silence_max) {
+                    return None;
+                }
+                next_needed(metrics, *node).max(after_snapshot)
+            })
+            .filter(|next| *next >= first)
+            .min()
     }
+}
+
+/// Returns the first index that `node` lacks, or `None` if this node does not replicate to it.
+fn next_needed(metrics: &Metrics, node: u64) -> Option<u64> {
+    let matched = metrics.replication.as_ref()?.get(&node)?;
+    Some(next_index(matched.as_ref()))
 }

@@ -22,7 +22,8 @@ type NamedLeader = (u64, Option<DirectoryId>);
 pub(crate) struct Members {
     own: u64,
     state: watch::Sender<Arc<ClusterState>>,
-    /// Leaders that trusted nodes have reported. A voter drops out at the next membership change.
+    /// Leaders that trusted nodes have reported. Each membership change removes those that are now
+    /// known voters.
     named_leaders: Mutex<BTreeSet<NamedLeader>>,
     /// Whether the join targets are trusted.
     trusts_join_targets: AtomicBool,
@@ -34,9 +35,13 @@ pub(crate) struct Members {
 impl Members {
     /// Creates the state for node `own`, before it has applied its log.
     pub(crate) fn new(own: u64, removed_before: BTreeSet<u64>) -> Members {
-        let (named_leaders, trusts_join_targets) = Default::default();
-        let state = watch::Sender::new(Arc::default());
-        Members { own, state, named_leaders, trusts_join_targets, removed_before }
+        Members {
+            own,
+            state: watch::Sender::new(Arc::default()),
+            named_leaders: Mutex::default(),
+            trusts_join_targets: AtomicBool::new(false),
+            removed_before,
+        }
     }
 
     /// Returns whether `node` is a former member.
@@ -73,7 +78,7 @@ impl Members {
     }
 
     /// Records that a trusted node reported `node` as the leader or as a voter. Without a
-    /// `directory`, the report covers any.
+    /// `directory`, the report applies to any data directory.
     pub(crate) fn note_named_leader(&self, node: u64, directory: Option<DirectoryId>) {
         let mut named_leaders = self.named_leaders();
         if named_leaders.len() < NAMED_LEADERS_MAX && !self.was_removed(node) {
@@ -95,6 +100,7 @@ impl AppliedCluster for Members {
     fn replace(&self, next: ClusterState) {
         let next = Arc::new(next);
         let before = self.state.send_replace(next.clone());
+
         // Once a member, a node trusts its membership's voters instead of the reported leaders.
         let mut named_leaders = self.named_leaders();
         if before.member(self.own).is_none() && next.member(self.own).is_some() {

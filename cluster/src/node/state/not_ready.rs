@@ -28,7 +28,10 @@ impl Backfill {
 impl fmt::Display for Backfill {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "fetched {} of {} audit events", self.fetched, self.total)?;
-        self.seconds_left.map_or(Ok(()), |seconds| write!(f, ", about {seconds} s left"))
+        if let Some(seconds) = self.seconds_left {
+            write!(f, ", about {seconds} s left")?;
+        }
+        Ok(())
     }
 }
 
@@ -140,7 +143,7 @@ impl NotReady {
 
     /// Returns the name of `tag`, if this build supports it.
     pub(crate) fn name_of(tag: u8) -> Option<&'static str> {
-        NAMES.into_iter().find(|(known, _)| *known == tag).map(|(_, name)| name)
+        NAMES.into_iter().find(|(candidate, _)| *candidate == tag).map(|(_, name)| name)
     }
 
     /// Returns the stable wire tag.
@@ -209,9 +212,9 @@ impl fmt::Display for NotReady {
                  the kernel log. If the disk does not recover, stop the node and replace the \
                  disk."
             ),
-            NotReady::Clock(fault) => write!(
+            NotReady::Clock(error) => write!(
                 f,
-                "This node is not accepting writes: {fault}. Correct its clock. If the clock is \
+                "This node is not accepting writes: {error}. Correct its clock. If the clock is \
                  correct now, run `authrai cluster confirm-clock` against this node."
             ),
             NotReady::NoLeader => f.write_str(

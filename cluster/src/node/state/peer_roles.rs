@@ -43,8 +43,12 @@ pub(crate) struct PeerRoles {
 
 impl PeerRoles {
     pub(crate) fn new(members: Arc<Members>) -> PeerRoles {
-        let (unknown_leader, snapshot_request) = Default::default();
-        PeerRoles { members, engine: OnceLock::new(), unknown_leader, snapshot_request }
+        PeerRoles {
+            members,
+            engine: OnceLock::new(),
+            unknown_leader: Notify::new(),
+            snapshot_request: Notify::new(),
+        }
     }
 
     /// Sets the source of the engine's memberships.
@@ -65,24 +69,25 @@ impl PeerRoles {
         if self.members.was_removed(node) {
             return false;
         }
-        let known = self.members.state();
+        let cluster = self.members.state();
         let newest = self.newest();
-        configs(&known, newest.as_ref()).any(|voters| voters.contains(&node))
+        configs(&cluster, newest.as_ref()).any(|voters| voters.contains(&node))
     }
 
     /// Returns the address of `node` in the newest membership that contains the node.
     pub(crate) fn address(&self, node: u64) -> Option<String> {
-        let (known, newest) = (self.members.state(), self.newest());
-        let mut members = memberships(&known, newest.as_ref());
-        let member = members.find_map(|stored| stored.membership().get_node(&node));
-        member.map(|member| member.address.clone())
+        let cluster = self.members.state();
+        let newest = self.newest();
+        memberships(&cluster, newest.as_ref())
+            .find_map(|stored| stored.membership().get_node(&node))
+            .map(|member| member.address.clone())
     }
 
     /// Returns whether `membership` contains the current address of `node`.
     pub(crate) fn is_current(&self, node: u64, membership: &StoredMembership) -> bool {
-        let known = self.members.state();
-        let there = membership.membership().get_node(&node);
-        known.member(node).is_none_or(|member| there == Some(member))
+        let cluster = self.members.state();
+        let stored = membership.membership().get_node(&node);
+        cluster.member(node).is_none_or(|member| stored == Some(member))
     }
 }
 
@@ -91,9 +96,9 @@ impl MemberLookup for PeerRoles {
         if self.members.was_removed(node) {
             return PeerRole::Removed;
         }
-        let known = self.members.state();
+        let cluster = self.members.state();
         let named = self.members.is_named_leader(node, from);
-        peer_role(&known, self.newest().as_ref(), named, node, from)
+        peer_role(&cluster, self.newest().as_ref(), named, node, from)
     }
 
     fn note_unknown_leader(&self) {
@@ -107,46 +112,51 @@ impl MemberLookup for PeerRoles {
 
 /// Returns the memberships that may be in effect, newest first.
 fn memberships<'a>(
-    known: &'a ClusterState,
+    cluster: &'a ClusterState,
     newest: Option<&'a EngineMemberships>,
 ) -> impl Iterator<Item = &'a StoredMembership> {
-    newest.into_iter().flatten().map(Arc::as_ref).chain([&known.membership])
+    newest.into_iter().flatten().map(Arc::as_ref).chain([&cluster.membership])
 }
 
 fn configs<'a>(
-    known: &'a ClusterState,
+    cluster: &'a ClusterState,
     newest: Option<&'a EngineMemberships>,
 ) -> impl Iterator<Item = &'a BTreeSet<u64>> {
-    memberships(known, newest).flat_map(|stored| stored.membership().get_joint_config())
+    memberships(cluster, newest).flat_map(|stored| stored.membership().get_joint_config())
 }
 
 fn peer_role(
-    known: &ClusterState,
+    cluster: &ClusterState,
     newest: Option<&EngineMemberships>,
     named: bool,
     node: u64,
     from: DirectoryId,
 ) -> PeerRole {
-    let member = memberships(known, newest).find_map(|stored| stored.membership().get_node(&node));
-    let is_member = member.is_some();
+    let member =
+        memberships(cluster, newest).find_map(|stored| stored.membership().get_node(&node));
     // A reported leader may have replaced the member that this node knows under its id.
     if !named && member.is_some_and(|member| member.directory != from) {
         return PeerRole::NonMember;
     }
 
     // An older membership may give the vote to the directory that the sender has replaced.
-    let has_vote = memberships(known, newest).map(StoredMembership::membership).any(|membership| {
-        let is_sender = membership.get_node(&node).is_some_and(|member| member.directory == from);
-        (named || is_sender) && membership.voter_ids().any(|voter| voter == node)
-    });
+    let has_vote =
+        memberships(cluster, newest).map(StoredMembership::membership).any(|membership| {
+            let is_sender =
+                membership.get_node(&node).is_some_and(|member| member.directory == from);
+            (named || is_sender) && membership.voter_ids().any(|voter| voter == node)
+        });
     if has_vote {
-        let settled = configs(known, newest).all(|voters| voters.contains(&node));
+        let settled = configs(cluster, newest).all(|voters| voters.contains(&node));
         return if settled { PeerRole::Voter } else { PeerRole::ChangingVoter };
     }
-    match (named, is_member) {
-        (true, _) => PeerRole::NamedLeader,
-        (false, true) => PeerRole::Learner,
-        (false, false) => PeerRole::NonMember,
+
+    if named {
+        PeerRole::NamedLeader
+    } else if member.is_some() {
+        PeerRole::Learner
+    } else {
+        PeerRole::NonMember
     }
 }
 
@@ -157,11 +167,11 @@ fn peer_role(
 /// node has missed them all, so it accepts up to half the term range from the leader reported to
 /// it.
 pub(crate) fn is_plausible_term(peer_role: PeerRole, own: u64, term: u64) -> bool {
-    let known = match peer_role {
+    let baseline = match peer_role {
         PeerRole::NamedLeader => own.max(u64::MAX / 2 - TERM_JUMP_MAX),
         _ => own,
     };
-    term <= known.saturating_add(TERM_JUMP_MAX).min(u64::MAX / 2)
+    term <= baseline.saturating_add(TERM_JUMP_MAX).min(u64::MAX / 2)
 }
 
 #[cfg(test)]

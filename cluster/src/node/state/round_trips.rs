@@ -13,23 +13,28 @@ pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
 
 impl RoundTrips {
     /// Adds a sample for each voter that responded, and drops all other nodes.
-    pub(crate) fn record(&self, answered: impl Iterator<Item = (u64, Duration)>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut before = std::mem::take(&mut *all);
-        for (node, took) in answered {
-            let mut kept = before.remove(&node).unwrap_or_default();
-            kept.push_front(took);
-            kept.truncate(KEPT);
-            all.insert(node, kept);
+    pub(crate) fn record(&self, samples: impl Iterator<Item = (u64, Duration)>) {
+        let mut by_voter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *by_voter);
+        for (node, round_trip) in samples {
+            let mut recent = before.remove(&node).unwrap_or_default();
+            recent.push_front(round_trip);
+            recent.truncate(KEPT);
+            by_voter.insert(node, recent);
         }
     }
 
     /// Returns each voter's shortest recent sample, in microseconds. Longer ones include a
     /// handshake or scheduling delay.
     pub(crate) fn shortest_us(&self) -> BTreeMap<u64, u64> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let micros = |took: &Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        all.iter().filter_map(|(node, kept)| Some((*node, micros(kept.iter().min()?)))).collect()
+        let by_voter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        by_voter
+            .iter()
+            .filter_map(|(node, recent)| {
+                let shortest = recent.iter().min()?;
+                Some((*node, u64::try_from(shortest.as_micros()).unwrap_or(u64::MAX)))
+            })
+            .collect()
     }
 }
 

@@ -14,13 +14,17 @@ impl Stalls {
     /// Records the last applied index. `waits` means that the node knows a leader but has no lease.
     pub(crate) fn note(&self, now: Instant, applied_index: u64, waits: bool) {
         let mut idle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let same = idle.filter(|(_, before)| *before == applied_index);
-        *idle = waits.then(|| same.unwrap_or((now, applied_index)));
+        if !waits {
+            *idle = None;
+        } else if idle.is_none_or(|(_, last_index)| last_index != applied_index) {
+            *idle = Some((now, applied_index));
+        }
     }
 
     /// Returns the last applied index and the seconds since then, if the node is stuck.
     pub(crate) fn stuck(&self, now: Instant) -> Option<(u64, u64)> {
-        let (since, applied_index) = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let stall = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (since, applied_index) = stall?;
         let idle = now.saturating_duration_since(since);
         (idle >= STUCK_AFTER).then_some((applied_index, idle.as_secs()))
     }

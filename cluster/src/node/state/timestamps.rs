@@ -11,7 +11,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::cluster_time::ClusterTime;
-use crate::base::clock::{Clock, ClockError, LeaseClock, Reading, WallClock};
+use crate::base::clock::{Clock, ClockError, LeaseClock, Reading, WallClock, signed};
 use crate::lease::{TimeBounds, WALL_SKEW_MAX_MS};
 use crate::store::clock_record::{BootId, ClockRecord, is_plausible_downtime};
 
@@ -45,6 +45,7 @@ impl State {
         if let Some((then, before_ms)) = then {
             self.note_jump(jump_ms(now, then, wall_ms, before_ms));
         }
+
         if self.leads {
             let elapsed_ns = then.map_or(0, |(then, _)| now.shortest_since(then));
             let trusted = self.agreed && self.jumped_ms.is_none();
@@ -56,14 +57,15 @@ impl State {
         if by_ms == 0 {
             return;
         }
-        let all_ms = self.jumped_ms.unwrap_or(0).saturating_add(by_ms);
+
+        let total_ms = self.jumped_ms.unwrap_or(0).saturating_add(by_ms);
         // Trust the clock again if it undoes the jump, or if it was behind after the machine was
         // off and has now been corrected.
-        let set = self.may_have_been_off
-            && is_plausible_downtime(all_ms)
+        let is_corrected = self.may_have_been_off
+            && is_plausible_downtime(total_ms)
             && self.jumped_ms.is_some_and(|ms| ms < 0);
-        let back = set || all_ms.unsigned_abs() <= WALL_SKEW_MAX_MS;
-        self.jumped_ms = (!back).then_some(all_ms);
+        let back = is_corrected || total_ms.unsigned_abs() <= WALL_SKEW_MAX_MS;
+        self.jumped_ms = (!back).then_some(total_ms);
         tracing::error!(by_ms, back, "the wall clock has jumped");
     }
 }
@@ -71,10 +73,10 @@ impl State {
 /// Returns how far the wall clock moved beyond the time measured by the other clocks, or 0 if
 /// within the allowed skew. Slewing never registers as a jump, because the clocks are read often.
 fn jump_ms(now: Reading, then: Reading, wall_ms: u64, before_ms: u64) -> i64 {
-    let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
     let moved = signed(wall_ms).saturating_sub(signed(before_ms));
     let longest = signed(now.longest_since(then) / 1_000_000);
     let shortest = signed(now.shortest_since(then) / 1_000_000);
+
     let over = moved.saturating_sub(longest).max(0);
     let under = moved.saturating_sub(shortest).min(0);
     let by_ms = over.saturating_add(under);
@@ -91,12 +93,14 @@ impl Timestamps {
     ) -> Timestamps {
         let mut state = State::default();
         if let Some(record) = record {
-            let (now, wall_ms) = (lease_clock.read(), clock.now_ms());
+            let now = lease_clock.read();
+            let wall_ms = clock.now_ms();
             let since = record.since(boot_id, now);
             state.may_have_been_off = since.may_have_been_off();
             state.note_jump(since.jump_ms(wall_ms));
             state.time.raise_to(since.time_ms());
         }
+
         Timestamps { lease_clock, clock, boot_id, state: Mutex::new(state) }
     }
 
@@ -109,7 +113,8 @@ impl Timestamps {
 
     /// Returns the wall clock, even if it cannot be trusted.
     pub(crate) fn wall_ms(&self) -> u64 {
-        self.update().1
+        let (_state, wall_ms) = self.update();
+        wall_ms
     }
 
     /// Returns the timestamp for the next command, or why the wall clock is untrusted. `newest_ms`
@@ -119,6 +124,7 @@ impl Timestamps {
     pub(crate) fn stamp(&self, newest_ms: u64) -> Result<u64, ClockError> {
         let (state, wall_ms) = self.update();
         let behind_ms = newest_ms.saturating_sub(wall_ms);
+
         if let Some(by_ms) = state.jumped_ms {
             Err(ClockError::Jumped { by_ms })
         } else if !state.agreed {
@@ -134,20 +140,22 @@ impl Timestamps {
 
     /// Returns the unconfirmed wall clock jump, if any.
     pub(crate) fn jumped_ms(&self) -> Option<i64> {
-        self.update().0.jumped_ms
+        let (state, _) = self.update();
+        state.jumped_ms
     }
 
     /// Returns cluster time, which the leader sends with each lease.
     pub(crate) fn time(&self) -> TimeBounds {
-        self.update().0.time.bounds()
+        let (state, _) = self.update();
+        state.time.bounds()
     }
 
     /// Returns how long cluster time stays paused, if this node is the leader and its trusted clock
     /// is that far behind.
     pub(crate) fn paused_ms(&self) -> Option<u64> {
         let (state, wall_ms) = self.update();
-        let paused_ms = state.time.paused_ms(wall_ms);
-        paused_ms.filter(|_| state.leads && state.agreed && state.jumped_ms.is_none())
+        let is_trusted = state.agreed && state.jumped_ms.is_none();
+        if state.leads && is_trusted { state.time.paused_ms(wall_ms) } else { None }
     }
 
     /// Records whether this node is the leader. A new leader continues from `seen`, the last known
@@ -164,6 +172,7 @@ impl Timestamps {
     pub(crate) fn record(&self, seen: TimeBounds) -> ClockRecord {
         let (mut state, wall_ms) = self.update();
         state.time.raise_to(seen.earliest_ms);
+
         let believed_ms =
             wall_ms.saturating_add_signed(state.jumped_ms.unwrap_or(0).saturating_neg());
         let boottime_ms = state.last.map_or(0, |(now, _)| now.boottime_ns / 1_000_000);
@@ -172,7 +181,7 @@ impl Timestamps {
 
     /// Checks a follower's clock against the cluster time `seen`, which may be ahead of the
     /// leader's clock but never behind it.
-    pub(crate) fn follower_fault(&self, seen: TimeBounds) -> Option<ClockError> {
+    pub(crate) fn follower_error(&self, seen: TimeBounds) -> Option<ClockError> {
         let wall_ms = self.wall_ms();
         let ahead = wall_ms.saturating_sub(seen.latest_ms) > WALL_SKEW_MAX_MS;
         let behind = seen.earliest_ms.saturating_sub(wall_ms) > 2 * WALL_SKEW_MAX_MS;

@@ -45,6 +45,7 @@ impl WaitingNodes {
                     state.nodes.remove(&oldest);
                 }
             }
+
             let WaitingNode { id, directory, voter, .. } = node;
             log_limited!(
                 info,
@@ -55,6 +56,7 @@ impl WaitingNodes {
                 voter
             );
         }
+
         state.nodes.insert(key, (Instant::now(), node));
     }
 
