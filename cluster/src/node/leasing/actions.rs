@@ -45,7 +45,9 @@ impl<M: Machine> Driver<M> {
     }
 
     fn propose_barrier(&self, term: u64, boot: Boot) {
-        let (raft, epoch) = (self.core.raft.clone(), self.epoch.subscribe());
+        let raft = self.core.raft.clone();
+        let epoch = self.epoch.subscribe();
+
         self.core.environment.tasks.spawn(async move {
             while *epoch.borrow() == Some(term) {
                 match raft.client_write(Proposed::Barrier { term, boot }).await {
@@ -60,11 +62,16 @@ impl<M: Machine> Driver<M> {
     /// Starts a new read-index round, which must begin after it was requested. The timeout is half
     /// the maximum lease length.
     fn start_round(&self, round: Round) {
-        let (raft, events) = (self.core.raft.clone(), self.core.leasing.events.clone());
+        let raft = self.core.raft.clone();
+        let events = self.core.leasing.events.clone();
         let within = Duration::from_nanos(self.params.longest_ns() / 2);
+
         self.core.environment.tasks.spawn(async move {
-            let confirmed = timeout(within, raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
-            let commit = confirmed.ok().and_then(Result::ok).map(|c| c.read_log_id().index());
+            let read = raft.get_read_linearizer(ReadPolicy::ReadIndex);
+            let commit = match timeout(within, read).await {
+                Ok(Ok(confirmed)) => Some(confirmed.read_log_id().index()),
+                Ok(Err(_)) | Err(_) => None,
+            };
             let _ = events.send(Event::RoundDone(round, commit)).await;
         });
     }
@@ -98,9 +105,9 @@ impl<M: Machine> Driver<M> {
         let target = self.cluster.member(to).map(|member| Target::member(to, member));
         let links = self.core.links.clone();
         async move {
-            let kind = ConnectionKind::Heartbeat;
-            let response = links?.ask(&target?, kind, rpc, &message, deadline).await;
-            response
+            links?
+                .ask(&target?, ConnectionKind::Heartbeat, rpc, &message, deadline)
+                .await
                 .inspect_err(|error| tracing::debug!(node = to, %error, "a lease message failed"))
                 .ok()
         }

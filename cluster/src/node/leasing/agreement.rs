@@ -25,11 +25,13 @@ impl Agreement {
         node: NodeId,
         index: u64,
         digest: Digest,
-        own: &RecentDigests,
+        leader_digests: &RecentDigests,
     ) -> bool {
         // A node reports index 0 both before and after it applies the first entry.
-        match own.at(index).filter(|_| index > 0) {
-            Some(own) if own == digest => {
+        let leader_digest = if index > 0 { leader_digests.at(index) } else { None };
+
+        match leader_digest {
+            Some(leader_digest) if leader_digest == digest => {
                 if self.diverged.remove(&node) {
                     log_limited!(
                         info,

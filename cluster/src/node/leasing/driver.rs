@@ -91,6 +91,7 @@ impl<M: Machine> Driver<M> {
         let mut metrics = self.core.raft.metrics();
         let mut members = self.core.members.subscribe();
         let mut positions = self.core.progress.positions();
+
         loop {
             // Published changes must be processed before the events that depend on them.
             self.update_members(&members.borrow_and_update().clone());
@@ -101,9 +102,11 @@ impl<M: Machine> Driver<M> {
             self.update_leader(state, term, leader);
             let newest = *positions.borrow_and_update();
             self.update_positions(newest);
+
             self.renew_if_due();
             let revokes_due = self.acknowledge_revocations();
             self.signal_ready();
+
             let due = [self.renewal_due(), revokes_due].into_iter().flatten().min();
             let wake = due.unwrap_or_else(|| Instant::now() + self.lease_length());
             tokio::select! {
@@ -121,6 +124,7 @@ impl<M: Machine> Driver<M> {
                 () = sleep_until(wake) => {}
             }
         }
+
         self.shut_down().await;
     }
 
@@ -129,9 +133,10 @@ impl<M: Machine> Driver<M> {
         match event {
             Event::Request { from, request, response, permit } => {
                 // A correct node never reuses a nonce.
-                if let Entry::Vacant(free) = self.pending.entry((from, request.boot, request.nonce))
+                if let Entry::Vacant(entry) =
+                    self.pending.entry((from, request.boot, request.nonce))
                 {
-                    free.insert((response, permit));
+                    entry.insert((response, permit));
                     self.handle_request(from, &request);
                 }
             }
@@ -157,12 +162,12 @@ impl<M: Machine> Driver<M> {
     }
 
     /// Passes the applied membership to the granter, since only members may hold leases.
-    fn update_members(&mut self, known: &Arc<ClusterState>) {
-        if !Arc::ptr_eq(known, &self.cluster) {
-            self.cluster = known.clone();
-            self.granter.set_members(known.ids());
-            self.granter.set_voters(known.membership.membership().voter_ids().collect());
-            self.granter.set_sole_member(known.was_always_sole_member(self.node));
+    fn update_members(&mut self, cluster: &Arc<ClusterState>) {
+        if !Arc::ptr_eq(cluster, &self.cluster) {
+            self.cluster = cluster.clone();
+            self.granter.set_members(cluster.ids());
+            self.granter.set_voters(cluster.membership.membership().voter_ids().collect());
+            self.granter.set_sole_member(cluster.was_always_sole_member(self.node));
         }
     }
 
@@ -170,20 +175,23 @@ impl<M: Machine> Driver<M> {
     /// leader.
     fn update_leader(&mut self, state: ServerState, term: u64, leader: Option<NodeId>) {
         let now = self.core.now();
-        let leads = state == ServerState::Leader;
-        self.core.timestamps.set_leading(leads, self.holder.gate().time_bounds(now));
-        let actions = if leads {
+        let is_leader = state == ServerState::Leader;
+        self.core.timestamps.set_leading(is_leader, self.holder.gate().time_bounds(now));
+
+        let actions = if is_leader {
             self.granter.lead(now, term)
         } else {
             self.agreement.clear();
             self.granter.follow()
         };
+
         self.check_fitness();
         self.epoch.send_if_modified(|epoch| {
             let before = std::mem::replace(epoch, self.granter.epoch());
             before != *epoch
         });
         self.perform(actions);
+
         if leader != self.leader {
             self.leader = leader;
             // Request a lease from a new leader immediately.
@@ -195,6 +203,7 @@ impl<M: Machine> Driver<M> {
         if positions == self.positions {
             return;
         }
+
         let everywhere = positions.everywhere > self.positions.everywhere;
         if positions.barrier != self.positions.barrier
             && let Some(Barrier { term, boot, .. }) = positions.barrier
@@ -204,8 +213,10 @@ impl<M: Machine> Driver<M> {
                 self.retry_at = Some(Instant::now());
             }
         }
+
         self.positions = positions;
-        self.holder.set_digest(positions.digest.0);
+        let Digest(digest) = positions.digest;
+        self.holder.set_digest(digest);
         if let Some(report) = self.holder.published(positions.published, everywhere) {
             self.send_report(report);
         }
@@ -224,6 +235,7 @@ impl<M: Machine> Driver<M> {
         if self.renewal_due().is_some_and(|due| due > Instant::now()) {
             return;
         }
+
         self.retry_at = None;
         let now = self.core.now();
         let Some(request) = self.holder.request(now, self.core.timestamps.wall_ms()) else {
@@ -233,6 +245,7 @@ impl<M: Machine> Driver<M> {
             self.handle_request(leader, &request);
             return;
         }
+
         let events = self.core.leasing.events.clone();
         let sending = self.send(leader, Rpc::Lease, request, self.lease_length());
         self.core.environment.tasks.spawn(async move {
@@ -247,20 +260,23 @@ impl<M: Machine> Driver<M> {
         let Request { boot, nonce, published, digest, .. } = *request;
         // A voter's clock counts even if it gets no lease.
         self.granter.record_clock(from, request, self.core.timestamps.wall_ms());
+
         let agrees = if from == self.node {
             let voters: Vec<_> = self.cluster.membership.membership().voter_ids().collect();
             !self.agreement.differs_from_most(&voters)
         } else {
-            let own = &self.core.progress.recent;
-            self.agreement.agrees(from, published, Digest(digest), own)
+            let digests = &self.core.progress.recent;
+            self.agreement.agrees(from, published, Digest(digest), digests)
         };
-        let leads = self.granter.epoch().is_some();
-        let actions = if leads && !agrees {
+
+        let is_leader = self.granter.epoch().is_some();
+        let actions = if is_leader && !agrees {
             let response = LeaseResponse::Rejected { boot, nonce, reason: Reason::Diverged };
             vec![Action::LeaseResponse { to: from, response }]
         } else {
             self.granter.request(self.core.now(), self.core.timestamps.wall_ms(), from, request)
         };
+
         self.check_fitness();
         self.perform(actions);
     }
@@ -273,12 +289,15 @@ impl<M: Machine> Driver<M> {
             self.jumped_ms = jumped_ms;
             self.granter.clear_wall_clocks();
         }
+
         let voters: Vec<_> = self.cluster.membership.membership().voter_ids().collect();
-        let leads = self.granter.epoch().is_some();
-        let agrees = self.granter.wall_clock_agrees(&voters).filter(|_| leads);
+        let is_leader = self.granter.epoch().is_some();
+        let agrees = if is_leader { self.granter.wall_clock_agrees(&voters) } else { None };
         let newest_ms = self.core.progress.newest_ms();
         timestamps.set_agreement(agrees == Some(true), voters.len() > 1, newest_ms);
-        let unfit = leads && (agrees == Some(false) || self.agreement.differs_from_most(&voters));
+
+        let unfit =
+            is_leader && (agrees == Some(false) || self.agreement.differs_from_most(&voters));
         self.core.unfit.send_if_modified(|before| std::mem::replace(before, unfit) != unfit);
     }
 
@@ -287,9 +306,10 @@ impl<M: Machine> Driver<M> {
         let now = self.core.now();
         // A node that has not applied anything yet does not know the leader's address.
         let members = self.cluster.membership.membership();
-        let could_ask = self.leader.is_some_and(|leader| members.get_node(&leader).is_some());
-        self.core.leasing.no_response.store(could_ask && response.is_none(), Ordering::Relaxed);
-        let again = match response {
+        let knows_leader = self.leader.is_some_and(|leader| members.get_node(&leader).is_some());
+        self.core.leasing.no_response.store(knows_leader && response.is_none(), Ordering::Relaxed);
+
+        let should_retry = match response {
             Some(LeaseResponse::Granted(grant)) => {
                 self.holder.granted(now, &grant);
                 self.core.leasing.rejected.store(0, Ordering::Relaxed);
@@ -314,7 +334,8 @@ impl<M: Machine> Driver<M> {
                 true
             }
         };
-        if again && self.retry_at.is_none() {
+
+        if should_retry && self.retry_at.is_none() {
             self.retry_at = Some(Instant::now() + LEASE_RETRY_PAUSE);
         }
     }
@@ -323,31 +344,33 @@ impl<M: Machine> Driver<M> {
     fn acknowledge_revocations(&mut self) -> Option<Instant> {
         while let Some(mut first) = self.revokes.first_entry() {
             let index = *first.key();
-            let mut wait = None;
-            let mut left = Vec::new();
+            let mut wait_ns = None;
+            let mut blocked = Vec::new();
+
             for (appended_by, done) in std::mem::take(first.get_mut()) {
                 let now = self.core.now();
                 let acked = match self.granter.revoke_decision(now, appended_by, index) {
                     RevokeDecision::Ready => Acked::Everywhere,
                     RevokeDecision::EpochEnded => Acked::EpochEnded,
                     RevokeDecision::WaitUntil { left_ns, .. } => {
-                        wait = Some(left_ns);
-                        left.push((appended_by, done));
+                        wait_ns = left_ns;
+                        blocked.push((appended_by, done));
                         continue;
                     }
                 };
                 // An error means that the caller has stopped waiting.
                 let _ = done.send(acked);
             }
-            left.retain(|(_, done)| !done.is_closed());
-            if left.is_empty() {
+
+            blocked.retain(|(_, done)| !done.is_closed());
+            if blocked.is_empty() {
                 first.remove();
                 continue;
             }
-            *first.get_mut() = left;
+            *first.get_mut() = blocked;
+
             // Later revocations wait at least as long.
-            let left_ns = wait.flatten()?;
-            return Some(Instant::now() + Duration::from_nanos(left_ns));
+            return wait_ns.map(|wait_ns| Instant::now() + Duration::from_nanos(wait_ns));
         }
         None
     }
@@ -361,7 +384,9 @@ impl<M: Machine> Driver<M> {
 
     async fn shut_down(mut self) {
         let report = self.holder.release();
-        if let Some(leader) = self.leader.filter(|leader| *leader != self.node) {
+        if let Some(leader) = self.leader
+            && leader != self.node
+        {
             let sending = self.send(leader, Rpc::LeaseReport, report, self.lease_length() / 4);
             let _: Option<()> = sending.await;
         }

@@ -40,19 +40,25 @@ pub(crate) async fn backfill<M: Machine>(
     retained_ranges: Vec<RetainedRange>,
 ) -> Result<(), FetchError> {
     let mut fetch = Fetch::new(core, peer, missing(&core.journal, retained_ranges));
-    let (total, begun, reporting) = (fetch.remaining(), Instant::now(), Reporting(core));
+    let total = fetch.remaining();
+    let begun = Instant::now();
+    let _reporting = Reporting(core);
     let mut next_log = begun;
+
     while fetch.remaining() > 0 {
         let progress = Backfill::new(total - fetch.remaining(), total, begun.elapsed());
-        reporting.0.backfill.send_replace(Some(progress));
+        core.backfill.send_replace(Some(progress));
         if Instant::now() >= next_log {
             next_log = Instant::now() + BACKFILL_LOG_INTERVAL;
             tracing::info!(node = peer.node, "catching up: {progress}");
         }
-        let (slices, journal) = (fetch.next().await?.unwrap_or_default(), core.journal.clone());
-        let import_all =
-            move || slices.into_iter().try_for_each(|it| import::<M>(&journal, index, it));
-        core.environment.tasks.spawn_blocking(import_all).await.map_err(FetchError::new)??;
+
+        let slices = fetch.next().await?.unwrap_or_default();
+        let journal = core.journal.clone();
+        let importing = core.environment.tasks.spawn_blocking(move || {
+            slices.into_iter().try_for_each(|slice| import::<M>(&journal, index, slice))
+        });
+        importing.await.map_err(FetchError::new)??;
     }
     Ok(())
 }
@@ -60,23 +66,28 @@ pub(crate) async fn backfill<M: Machine>(
 /// Returns the parts of `retained_ranges` missing from `journal`, sorted by chain to match the
 /// peer's segments.
 fn missing(journal: &JournalShared, mut retained_ranges: Vec<RetainedRange>) -> Vec<RecordRange> {
-    retained_ranges.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    let ranges = retained_ranges.into_iter().map(|(chain, seqs)| {
-        let first = (journal.head(&chain) + 1).max(*seqs.start());
-        RecordRange { chain, first, last: *seqs.end() }
-    });
-    ranges.filter(|range| range.len() > 0).collect()
+    retained_ranges.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
+    retained_ranges
+        .into_iter()
+        .map(|(chain, seqs)| {
+            let first = (journal.head(&chain) + 1).max(*seqs.start());
+            RecordRange { chain, first, last: *seqs.end() }
+        })
+        .filter(|range| range.len() > 0)
+        .collect()
 }
 
 /// Verifies the links in `slice` and appends it to the journal.
 fn import<M: Machine>(journal: &JournalShared, index: u64, slice: Slice) -> Result<(), FetchError> {
-    let before = slice.from.checked_sub(1).filter(|seq| *seq > 0);
-    let stored = match before.map_or(Ok(None), |seq| journal.record(&slice.chain, seq)) {
+    let predecessor =
+        if slice.from > 1 { journal.record(&slice.chain, slice.from - 1) } else { Ok(None) };
+    let stored = match predecessor {
         // Tolerate a corrupt predecessor: repairing it may require this snapshot, and installation
         // checks the chain's head anyway.
         Err(JournalError::Damaged { .. }) => None,
         stored => stored.map_err(FetchError::new)?,
     };
+
     let mut previous = stored.as_deref();
     for (seq, record) in (slice.from..slice.end()).zip(&slice.records) {
         if (seq == 1 || previous.is_some())
@@ -88,5 +99,6 @@ fn import<M: Machine>(journal: &JournalShared, index: u64, slice: Slice) -> Resu
         }
         previous = record.contents();
     }
+
     journal.import(index, slice).map_err(FetchError::new)
 }

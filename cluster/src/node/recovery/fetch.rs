@@ -53,15 +53,21 @@ pub(super) struct Fetch<M: Machine> {
 
 impl<M: Machine> Drop for Fetch<M> {
     fn drop(&mut self) {
-        self.in_flight.iter().for_each(|request| request.response.abort());
+        for request in &self.in_flight {
+            request.response.abort();
+        }
     }
 }
 
 impl<M: Machine> Fetch<M> {
     /// Prepares to fetch `ranges`, which must all be non-empty.
     pub(super) fn new(core: &Arc<Core<M>>, peer: &Target, ranges: Vec<RecordRange>) -> Fetch<M> {
-        let (core, peer) = (core.clone(), peer.clone());
-        Fetch { core, peer, unrequested: ranges.into(), in_flight: VecDeque::new() }
+        Fetch {
+            core: core.clone(),
+            peer: peer.clone(),
+            unrequested: ranges.into(),
+            in_flight: VecDeque::new(),
+        }
     }
 
     /// Returns the next slices in range order, or `None` at the end. A slice starts later than
@@ -71,11 +77,13 @@ impl<M: Machine> Fetch<M> {
             let ranges = take_page(&mut self.unrequested);
             self.in_flight.push_back(self.send(ranges));
         }
+
         let Some(Request { ranges, response }) = self.in_flight.pop_front() else {
             return Ok(None);
         };
         let Records { slices } =
             response.await.map_err(FetchError::new)?.map_err(FetchError::new)?;
+
         let rest = remainder(ranges, &slices)?;
         if !rest.is_empty() {
             self.in_flight.push_front(self.send(rest));
@@ -90,8 +98,10 @@ impl<M: Machine> Fetch<M> {
     }
 
     fn send(&self, ranges: Vec<RecordRange>) -> Request {
-        let (core, peer) = (self.core.clone(), self.peer.clone());
+        let core = self.core.clone();
+        let peer = self.peer.clone();
         let request = RecordsRequest { ranges: ranges.clone() };
+
         let response = self.core.environment.tasks.spawn(async move {
             let until = Instant::now() + JOURNAL_FETCH_TIMEOUT;
             core.ask(&peer, Rpc::Records, &request, until).await
@@ -102,7 +112,9 @@ impl<M: Machine> Fetch<M> {
 
 /// Takes the next request's ranges from `ranges`.
 fn take_page(ranges: &mut VecDeque<RecordRange>) -> Vec<RecordRange> {
-    let (mut page, mut room) = (Vec::new(), JOURNAL_FETCH_MAX_RECORDS);
+    let mut page = Vec::new();
+    let mut room = JOURNAL_FETCH_MAX_RECORDS;
+
     while room > 0
         && page.len() < JOURNAL_FETCH_MAX_RANGES
         && let Some(mut range) = ranges.pop_front()
@@ -122,18 +134,24 @@ fn remainder(ranges: Vec<RecordRange>, slices: &[Slice]) -> Result<Vec<RecordRan
     if slices.len() > ranges.len() {
         return Err(FetchError::new("the peer sent records that were not requested"));
     }
+
     let mut rest = Vec::new();
     for (nth, mut range) in ranges.into_iter().enumerate() {
-        let error = |cause| Err(FetchError::at(&range.chain, range.first, cause));
         match slices.get(nth) {
-            None if nth == 0 => return error("the peer cannot supply the record"),
+            None if nth == 0 => {
+                let cause = "the peer cannot supply the record";
+                return Err(FetchError::at(&range.chain, range.first, cause));
+            }
             None => {}
             Some(slice) if !rest.is_empty() || !responds_to(slice, &range) => {
-                return error("the peer sent other records");
+                let cause = "the peer sent other records";
+                return Err(FetchError::at(&range.chain, range.first, cause));
             }
             Some(slice) => range.first = slice.end(),
         }
-        rest.extend((range.len() > 0).then_some(range));
+        if range.len() > 0 {
+            rest.push(range);
+        }
     }
     Ok(rest)
 }
@@ -146,17 +164,24 @@ fn responds_to(slice: &Slice, range: &RecordRange) -> bool {
 
 /// Builds the response to a request from the peer `from`. This function blocks.
 pub(crate) fn serve(journal: &JournalShared, from: u64, request: RecordsRequest) -> Records {
-    let (mut slices, mut room) = (Vec::new(), JOURNAL_FETCH_MAX_BYTES);
+    let mut slices = Vec::new();
+    let mut room = JOURNAL_FETCH_MAX_BYTES;
+
     for range in request.ranges.into_iter().take(JOURNAL_FETCH_MAX_RANGES) {
         let last = range.last;
-        let slice = read_kept(journal, range, room).inspect_err(|error| {
-            log_limited!(
-                warn, format_args!("node {from}"),
-                "cannot read the records that a peer requested",
-                node = from, %error
-            );
-        });
-        let Some(slice) = slice.ok().filter(|slice| !slice.records.is_empty()) else { break };
+        let slice = match read_kept(journal, range, room) {
+            Ok(slice) if slice.records.is_empty() => break,
+            Ok(slice) => slice,
+            Err(error) => {
+                log_limited!(
+                    warn, format_args!("node {from}"),
+                    "cannot read the records that a peer requested",
+                    node = from, %error
+                );
+                break;
+            }
+        };
+
         room = room.saturating_sub(slice.records.iter().map(StoredRecord::weight).sum());
         let is_complete = slice.end() > last;
         slices.push(slice);
@@ -177,7 +202,8 @@ fn read_kept(
     loop {
         match journal.slice(&range, max_bytes) {
             Err(JournalError::Removed { first, .. }) => {
-                (range.first, range.last) = (first, range.last.max(first));
+                range.first = first;
+                range.last = range.last.max(first);
             }
             read => return read,
         }

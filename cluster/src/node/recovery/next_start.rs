@@ -22,12 +22,14 @@ use crate::store::log::writer::{Job, WriterHandle};
 pub(crate) async fn keep_commit<M: Machine>(core: Arc<Core<M>>, writer: WriterHandle) {
     let mut applied = core.progress.subscribe();
     while applied.changed().await.is_ok() {
-        let (first, until) = (core.progress.published(), Instant::now() + COMMIT_RECORD_DELAY_MAX);
+        let first = core.progress.published();
+        let until = Instant::now() + COMMIT_RECORD_DELAY_MAX;
         let mut has_paused = false;
         while !has_paused && Instant::now() < until {
             has_paused =
                 !matches!(timeout(COMMIT_RECORD_PAUSE, applied.changed()).await, Ok(Ok(())));
         }
+
         if !has_paused && core.progress.published().saturating_sub(first) > QUIET_MAX_ENTRIES {
             applied.mark_changed();
         } else if writer.execute(Job::Barrier).await.is_err() {
@@ -41,24 +43,33 @@ pub(crate) async fn keep_commit<M: Machine>(core: Arc<Core<M>>, writer: WriterHa
 /// change. If this node's store is corrupted, it is rebuilt from these voters, and must not follow
 /// a removed node in the meantime.
 pub(crate) async fn keep_voters<M: Machine>(core: Arc<Core<M>>, writer: WriterHandle) {
-    let (mut members, mut rebuilding) = (core.members.subscribe(), core.rebuilding.subscribe());
-    let (mut written, mut removed) = (None, BTreeSet::new());
+    let mut members = core.members.subscribe();
+    let mut rebuilding = core.rebuilding.subscribe();
+    let mut written = None;
+    let mut removed = BTreeSet::new();
+
     loop {
         let cluster = members.borrow_and_update().clone();
         rebuilding.mark_unchanged();
+
         // During a rebuild, the applied membership may be older than the files.
-        let complete = !core.is_rebuilding() && cluster.member(core.identity.node).is_some();
-        let others = cluster.membership.membership().nodes();
-        let others = others.filter(|(id, _)| cluster.is_voter(**id) && **id != core.identity.node);
-        let others = others.map(|(id, member)| (*id, member.address.clone())).collect::<Vec<_>>();
-        if complete && written.as_ref() != Some(&others) {
+        let is_current = !core.is_rebuilding() && cluster.member(core.identity.node).is_some();
+        let others: Vec<_> = cluster
+            .membership
+            .membership()
+            .nodes()
+            .filter(|(id, _)| cluster.is_voter(**id) && **id != core.identity.node)
+            .map(|(id, member)| (*id, member.address.clone()))
+            .collect();
+        if is_current && written.as_ref() != Some(&others) {
             written = Some(others.clone());
             writer.send(Job::Others(others));
         }
-        if complete && removed != cluster.removed {
+        if is_current && removed != cluster.removed {
             removed.clone_from(&cluster.removed);
             writer.send(Job::Removed(removed.clone()));
         }
+
         let changed = tokio::select! {
             changed = members.changed() => changed,
             changed = rebuilding.changed() => changed,

@@ -17,14 +17,16 @@ use crate::node::core::Core;
 use crate::peer::wire::ReadIndexResponse::Confirmed;
 use crate::store::rebuild;
 
-/// Lets this node start elections once its log is its own. While it replays the start of the log,
-/// it may appear to be the only member, or be mistaken for the member that it replaces.
+/// Enables elections once the membership contains this node's data directory. Before that, while it
+/// replays the start of the log, it may appear to be the only member, or be mistaken for the member
+/// that it replaces.
 pub(crate) async fn enable_elections<M: Machine>(core: Arc<Core<M>>) {
     if core.is_rebuilding() {
         finish(&core).await;
     }
-    if core.raft.server_metrics().wait_until(|now| core.is_in(&now.membership_config)).await.is_ok()
-    {
+
+    let mut metrics = core.raft.server_metrics();
+    if metrics.wait_until(|metrics| core.is_in(&metrics.membership_config)).await.is_ok() {
         core.raft.runtime_config().elect(true);
     }
 }
@@ -39,6 +41,7 @@ async fn finish<M: Machine>(core: &Core<M>) {
         tracing::error!(error, "the rebuild is complete, but its marker cannot be removed");
         sleep(REBUILD_ATTEMPT_MAX).await;
     }
+
     core.rebuilding.send_replace(false);
     tracing::warn!("this node has been rebuilt and is voting again");
 }
@@ -49,6 +52,7 @@ async fn is_complete<M: Machine>(core: &Core<M>) -> bool {
         return false;
     }
     let Ok(Confirmed { last, .. }) = core.read_index(until).await else { return false };
+
     let mut published = core.progress.subscribe();
     let reached = published.wait_for(|published| *published >= last);
     tokio::time::timeout(REBUILD_ATTEMPT_MAX, reached).await.is_ok_and(|reached| reached.is_ok())

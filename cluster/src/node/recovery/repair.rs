@@ -30,10 +30,10 @@ use crate::store::rebuild;
 /// Waits for corruption outside the journal, and stops the node if other voters can rebuild it.
 pub(crate) async fn repair<M: Machine>(core: Arc<Core<M>>) {
     let mut damage = core.journal.damage.subscribe();
-    let found = damage.wait_for(Option::is_some).await.map(|found| found.clone());
+    let report = damage.wait_for(Option::is_some).await.map(|report| report.clone());
     // The core owns the journal, and with it the sender.
-    let Ok(Some(found)) = found else { return };
-    let damage = found.damage(core.has_other_voters()).map(|damage| damage.to_string());
+    let Ok(Some(report)) = report else { return };
+    let damage = report.damage(core.has_other_voters()).map(|damage| damage.to_string());
     tracing::error!(damage, "found damage in the store");
 
     while !core.has_other_voters() {
@@ -46,8 +46,8 @@ pub(crate) async fn repair<M: Machine>(core: Arc<Core<M>>) {
         core.hand_over().await;
         sleep(RETRY_PAUSE_MAX).await;
     }
-    core.request_rebuild(&found.fatal).await;
-    core.fatal.fail(found.fatal);
+    core.request_rebuild(&report.fatal).await;
+    core.fatal.fail(report.fatal);
 }
 
 /// Repairs damaged segments, and tries to fill gaps whenever a new voter might have their records.
@@ -157,7 +157,8 @@ async fn salvage<M: Machine>(
 impl<M: Machine> Core<M> {
     /// If `fatal` is corruption, marks this node for a rebuild on its next startup.
     pub(crate) async fn request_rebuild(&self, fatal: &Fatal) {
-        let (dir, fatal) = (self.data_dir.clone(), fatal.clone());
+        let dir = self.data_dir.clone();
+        let fatal = fatal.clone();
         // `request` logs its own failures.
         let _ = self.environment.tasks.spawn_blocking(move || rebuild::request(&dir, &fatal)).await;
     }
