@@ -68,26 +68,34 @@ impl<M: Machine> Handle<M> {
         if self.applied_index() >= index {
             return Ok(());
         }
+
         let until = Instant::now() + deadline;
-        if index > self.last_log_index() {
-            let last = match self.core.leader_elsewhere() {
-                Some(_) => match self.core.read_index(until).await {
-                    Ok(Confirmed { last, .. }) => Some(last),
-                    _ => None,
-                },
-                None => self.core.is_leader().then(|| self.last_log_index()),
-            };
-            if let Some(last) = last.filter(|last| index > *last) {
-                return Err(Unavailable::Beyond { last });
-            }
+        if index > self.last_log_index()
+            && let Some(last) = self.leader_last_index(until).await
+            && index > last
+        {
+            return Err(Unavailable::Beyond { last });
         }
         self.wait_until(index, until).await
+    }
+
+    /// Returns the last index of the leader's log, or `None` if no leader responds.
+    async fn leader_last_index(&self, until: Instant) -> Option<u64> {
+        if self.core.leader_elsewhere().is_none() {
+            return self.core.is_leader().then(|| self.last_log_index());
+        }
+
+        match self.core.read_index(until).await {
+            Ok(Confirmed { last, .. }) => Some(last),
+            _ => None,
+        }
     }
 
     pub(crate) async fn wait_until(&self, index: u64, until: Instant) -> Result<(), Unavailable> {
         if self.applied_index() >= index {
             return Ok(());
         }
+
         let mut applied = self.applied_watch();
         let mut stopping = self.core.stopping.subscribe();
         tokio::select! {
@@ -126,8 +134,7 @@ impl<M: Machine> Handle<M> {
     pub fn time_bounds(&self) -> Option<TimeBounds> {
         let now = self.core.now();
         let gate = &self.core.leasing.gate;
-        // Read the bounds before checking the lease: they are valid only while the lease they came
-        // with is.
+        // The bounds are only valid during their lease, so read them before checking the lease.
         let bounds = gate.time_bounds(now);
         (self.core.serving.load(Ordering::Acquire) && gate.usable(now)).then_some(bounds)
     }
@@ -155,7 +162,7 @@ impl<M: Machine> Handle<M> {
     /// the node has stopped.
     pub async fn term_after(&self, known: u64) -> u64 {
         let mut metrics = self.core.raft.server_metrics();
-        if metrics.wait_until(|now| now.vote.leader_id().term != known).await.is_err() {
+        if metrics.wait_until(|metrics| metrics.vote.leader_id().term != known).await.is_err() {
             std::future::pending::<()>().await;
         }
         metrics.borrow_watched().vote.leader_id().term
@@ -163,9 +170,9 @@ impl<M: Machine> Handle<M> {
 
     /// Returns whether `node` is a voter in the applied membership.
     pub fn is_voter(&self, node: u64) -> bool {
-        let known = self.core.members.state();
-        known.is_voter(node)
-            && (node != self.core.identity.node || self.core.is_in(&known.membership))
+        let cluster = self.core.members.state();
+        cluster.is_voter(node)
+            && (node != self.core.identity.node || self.core.is_in(&cluster.membership))
     }
 
     /// Waits until [`Handle::may_serve`] first becomes true. Never returns if the node fails first,
@@ -233,10 +240,12 @@ impl<'a, M: Machine> Retry<'a, M> {
         if next >= until {
             return false;
         }
+
         self.pause = (self.pause * 2).min(RETRY_PAUSE_MAX);
         let mut metrics = self.core.raft.server_metrics();
         let leader = metrics.borrow_watched().current_leader;
-        let changed = metrics.wait_until(|now| now.current_leader != leader);
+        let changed = metrics.wait_until(|metrics| metrics.current_leader != leader);
+
         // Rate-limits attempts that fail immediately.
         tokio::time::sleep(RETRY_PAUSE).await;
         // Retry either way, whether the leader changed or the delay elapsed.

@@ -4,6 +4,7 @@
 //! The node forwards each operation to the leader if necessary, and retries until the deadline. All
 //! operations are idempotent.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -14,6 +15,7 @@ use crate::base::limits::{RETRY_PAUSE_MAX, STATUS_TIMEOUT};
 use crate::base::machine::Machine;
 use crate::base::types::Admitted;
 use crate::handle::Handle;
+use crate::node::core::Core;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{
     Admission, AdmitRequest, Change, ChangeResponse, ListWaitingRequest, ListWaitingResponse,
@@ -48,7 +50,7 @@ impl<M: Machine> Handle<M> {
         let until = Instant::now() + STATUS_TIMEOUT;
         let response: Result<ListWaitingResponse, _> =
             core.ask(&leader, Rpc::Waiting, &ListWaitingRequest {}, until).await;
-        response.map_or_else(|_| Vec::new(), |list| list.nodes)
+        response.map(|list| list.nodes).unwrap_or_default()
     }
 
     /// Admits a node as a learner, or as a voter once it has caught up. `by` identifies the
@@ -74,12 +76,14 @@ impl<M: Machine> Handle<M> {
     }
 
     async fn admit(&self, admit: AdmitRequest, deadline: Duration) -> Result<(), MemberError> {
-        let here = || {
-            let core = self.core.clone();
-            let admit = admit.clone();
-            async move { core.admit(&admit).await }
-        };
-        self.run_on_leader(Rpc::Admit, &admit, here, deadline, || false).await
+        self.run_on_leader(
+            Rpc::Admit,
+            &admit,
+            deadline,
+            |core, admit| async move { core.admit(&admit).await },
+            || false,
+        )
+        .await
     }
 
     /// Returns whether this node's configuration lists `node` with its certificate.
@@ -90,11 +94,14 @@ impl<M: Machine> Handle<M> {
     /// Returns the pending admissions, according to this node's applied state.
     pub fn admitted(&self) -> Vec<Admission> {
         let cluster = self.core.members.state();
-        let admission = |(node, admitted): (&u64, &Admitted)| {
-            let Admitted { fingerprint, directory, voter } = *admitted;
-            Admission { node: *node, fingerprint, directory, voter }
-        };
-        cluster.admitted.iter().map(admission).collect()
+        cluster
+            .admitted
+            .iter()
+            .map(|(&node, admitted)| {
+                let Admitted { fingerprint, directory, voter } = *admitted;
+                Admission { node, fingerprint, directory, voter }
+            })
+            .collect()
     }
 
     /// Permanently removes `node` from the cluster; its id is never reused. The leader rejects the
@@ -117,21 +124,26 @@ impl<M: Machine> Handle<M> {
     }
 
     async fn change(&self, change: Change, deadline: Duration) -> Result<(), MemberError> {
-        let here = || {
-            let core = self.core.clone();
-            async move { core.change(change).await }
-        };
-        self.run_on_leader(Rpc::Change, &change, here, deadline, || self.has_taken_effect(change))
-            .await
+        self.run_on_leader(
+            Rpc::Change,
+            &change,
+            deadline,
+            |core, change| async move { core.change(change).await },
+            || self.has_taken_effect(change),
+        )
+        .await
     }
 
-    /// Sends `request` to the leader, or calls `here` if no other node is the leader.
-    async fn run_on_leader<F: Future<Output = ChangeResponse> + Send + 'static>(
+    /// Sends `request` to the leader, or passes it to `run_locally` if no other node is the leader.
+    async fn run_on_leader<
+        R: Message + Clone,
+        F: Future<Output = ChangeResponse> + Send + 'static,
+    >(
         &self,
         rpc: Rpc,
-        request: &impl Message,
-        here: impl Fn() -> F,
+        request: &R,
         deadline: Duration,
+        run_locally: impl Fn(Arc<Core<M>>, R) -> F,
         has_taken_effect: impl Fn() -> bool,
     ) -> Result<(), MemberError> {
         let core = &self.core;
@@ -141,9 +153,13 @@ impl<M: Machine> Handle<M> {
                 Unavailable::Fatal(fatal) => MemberError::Fatal(fatal),
                 _ => MemberError::ShuttingDown,
             })?;
+
             let response = match core.leader_elsewhere() {
                 Some(leader) => core.ask(&leader, rpc, request, until).await.ok(),
-                None => Some(core.environment.tasks.run(Box::pin(here())).await),
+                None => {
+                    let running = Box::pin(run_locally(core.clone(), request.clone()));
+                    Some(core.environment.tasks.run(running).await)
+                }
             };
             match response {
                 Some(ChangeResponse::Done) => return Ok(()),
@@ -152,6 +168,7 @@ impl<M: Machine> Handle<M> {
                 }
                 Some(ChangeResponse::Retry) | None => {}
             }
+
             if has_taken_effect() {
                 return Ok(());
             }

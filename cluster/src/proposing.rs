@@ -77,18 +77,21 @@ impl<M: Machine> Handle<M> {
         deadline: Duration,
     ) -> Result<Committed<M::Reply>, ProposeError> {
         let began = self.core.now();
-        let (needs, version) = (M::version_of(command), self.core.members.state().version);
+        let needs = M::version_of(command);
+        let version = self.core.members.state().version;
         if needs > version {
             return Err(ProposeError::VersionNotActive { needs, version });
         }
+
         let bytes: Arc<[u8]> = M::encode_command(command).into();
         check_length(&bytes)?;
         let mut permits = Some(self.core.in_flight.acquire(bytes.len())?);
         let everywhere = visibility != Visibility::Local;
-        let writing = PendingWrite { bytes, everywhere, until: Instant::now() + deadline };
+        let pending = PendingWrite { bytes, everywhere, until: Instant::now() + deadline };
+
         let mut appended = false;
         let mut is_checked = false;
-        let mut first = None;
+        let mut first_reply = None;
         let mut retried = false;
         let mut retry = Retry::new(&self.core);
         loop {
@@ -103,11 +106,13 @@ impl<M: Machine> Handle<M> {
                 Unavailable::Fatal(fatal) => ProposeError::Fatal(fatal),
                 _ => ProposeError::ShuttingDown,
             })?;
-            match self.core.write(&writing, &mut permits).await {
+
+            match self.core.write(&pending, &mut permits).await {
                 Attempt::Committed { index, reply } => {
-                    let applied = self.wait_until(index, writing.until).await;
-                    applied.map_err(|_| ProposeError::OutcomeUnknown)?;
-                    return Ok(Committed { index, reply: first.unwrap_or(reply), retried });
+                    self.wait_until(index, pending.until)
+                        .await
+                        .map_err(|_| ProposeError::OutcomeUnknown)?;
+                    return Ok(Committed { index, reply: first_reply.unwrap_or(reply), retried });
                 }
                 Attempt::Unknown | Attempt::EpochEnded(_)
                     if visibility != Visibility::Everywhere =>
@@ -119,25 +124,25 @@ impl<M: Machine> Handle<M> {
                 // first reply is the one that counts.
                 Attempt::EpochEnded(reply) => {
                     appended = true;
-                    first.get_or_insert(reply);
+                    first_reply.get_or_insert(reply);
                 }
                 // A retry can succeed: if there are other voters, one with a better clock takes
                 // over. On a sole voter, `Skewed` clears as soon as the node becomes the leader.
-                Attempt::Clock(fault)
+                Attempt::Clock(error)
                     if !appended
-                        && fault != ClockError::Skewed
+                        && error != ClockError::Skewed
                         && self.core.members.state().has_single_voter() =>
                 {
-                    return Err(ProposeError::Clock(fault));
+                    return Err(ProposeError::Clock(error));
                 }
                 Attempt::Unknown => {
                     appended = true;
-                    retried |= first.is_none();
+                    retried |= first_reply.is_none();
                 }
                 Attempt::Unproposable(error) if !appended => return Err(error),
                 // The leader gives no reason for rejecting a command, so check it locally too.
                 Attempt::NotAppended if !appended && !is_checked => {
-                    check_command::<M>(&writing.bytes)?;
+                    check_command::<M>(&pending.bytes)?;
                     is_checked = true;
                 }
                 Attempt::NotAppended
@@ -145,11 +150,11 @@ impl<M: Machine> Handle<M> {
                 | Attempt::Overloaded
                 | Attempt::Clock(_) => {}
             }
-            if !retry.wait(writing.until).await {
-                return Err(match appended {
-                    true => ProposeError::OutcomeUnknown,
-                    false => ProposeError::NoQuorum,
-                });
+
+            if !retry.wait(pending.until).await {
+                let error =
+                    if appended { ProposeError::OutcomeUnknown } else { ProposeError::NoQuorum };
+                return Err(error);
             }
         }
     }

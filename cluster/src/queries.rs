@@ -45,11 +45,11 @@ impl<M: Machine> Handle<M> {
         query: Vec<u8>,
         deadline: Duration,
     ) -> Vec<Option<Vec<u8>>> {
-        let asked = self
+        let requests = self
             .other_voters()
             .into_iter()
             .map(|node| self.query_node(node, query.clone(), deadline));
-        join_all(asked).await.into_iter().map(Result::ok).collect()
+        join_all(requests).await.into_iter().map(Result::ok).collect()
     }
 
     /// Returns the ids of all other voters, leader first.
@@ -64,17 +64,15 @@ impl<M: Machine> Handle<M> {
         query: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, PeerQueryError> {
-        let target = self.core.voters().into_iter().find(|target| target.node == node);
+        let Some(target) = self.core.voters().into_iter().find(|target| target.node == node) else {
+            return Err(PeerQueryError::NotAccepted);
+        };
+
         let mut query = Query { wait_ms: 0, bytes: query };
-        self.ask_once(
-            &target.ok_or(PeerQueryError::NotAccepted)?,
-            &mut query,
-            Instant::now() + deadline,
-        )
-        .await
+        self.query_once(&target, &mut query, Instant::now() + deadline).await
     }
 
-    async fn ask_once(
+    async fn query_once(
         &self,
         target: &Target,
         query: &mut Query,
@@ -103,13 +101,15 @@ impl<M: Machine> Handle<M> {
         let core = &self.core;
         let until = Instant::now() + deadline;
         let mut query = Query { wait_ms: 0, bytes: query };
+
         loop {
             for target in core.voters() {
-                match self.ask_once(&target, &mut query, until).await {
+                match self.query_once(&target, &mut query, until).await {
                     Err(PeerQueryError::NotAccepted) => {}
                     result => return result,
                 }
             }
+
             if Instant::now() + RETRY_PAUSE_MAX >= until || core.check_running().is_err() {
                 return Err(PeerQueryError::NotAccepted);
             }

@@ -94,26 +94,32 @@ impl<M: Machine> Handle<M> {
     pub fn status(&self) -> Status {
         let core = &self.core;
         let metrics = core.metrics();
-        let (own, cluster) = (core.own_status(), core.members.state());
+        let local = core.own_status();
+        let cluster = core.members.state();
+
         Status {
             cluster_id: core.identity.cluster,
             node_id: core.identity.node,
-            role: own.role,
-            term: own.term,
+            role: local.role,
+            term: local.term,
             leader: metrics.current_leader,
-            last_log_index: own.last_log_index,
+            last_log_index: local.last_log_index,
             purged_index: core.log.purged().map(|id| id.index()),
-            applied_index: own.applied_index,
+            applied_index: local.applied_index,
             snapshot_index: core.snapshots.last_index(),
             snapshot_rejected: core.snapshots.rejected(),
             snapshot_bytes: core.snapshots.newest_bytes(),
             store_bytes: core.store.size_bytes(),
-            lease_left_ms: own.lease_left_ms,
-            lease_rejected: own.lease_rejected,
+            lease_left_ms: local.lease_left_ms,
+            lease_rejected: local.lease_rejected,
             version: cluster.version,
             scrub: core.scrub.report(),
             removed: cluster.removed.iter().copied().collect(),
-            damage: core.journal.damage.get().and_then(|f| f.damage(core.has_other_voters())),
+            damage: core
+                .journal
+                .damage
+                .get()
+                .and_then(|report| report.damage(core.has_other_voters())),
             rebuilding: core.is_rebuilding(),
             rolled_back: core.rolled_back.borrow().clone(),
         }
@@ -122,13 +128,15 @@ impl<M: Machine> Handle<M> {
     /// Returns every member and its self-reported status, sorted by id. Members have one second to
     /// respond.
     pub async fn members(&self) -> Vec<MemberStatus> {
-        let (core, cluster) = (&self.core, self.core.members.state());
+        let core = &self.core;
+        let cluster = core.members.state();
+
         let mut requests = Vec::new();
         for (&id, member) in cluster.membership.membership().nodes() {
-            let (target, voter) = (Target::member(id, member), cluster.is_voter(id));
+            let target = Target::member(id, member);
+            let voter = cluster.is_voter(id);
             requests.push(async move {
-                let own = id == core.identity.node;
-                let status = if own {
+                let status = if id == core.identity.node {
                     Some(core.own_status())
                 } else {
                     core.ask_status_over(ConnectionKind::Report, &target).await.ok()
