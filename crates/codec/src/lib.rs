@@ -122,10 +122,12 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
         if bytes.len() > self.max_bytes {
             return Err(CodecError::TooLong { bytes: bytes.len(), limit: self.max_bytes });
         }
+
         let (&found, body) = bytes.split_first().ok_or(CodecError::Empty)?;
         if found != self.version {
             return Err(CodecError::Version { found, supported: self.version });
         }
+
         let configuration = bincode::config::standard().with_limit::<COUNTED_MAX_BYTES>();
         let decoded = bincode::serde::decode_from_slice(body, configuration);
         let (value, read) = decoded.map_err(|error| match error {
@@ -134,6 +136,7 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
             }
             other => CodecError::Malformed(other.to_string()),
         })?;
+
         match body.len() - read {
             0 => Ok(value),
             bytes => Err(CodecError::Leftover { bytes }),

@@ -35,9 +35,13 @@ pub use __log_limited as log_limited;
 
 /// Counts one occurrence of `message`, and returns whether the caller must log it.
 pub fn should_log(cause: impl Display, message: &'static str) -> bool {
-    let (cause, now) = (cause.to_string(), Instant::now());
-    let (is_first, ended) = recent().note(message, cause, now);
-    ended.iter().for_each(Summary::log);
+    let cause = cause.to_string();
+    let now = Instant::now();
+
+    let (is_first, summaries) = recent().note(message, cause, now);
+    for summary in summaries {
+        summary.log();
+    }
     is_first
 }
 
@@ -56,8 +60,10 @@ pub fn flush() {
 }
 
 fn log_summaries(age: Duration) {
-    let ended = recent().end_all(age, Instant::now());
-    ended.iter().for_each(Summary::log);
+    let summaries = recent().end_all(age, Instant::now());
+    for summary in summaries {
+        summary.log();
+    }
 }
 
 fn recent() -> MutexGuard<'static, Recent> {
@@ -76,6 +82,7 @@ impl Recent {
     fn note(&mut self, message: &'static str, cause: String, now: Instant) -> (bool, Vec<Summary>) {
         let causes = self.0.entry(message).or_default();
         let ended = end(message, causes, LOG_REPEAT_PAUSE, now);
+
         let has_room = causes.len() < LOG_CAUSES_MAX || causes.contains_key(&cause);
         let entry = causes.entry(if has_room { cause } else { OTHER_CAUSES.to_owned() });
         let (_, repeats) = entry.and_modify(|(_, repeats)| *repeats += 1).or_insert((now, 0));
@@ -89,11 +96,14 @@ impl Recent {
 
 /// Evicts causes logged at least `age` ago, and returns summaries for those that recurred.
 fn end(message: &'static str, causes: &mut Causes, age: Duration, now: Instant) -> Vec<Summary> {
-    let ended = causes.extract_if(.., |_, (logged, _)| now.duration_since(*logged) >= age);
-    let summaries = ended.filter(|(_, (_, count))| *count > 0).map(|(cause, (logged, count))| {
-        Summary { message, cause, count, seconds: now.duration_since(logged).as_secs() }
-    });
-    summaries.collect()
+    causes
+        .extract_if(.., |_, (logged, _)| now.duration_since(*logged) >= age)
+        .filter(|(_, (_, count))| *count > 0)
+        .map(|(cause, (logged, count))| {
+            let seconds = now.duration_since(logged).as_secs();
+            Summary { message, cause, count, seconds }
+        })
+        .collect()
 }
 
 #[derive(Debug, PartialEq, Eq)]

@@ -96,6 +96,7 @@ pub fn drop_new_connections(listener: &SockRef<'_>) -> io::Result<()> {
         const FLAGS_AT: u32 = 13;
         const SYN: u32 = 0x02;
         const SYN_AND_ACK: u32 = 0x12;
+
         listener.attach_filter(&[
             SockFilter::new(LOAD_BYTE, 0, 0, FLAGS_AT),
             SockFilter::new(AND, 0, 0, SYN_AND_ACK),
@@ -127,9 +128,13 @@ pub fn memory_limit() -> io::Result<Option<u64>> {
 
 fn lowest_memory_limit(read: impl Fn(&Path) -> io::Result<String>) -> io::Result<Option<u64>> {
     let meminfo = read(Path::new("/proc/meminfo"))?;
-    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let total_kib = total.and_then(|total| total.split_whitespace().next()?.parse::<u64>().ok());
-    let mut limits: Vec<u64> = total_kib.map(|kib| kib * 1024).into_iter().collect();
+    let mut limits = Vec::new();
+    if let Some(total) = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))
+        && let Some(digits) = total.split_whitespace().next()
+        && let Ok(kib) = digits.parse::<u64>()
+    {
+        limits.push(kib * 1024);
+    }
 
     for line in read(Path::new("/proc/self/cgroup"))?.lines() {
         let mut fields = line.splitn(3, ':').skip(1);
@@ -146,7 +151,9 @@ fn lowest_memory_limit(read: impl Fn(&Path) -> io::Result<String>) -> io::Result
         for ancestor in group.ancestors() {
             for file in files {
                 let limit = read(&Path::new(mount).join(ancestor).join(file))?;
-                limits.extend(limit.trim().parse::<u64>().ok());
+                if let Ok(limit) = limit.trim().parse() {
+                    limits.push(limit);
+                }
             }
         }
     }
@@ -165,8 +172,11 @@ pub fn fallback_dns_servers() -> Vec<IpAddr> {
 }
 
 fn servers_without_zone(resolv_conf: &str) -> Vec<IpAddr> {
-    let servers = resolv_conf.lines().filter_map(|line| line.strip_prefix("nameserver"));
-    servers.filter_map(|server| server.trim().parse().ok()).collect()
+    resolv_conf
+        .lines()
+        .filter_map(|line| line.strip_prefix("nameserver"))
+        .filter_map(|server| server.trim().parse().ok())
+        .collect()
 }
 
 #[cfg(test)]

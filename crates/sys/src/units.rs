@@ -40,14 +40,20 @@ pub fn relative(at_ms: u64, now_ms: u64) -> String {
     let seconds = at_ms.abs_diff(now_ms).saturating_add(500) / 1_000;
     // Something just created with a one-hour lifetime should still show "1 h" left.
     let unit = UNITS.into_iter().find(|(length, ..)| seconds >= length - length / 120);
-    let distance = unit.map(|(length, name, short)| {
-        let amount = number((seconds + length / 2) / length);
-        short.map_or_else(|| counted(&amount, name), |short| format!("{amount} {short}"))
-    });
-    match distance {
-        Some(distance) if at_ms > now_ms => format!("in {distance}"),
-        Some(distance) if seconds >= 5 => format!("{distance} ago"),
-        _ => "just now".into(),
+    let Some((length, name, abbreviation)) = unit else { return "just now".into() };
+
+    let amount = number((seconds + length / 2) / length);
+    let distance = match abbreviation {
+        Some(abbreviation) => format!("{amount} {abbreviation}"),
+        None => counted(&amount, name),
+    };
+
+    if at_ms > now_ms {
+        format!("in {distance}")
+    } else if seconds >= 5 {
+        format!("{distance} ago")
+    } else {
+        "just now".into()
     }
 }
 

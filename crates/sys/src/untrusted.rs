@@ -25,7 +25,7 @@ pub fn is_hidden(c: char) -> bool {
         | '\u{e0100}'..='\u{e01ef}' => true,
         // The standard library knows which characters are printable. It escapes combining marks
         // only at the start of a string, hence the `a`.
-        _ => String::from_iter(['a', c]).escape_debug().count() > 2,
+        _ => format!("a{c}").escape_debug().count() > 2,
     }
 }
 
@@ -37,7 +37,9 @@ pub fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
             c if !is_escaped(c) => out.push(c),
             '\n' => out.push_str("\\n"),
             c => {
-                out.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+                for unit in c.encode_utf16(&mut [0; 2]) {
+                    out.push_str(&format!("\\u{unit:04x}"));
+                }
             }
         }
     }

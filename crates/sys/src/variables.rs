@@ -110,13 +110,15 @@ impl Format {
             Self::Proxy => is_proxy(value),
             Self::Region => value.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)),
             Self::Line => value == value.trim() && !value.contains(char::is_control),
-            Self::File => {
-                File::open(value).and_then(|it| it.metadata()).is_ok_and(|it| !it.is_dir())
-            }
+            Self::File => File::open(value)
+                .and_then(|file| file.metadata())
+                .is_ok_and(|metadata| !metadata.is_dir()),
             Self::Number => matches!(value.parse::<u32>(), Ok(1..=1_000_000)),
             Self::Threads => matches!(value.parse::<u32>(), Ok(1..=1_024)),
             Self::Ratio => value.parse::<f64>().is_ok_and(|ratio| (0.0..=1.0).contains(&ratio)),
-            Self::Pairs => value.split(',').map(str::trim).filter(|it| !it.is_empty()).all(is_pair),
+            Self::Pairs => {
+                value.split(',').map(str::trim).filter(|pair| !pair.is_empty()).all(is_pair)
+            }
             Self::OneOf(words) => words.split(' ').any(|word| word.eq_ignore_ascii_case(value)),
             Self::Needs(other) => env::var_os(other).is_some_and(|other| !other.is_empty()),
             Self::Unsupported => false,
@@ -169,14 +171,20 @@ fn is_pair(pair: &str) -> bool {
 ///
 /// Fails if any is invalid.
 pub fn check(rules: &[Rule]) -> Result<(), InvalidVariables> {
-    let all = rules.iter().flat_map(|Rule(names, format)| names.split(' ').map(|it| (it, *format)));
-    let problems = all.filter_map(|(name, format)| {
-        let value =
-            env::var_os(name).filter(|it| !it.is_empty() || matches!(format, Format::Threads))?;
-        let is_valid = value.to_str().is_some_and(|value| format.accepts(value));
-        (!is_valid)
-            .then(|| format!("the environment variable {name} must be {}", format.requirement()))
-    });
-    let problems: Vec<_> = problems.collect();
+    let mut problems = Vec::new();
+    for Rule(names, format) in rules {
+        for name in names.split(' ') {
+            let Some(value) = env::var_os(name) else { continue };
+            if value.is_empty() && !matches!(format, Format::Threads) {
+                continue;
+            }
+
+            if !value.to_str().is_some_and(|value| format.accepts(value)) {
+                let requirement = format.requirement();
+                problems.push(format!("the environment variable {name} must be {requirement}"));
+            }
+        }
+    }
+
     if problems.is_empty() { Ok(()) } else { Err(InvalidVariables(problems.join("\n"))) }
 }

@@ -4,8 +4,8 @@ use std::{collections::HashMap, hash::Hash, time::Duration};
 
 use tokio::time::Instant;
 
-/// Recent failures by key. It has no lock, so that a caller can check and charge several keys under
-/// its own.
+/// Recent failures by key. It has no internal lock, so that a caller can check and charge several
+/// keys while holding a single lock.
 #[derive(Debug)]
 pub struct FailureCounter<K> {
     keys_max: usize,
@@ -42,10 +42,11 @@ impl<K: Hash + Eq> FailureCounter<K> {
         if !self.has_room_for(&key) {
             return None;
         }
-        let new = || Window { ends_at: now + Self::WINDOW, count: 0 };
-        let window = self.windows.entry(key).or_insert_with(new);
+
+        let ends_at = now + Self::WINDOW;
+        let window = self.windows.entry(key).or_insert(Window { ends_at, count: 0 });
         if now >= window.ends_at {
-            *window = new();
+            *window = Window { ends_at, count: 0 };
         }
         window.count += 1;
         Some(window.count)

@@ -74,9 +74,10 @@ impl<K: Ord + Clone> FairQueue<K> {
         let ticket = self.lock().enqueue(key.clone(), cost.max(1), wake);
         // Removes the waiter if this future is dropped.
         let _cancel_on_drop = CancelOnDrop { queue: self, key: key.clone(), ticket };
+
         self.assign_slots();
         match woken.await {
-            Ok(turn) => turn,
+            Ok(slot) => slot,
             // Unreachable: a waiter is only removed along with its future. Exceeding the capacity
             // is still better than losing a request.
             Err(_) => {
@@ -105,6 +106,7 @@ impl<K: Ord + Clone> Queue<K> {
     fn enqueue(&mut self, key: K, cost: u64, wake: oneshot::Sender<Slot<K>>) -> u64 {
         self.last_ticket += 1;
         let ticket = self.last_ticket;
+
         let virtual_time = self.virtual_time;
         let flow = self
             .flows
@@ -115,6 +117,7 @@ impl<K: Ord + Clone> Queue<K> {
             flow.time = flow.time.max(virtual_time);
             self.waiting.insert((flow.time, key));
         }
+
         flow.waiters.insert(ticket, Waiter { cost, wake });
         ticket
     }
@@ -133,21 +136,24 @@ impl<K: Ord + Clone> Queue<K> {
         if self.usage.free() == 0 {
             return None;
         }
+
         // Only keys that already hold a slot can be skipped, so the search is short.
-        let can_have = |(_, key): &&(u64, K)| self.usage.can_have_slot(key);
-        let (time, key) = self.waiting.iter().find(can_have).cloned()?;
+        let (time, key) =
+            self.waiting.iter().find(|(_, key)| self.usage.can_have_slot(key)).cloned()?;
         let flow = self.flows.get_mut(&key)?;
         let (_, waiter) = flow.waiters.pop_first()?;
         let is_last = flow.waiters.is_empty();
         flow.time = time.saturating_add(waiter.cost);
-        let later = flow.time;
+        let next_time = flow.time;
+
         self.waiting.remove(&(time, key.clone()));
         self.virtual_time = self.virtual_time.max(time);
         if is_last {
-            self.set_idle(&key, later);
+            self.set_idle(&key, next_time);
         } else {
-            self.waiting.insert((later, key.clone()));
+            self.waiting.insert((next_time, key.clone()));
         }
+
         self.usage.add(&key, 1);
         self.remove_idle();
         Some((key, waiter.wake))

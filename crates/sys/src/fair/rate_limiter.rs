@@ -76,9 +76,17 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
     fn sweep(&self) {
         let now_ms = clock::now_ms();
         let swept_at_ms = self.swept_at_ms.load(Ordering::Relaxed);
-        let due = now_ms.abs_diff(swept_at_ms) >= RATES_SWEEP_EVERY_MS;
-        let order = Ordering::Relaxed;
-        if due && self.swept_at_ms.compare_exchange(swept_at_ms, now_ms, order, order).is_ok() {
+        if now_ms.abs_diff(swept_at_ms) < RATES_SWEEP_EVERY_MS {
+            return;
+        }
+
+        let claimed = self.swept_at_ms.compare_exchange(
+            swept_at_ms,
+            now_ms,
+            Ordering::Relaxed,
+            Ordering::Relaxed,
+        );
+        if claimed.is_ok() {
             self.buckets.retain_recent();
             self.buckets.shrink_to_fit();
         }

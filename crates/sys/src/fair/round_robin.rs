@@ -53,6 +53,7 @@ impl<K: Ord + Copy, T> RoundRobin<K, T> {
         let key = self.turns.pop_front()?;
         let items = self.waiting.get_mut(&key)?;
         let item = items.pop_front()?;
+
         if items.is_empty() {
             self.waiting.remove(&key);
         } else {
@@ -69,6 +70,7 @@ impl<K: Ord + Copy, T> RoundRobin<K, T> {
             late.extend(items.drain(..count));
             !items.is_empty()
         });
+
         self.turns.retain(|key| self.waiting.contains_key(key));
         late
     }

@@ -40,7 +40,9 @@ impl<K: Ord + Clone> Usage<K> {
     /// or the number of units currently free. A key that holds nothing may take everything that is
     /// free.
     pub(super) fn check(&self, key: &K, units: usize) -> Result<(), Full> {
-        let (held, free) = (self.of(key), self.free());
+        let held = self.of(key);
+        let free = self.free();
+
         if units > free {
             return Err(Full::Node);
         }
@@ -53,7 +55,8 @@ impl<K: Ord + Clone> Usage<K> {
     /// Returns whether `key` may take another queue slot. Slots are held briefly, so only the last
     /// free one is reserved for a key that holds none.
     pub(super) fn can_have_slot(&self, key: &K) -> bool {
-        let (held, free) = (self.of(key), self.free());
+        let held = self.of(key);
+        let free = self.free();
         free > 0 && held < self.capacity.per_key && (held == 0 || free > 1)
     }
 

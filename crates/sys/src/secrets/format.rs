@@ -85,6 +85,7 @@ impl Secret {
         // Preallocate, since reallocation would leave copies of the secret in memory.
         let length = kind.prefix().len() + BODY_CHARS + CHECK_CHARS;
         let mut text = Zeroizing::new(String::with_capacity(length));
+
         text.push_str(kind.prefix());
         URL_SAFE_NO_PAD.encode_string(bytes, &mut text);
         let check = checksum(&text);
@@ -154,16 +155,19 @@ pub fn parse(text: &str) -> Result<(KeyKind, Zeroizing<[u8; 32]>), ParseSecretEr
     if text.len() != prefix + BODY_CHARS + CHECK_CHARS || !text.is_ascii() {
         return Err(ParseSecretError::Length);
     }
+
     let (checked, check) = text.split_at(prefix + BODY_CHARS);
     if check.as_bytes() != checksum(checked) {
         return Err(ParseSecretError::Checksum);
     }
+
     // The decoder needs room for one more byte than the key has.
     let mut bytes = Zeroizing::new([0; 33]);
     let read = URL_SAFE_NO_PAD.decode_slice(&checked[prefix..], bytes.as_mut());
     if read != Ok(32) {
         return Err(ParseSecretError::Encoding);
     }
+
     let mut key = Zeroizing::new([0; 32]);
     key.copy_from_slice(&bytes[..32]);
     bytes.zeroize();

@@ -93,9 +93,10 @@ impl Key {
 
     fn hmac(&self, purpose: &str, parts: &[&[u8]]) -> Hmac<Sha256> {
         let mut key = Zeroizing::new([0; 32]);
-        let derived = Hkdf::<Sha256>::new(None, self.bytes.as_slice())
-            .expand(purpose.as_bytes(), key.as_mut());
-        derived.expect("HKDF gives 32 bytes");
+        Hkdf::<Sha256>::new(None, self.bytes.as_slice())
+            .expand(purpose.as_bytes(), key.as_mut())
+            .expect("HKDF gives 32 bytes");
+
         let mut hmac = Hmac::<Sha256>::new_from_slice(key.as_slice()).expect("HMAC takes any key");
         // Length prefixes make the encoding unambiguous.
         for part in parts {

@@ -125,6 +125,7 @@ impl KeyFile {
     /// first.
     pub fn import(path: &Path, text: &[u8]) -> Result<Self, KeyFileError> {
         let keys = parse(path, text)?;
+
         let unwritable = |source| KeyFileError::Unwritable(path.to_owned(), source);
         if let Some(folder) = path.parent() {
             std::fs::create_dir_all(folder).map_err(unwritable)?;
@@ -134,6 +135,7 @@ impl KeyFile {
             aside.push(".damaged");
             std::fs::rename(path, aside).map_err(unwritable)?;
         }
+
         write(path, &keys, false).map_err(unwritable)?;
         Ok(Self::new(path, keys))
     }
@@ -194,7 +196,8 @@ impl KeyFile {
     /// Adds a random key, and returns it once it is durable.
     pub fn generate(&self, version: u32) -> Result<Key, KeyFileError> {
         let key = Key::new(version, random());
-        self.add([key.clone()]).map(|()| key)
+        self.add([key.clone()])?;
+        Ok(key)
     }
 
     /// Merges in the keys from another node's key file contents.
@@ -211,12 +214,15 @@ impl KeyFile {
     fn add(&self, new: impl IntoIterator<Item = Key>) -> Result<(), KeyFileError> {
         let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let on_disk = read_private(&self.path).and_then(|text| parse(&self.path, text.as_bytes()));
+
         let mut keys = Keys::clone(&self.keys.load());
         for key in on_disk.unwrap_or_default().into_values().chain(new) {
-            if *keys.entry(key.version()).or_insert_with(|| key.clone()) != key {
+            let stored = keys.entry(key.version()).or_insert_with(|| key.clone());
+            if *stored != key {
                 return Err(KeyFileError::Conflict(self.path.clone(), key.version()));
             }
         }
+
         // A symbolic link must keep pointing to the real file.
         let target = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
         write(&target, &keys, true)
@@ -240,15 +246,21 @@ fn parse(path: &Path, text: &[u8]) -> Result<Keys, KeyFileError> {
     if lines.next() != Some(FIRST_LINE) {
         return Err(KeyFileError::NotAKeyFile(path.to_owned()));
     }
-    let damaged = |line: usize| KeyFileError::Damaged(path.to_owned(), line);
+
     let mut keys = Keys::new();
     for (number, line) in (2..).zip(lines) {
-        let (version, key) = read_line(line).ok_or_else(|| damaged(number))?;
+        let Some((version, key)) = read_line(line) else {
+            return Err(KeyFileError::Damaged(path.to_owned(), number));
+        };
         if keys.insert(version, Key::new(version, key)).is_some() {
-            return Err(damaged(number));
+            return Err(KeyFileError::Damaged(path.to_owned(), number));
         }
     }
-    if keys.is_empty() { Err(damaged(2)) } else { Ok(keys) }
+
+    if keys.is_empty() {
+        return Err(KeyFileError::Damaged(path.to_owned(), 2));
+    }
+    Ok(keys)
 }
 
 fn render(keys: &Keys) -> Zeroizing<String> {
@@ -256,6 +268,7 @@ fn render(keys: &Keys) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(32 + 96 * keys.len()));
     text.push_str(FIRST_LINE);
     text.push('\n');
+
     for (version, key) in keys {
         let digits = Zeroizing::new(hex::encode(key.bytes.as_slice()));
         let line = Zeroizing::new(format!("{version} {}", *digits));
@@ -270,14 +283,21 @@ fn write(path: &Path, keys: &Keys, replaces: bool) -> io::Result<()> {
     if text.len() as u64 > FILE_MAX_BYTES {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
-    let folder = path.parent().filter(|folder| *folder != Path::new(""));
-    let folder = folder.unwrap_or(Path::new("."));
+
+    let folder = match path.parent() {
+        Some(folder) if folder != Path::new("") => folder,
+        _ => Path::new("."),
+    };
     // Created with mode 0600, and deleted if a later step fails.
     let mut file = tempfile::Builder::new().prefix(DRAFT).tempfile_in(folder)?;
     file.write_all(text.as_bytes())?;
     file.as_file().sync_all()?;
-    let persisted = if replaces { file.persist(path) } else { file.persist_noclobber(path) };
-    persisted?;
+
+    if replaces {
+        file.persist(path)?;
+    } else {
+        file.persist_noclobber(path)?;
+    }
     File::open(folder)?.sync_all()
 }
 
@@ -292,15 +312,14 @@ impl fmt::Debug for KeyFile {
 fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
     let unreadable = |source| KeyFileError::Unreadable(path.to_owned(), source);
     let file = File::open(path).map_err(unreadable)?;
-    let found = file.metadata().map_err(unreadable)?;
-    let mode = found.mode() & 0o7777;
-    let groups = getgroups().unwrap_or_default().into_iter().chain([getegid()]);
-    // systemd credentials have group root, and grant the service access through an ACL.
-    let has_own_group =
-        groups.map(rustix::process::Gid::as_raw).chain([0]).any(|id| id == found.gid());
-    if !is_private(mode, found.uid() == geteuid().as_raw(), has_own_group) {
+
+    let metadata = file.metadata().map_err(unreadable)?;
+    let mode = metadata.mode() & 0o7777;
+    let is_own = metadata.uid() == geteuid().as_raw();
+    if !is_private(mode, is_own, is_own_group(metadata.gid())) {
         return Err(KeyFileError::Open(path.to_owned(), mode));
     }
+
     let mut bytes = Zeroizing::new(Vec::with_capacity(FILE_MAX_BYTES as usize + 1));
     file.take(FILE_MAX_BYTES + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     match std::str::from_utf8(&bytes) {
@@ -309,12 +328,21 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
     }
 }
 
+/// Returns whether this process belongs to the group `gid`. Root's group counts too, because
+/// systemd credentials have that group, and grant the service access through an ACL.
+fn is_own_group(gid: u32) -> bool {
+    gid == 0
+        || gid == getegid().as_raw()
+        || getgroups().unwrap_or_default().iter().any(|group| group.as_raw() == gid)
+}
+
 /// Returns whether a file with this mode is private to the node. Group read access is allowed for a
 /// mounted secret (one that is read-only or owned by another user), because that is how the node
 /// gets to read it.
 const fn is_private(mode: u32, is_own: bool, has_own_group: bool) -> bool {
     let is_mounted = has_own_group && (!is_own || mode & 0o200 == 0);
-    mode & if is_mounted { 0o037 } else { 0o077 } == 0
+    let forbidden_bits = if is_mounted { 0o037 } else { 0o077 };
+    mode & forbidden_bits == 0
 }
 
 fn read_line(line: &str) -> Option<(u32, Zeroizing<[u8; 32]>)> {
@@ -322,6 +350,7 @@ fn read_line(line: &str) -> Option<(u32, Zeroizing<[u8; 32]>)> {
     if format!("{:08x}", crc32fast::hash(content.as_bytes())) != check {
         return None;
     }
+
     let (version, digits) = content.split_once(' ')?;
     let mut key = Zeroizing::new([0; 32]);
     hex::decode_to_slice(digits, key.as_mut()).ok()?;

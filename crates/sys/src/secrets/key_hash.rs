@@ -1,4 +1,4 @@
-//! What a cluster stores of a key, in a form that an operator can put in a file.
+//! A key's hash as the cluster stores it, with a text format for an operator's files.
 
 use std::fmt;
 
@@ -24,8 +24,11 @@ impl KeyHash {
         let (digits, last_four) = text.trim().split_once(' ')?;
         let mut hash = [0; 32];
         hex::decode_to_slice(digits, &mut hash).ok()?;
-        let fits = last_four.len() == 4 && last_four.bytes().all(|it| it.is_ascii_alphanumeric());
-        fits.then(|| Self { hash, last_four: last_four.to_owned() })
+
+        if last_four.len() != 4 || !last_four.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            return None;
+        }
+        Some(Self { hash, last_four: last_four.to_owned() })
     }
 }
 
