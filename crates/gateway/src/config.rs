@@ -11,11 +11,12 @@ use std::{
 };
 
 use authrai_client::Environment;
+pub use authrai_client::is_loopback;
 use authrai_token::scope;
 use secrecy::SecretString;
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_json::{Map, Value};
-use url::{Host, Url};
+use url::Url;
 
 use crate::limits;
 pub use crate::setting::Setting;
@@ -453,15 +454,5 @@ fn parse_origin(key: &str, text: &str) -> Result<Url, ConfigError> {
     match url.path() == "/" && url.query().is_none() {
         true => Ok(url),
         false => Err(ConfigError(format!("{key} must have no path or query"))),
-    }
-}
-
-/// Returns whether a URL names this machine.
-pub fn is_loopback(url: &Url) -> bool {
-    match url.host() {
-        Some(Host::Domain(name)) => name == "localhost",
-        Some(Host::Ipv4(ip)) => ip.is_loopback(),
-        Some(Host::Ipv6(ip)) => ip.is_loopback(),
-        None => false,
     }
 }

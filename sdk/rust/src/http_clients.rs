@@ -78,7 +78,9 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     Err(Error::configuration(format!("cannot use the CA file {}: {why}", path.display())))
 }
 
-fn is_loopback(url: &Url) -> bool {
+/// Returns whether a URL's host is `localhost` or a loopback address, so that requests to it stay
+/// on this machine. `*.localhost` does not count, because some resolvers send it to DNS.
+pub fn is_loopback(url: &Url) -> bool {
     match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
         Some(Host::Ipv4(ip)) => ip.is_loopback(),

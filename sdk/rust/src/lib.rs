@@ -24,6 +24,9 @@ mod verifier;
 /// The HTTP library whose types appear in this API.
 pub use reqwest;
 
+// Shared with the AuthRAI gateway. Not part of the stable API.
+#[doc(hidden)]
+pub use self::http_clients::is_loopback;
 pub use self::{
     agent::{Agent, TokenRequest},
     call::{ApprovalStatus, Call, Decision, HeldCall},

@@ -108,7 +108,9 @@ fn is_https(app: &App) -> bool {
     app.public_url.starts_with("https://")
 }
 
-fn is_loopback(url: &Url) -> bool {
+/// Returns whether browsers resolve a URL's host to loopback. Unlike some system resolvers, they
+/// always do so for `*.localhost`.
+fn is_browser_loopback(url: &Url) -> bool {
     url.host().is_some_and(|host| match host {
         Host::Domain(name) => name == "localhost" || name.ends_with(".localhost"),
         Host::Ipv4(address) => address.is_loopback(),
@@ -118,7 +120,7 @@ fn is_loopback(url: &Url) -> bool {
 
 /// Returns whether cookies are limited to paths. `__Host-` cookies cannot be.
 pub(super) fn uses_paths(app: &App) -> bool {
-    !is_https(app) || Url::parse(&app.public_url).is_ok_and(|url| is_loopback(&url))
+    !is_https(app) || Url::parse(&app.public_url).is_ok_and(|url| is_browser_loopback(&url))
 }
 
 fn prefix(app: &App) -> &'static str {
@@ -134,7 +136,8 @@ pub fn would_leak_to(app: &App, target: &str) -> bool {
     let (Ok(own), Ok(target)) = (Url::parse(&app.public_url), Url::parse(target)) else {
         return true;
     };
-    let is_same_host = own.host() == target.host() || is_loopback(&own) && is_loopback(&target);
+    let is_same_host =
+        own.host() == target.host() || is_browser_loopback(&own) && is_browser_loopback(&target);
     let covers = |path: &&str| {
         target
             .path()

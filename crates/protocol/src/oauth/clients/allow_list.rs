@@ -10,7 +10,7 @@ use authrai_core::{
 use url::Url;
 
 use super::{
-    plain_url::{is_loopback, plain_url},
+    plain_url::{is_native_app_loopback, plain_url},
     redirect::{Redirect, redirect_url},
 };
 
@@ -112,7 +112,7 @@ pub fn is_allowed(entries: &[impl AsRef<str>], text: &str) -> bool {
 fn covers(entry: &Url, url: &Url) -> bool {
     let mut segments = url.path().split('/');
     (entry.scheme(), entry.host()) == (url.scheme(), url.host())
-        && (entry.port() == url.port() || is_loopback(entry))
+        && (entry.port() == url.port() || is_native_app_loopback(entry))
         && entry.path().trim_end_matches('/').split('/').all(|one| segments.next() == Some(one))
         && fits_known_host(entry, url)
 }
@@ -126,7 +126,7 @@ fn fits_known_host(entry: &Url, url: &Url) -> bool {
         !id.is_empty()
             && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
-    if KNOWN_REDIRECTS.contains(&entry.as_str()) && !is_loopback(entry) {
+    if KNOWN_REDIRECTS.contains(&entry.as_str()) && !is_native_app_loopback(entry) {
         return url.query().is_none()
             && if is_folder { rest.is_some_and(is_id) } else { rest == Some("") };
     }

@@ -7,7 +7,7 @@ use authrai_core::{State, agent::Agent, id::Tenant};
 use percent_encoding::percent_decode_str;
 use url::Url;
 
-use super::plain_url::is_loopback;
+use super::plain_url::is_native_app_loopback;
 
 /// Returns the agent of the blocked host that receives codes at `redirect_uri`.
 pub fn blocked_host<'a>(
@@ -31,7 +31,7 @@ pub fn blocked_host<'a>(
 /// so only the path tells them apart.
 fn recipient(uri: &str) -> Option<String> {
     let url = Url::parse(uri).ok()?;
-    let path = if is_loopback(&url) { url.path().trim_end_matches('/') } else { "" };
+    let path = if is_native_app_loopback(&url) { url.path().trim_end_matches('/') } else { "" };
     let (host, path) =
         (url.host_str().unwrap_or_default(), percent_decode_str(path).decode_utf8_lossy());
     Some(format!("{}://{host}{path}", url.scheme()).to_lowercase())

@@ -7,7 +7,7 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
-    plain_url::{is_loopback, plain_url},
+    plain_url::{is_native_app_loopback, plain_url},
     redirect::redirect_url,
     registration::{client_name, texts},
 };
@@ -19,7 +19,7 @@ use super::{
 /// The error completes a sentence that starts with the URL's name.
 pub fn document_url(text: &str, allows_http: bool) -> Result<Url, String> {
     let url = plain_url(text)?;
-    if url.scheme() != "https" && !(allows_http && is_loopback(&url)) {
+    if url.scheme() != "https" && !(allows_http && is_native_app_loopback(&url)) {
         return Err("must be an https URL".into());
     }
     if url.path() == "/" {

@@ -47,7 +47,7 @@ fn leaves_its_path(segment: &str) -> bool {
 
 /// Returns whether a URL points to a web server on the machine that opens it (RFC 8252, section
 /// 7.3).
-pub(super) fn is_loopback(url: &Url) -> bool {
+pub(super) fn is_native_app_loopback(url: &Url) -> bool {
     let is_local = match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
         Some(Host::Ipv4(address)) => address == std::net::Ipv4Addr::LOCALHOST,

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use url::{Position, Url};
 
-use super::plain_url::{is_loopback, plain_url};
+use super::plain_url::{is_native_app_loopback, plain_url};
 
 /// Schemes reserved by browsers and operating systems, which no application may use.
 const RESERVED_SCHEMES: [&str; 16] = [
@@ -39,7 +39,7 @@ pub fn redirect_url(text: &str) -> Result<Url, String> {
     let url = plain_url(text)?;
     let is_safe = match url.scheme() {
         "https" => true,
-        "http" => is_loopback(&url),
+        "http" => is_native_app_loopback(&url),
         scheme => !RESERVED_SCHEMES.contains(&scheme) && !url.cannot_be_a_base(),
     };
     if !is_safe {
@@ -56,7 +56,7 @@ pub fn redirect_url(text: &str) -> Result<Url, String> {
 /// Strips the port from a loopback URI, since an application gets a new one each time it starts.
 /// Everything else is left unchanged.
 pub(super) fn without_loopback_port(text: &str) -> Cow<'_, str> {
-    let Some(url) = plain_url(text).ok().filter(is_loopback) else { return text.into() };
+    let Some(url) = plain_url(text).ok().filter(is_native_app_loopback) else { return text.into() };
     let (origin, rest) = text.split_at(url[..Position::AfterHost].len());
     match rest.strip_prefix(':') {
         Some(rest) => {
@@ -86,7 +86,8 @@ impl Redirect {
     /// section 4.1.1). A loopback URI needs its port, or the code would go to the wrong program.
     pub fn default_among(registered: &[String]) -> Option<Self> {
         let [only] = registered else { return None };
-        Self::among(registered, only).filter(|it| !is_loopback(&it.url) || it.url.port().is_some())
+        Self::among(registered, only)
+            .filter(|it| !is_native_app_loopback(&it.url) || it.url.port().is_some())
     }
 
     /// Returns whether this is the `registered` URI, ignoring a loopback port.
@@ -102,7 +103,7 @@ impl Redirect {
     /// Returns whether the response goes to a program on the person's own device. Any program there
     /// can claim the address (RFC 8252, section 8.6).
     pub fn is_on_device(&self) -> bool {
-        self.url.scheme() != "https" || is_loopback(&self.url)
+        self.url.scheme() != "https" || is_native_app_loopback(&self.url)
     }
 
     /// Returns the host and port for display. An application scheme is included, because it alone
