@@ -22,7 +22,7 @@ use crate::{
     limits,
     outcome::{Outcome, Report},
     rejection::{CREDENTIAL_REJECTED, Rejection, UNAVAILABLE, UNREACHABLE},
-    reply::{Lease, Reply},
+    reply::{Admission, Reply},
     shared::{CallerKey, Shared, too_many},
     telemetry::{self, InFlight},
     upstream::{Upstream, may_request, unavailable},
@@ -252,7 +252,7 @@ impl Exchange {
         }
 
         let deadline = Instant::now() + self.upstream.max_call;
-        let reply = self.send(endpoint, outgoing, self.lease(Some(deadline))).await;
+        let reply = self.send(endpoint, outgoing, self.admission(Some(deadline))).await;
         reply.map_err(|rejection| match rejection.code {
             UNREACHABLE | CREDENTIAL_REJECTED if self.is_allowed => rejection.with_note(CHARGED),
             _ => rejection,
@@ -266,12 +266,12 @@ impl Exchange {
         outgoing: Outgoing,
     ) -> Result<Reply, Rejection> {
         self.admit_undecided().await?;
-        self.send(endpoint, outgoing, self.lease(None)).await
+        self.send(endpoint, outgoing, self.admission(None)).await
     }
 
     /// Starts watching the token, which a node must have confirmed during this request.
-    pub fn lease(&self, deadline: Option<Instant>) -> Lease {
-        Lease {
+    pub fn admission(&self, deadline: Option<Instant>) -> Admission {
+        Admission {
             watch: self.shared.watcher.watch(&self.upstream.stream_verifier, &self.caller),
             deadline,
             report: Arc::clone(&self.report),
@@ -284,7 +284,7 @@ impl Exchange {
         &self,
         endpoint: &Arc<Endpoint>,
         mut outgoing: Outgoing,
-        lease: Lease,
+        admission: Admission,
     ) -> Result<Reply, Rejection> {
         let span = debug_span!("upstream", otel.kind = "client");
         if let Some(traceparent) = telemetry::traceparent(&span) {
@@ -292,7 +292,7 @@ impl Exchange {
         }
 
         self.report.facts().outcome = Outcome::Unknown;
-        let response = lease.guard(endpoint.send(outgoing).instrument(span)).await;
+        let response = admission.guard(endpoint.send(outgoing).instrument(span)).await;
 
         // Connecting again has a node refresh the person's token, or end the grant if it cannot.
         let is_rejected = response.as_ref().is_err_and(|error| error.code == CREDENTIAL_REJECTED);
@@ -302,6 +302,6 @@ impl Exchange {
         {
             return Err(disconnected);
         }
-        Ok(Reply::new(Arc::clone(&self.upstream), Arc::clone(endpoint), response?, lease))
+        Ok(Reply::new(Arc::clone(&self.upstream), Arc::clone(endpoint), response?, admission))
     }
 }

@@ -25,8 +25,9 @@ use crate::{
     watcher::Watch,
 };
 
-/// A forwarded request's claim on the gateway. It outlasts its token's expiry, but no revocation.
-pub struct Lease {
+/// A forwarded request's permission to keep running, and the capacity it holds meanwhile. It
+/// survives the token's expiry, but not its revocation.
+pub struct Admission {
     pub watch: Arc<Watch>,
     /// `None` for a stream of notifications.
     pub deadline: Option<Instant>,
@@ -35,8 +36,8 @@ pub struct Lease {
     pub _gauge: InFlight,
 }
 
-impl Lease {
-    /// Runs `work` unless the lease ends first. A revocation is not a 401, because a host would
+impl Admission {
+    /// Runs `work` unless the admission ends first. A revocation is not a 401, because a host would
     /// then refresh its token and repeat a call that may have run.
     pub async fn guard<T>(
         &self,
@@ -84,7 +85,7 @@ pub struct Reply {
     remaining: Option<u64>,
     /// The end of the last chunk, which is masked again together with the next.
     held: Bytes,
-    pub lease: Lease,
+    pub admission: Admission,
 }
 
 impl Reply {
@@ -92,10 +93,10 @@ impl Reply {
         upstream: Arc<Upstream>,
         endpoint: Arc<Endpoint>,
         response: reqwest::Response,
-        lease: Lease,
+        admission: Admission,
     ) -> Self {
         let remaining = response.content_length();
-        Self { upstream, endpoint, response, remaining, held: Bytes::new(), lease }
+        Self { upstream, endpoint, response, remaining, held: Bytes::new(), admission }
     }
 
     pub fn status(&self) -> StatusCode {
@@ -123,7 +124,7 @@ impl Reply {
     /// Records that the upstream has responded in full. `is_error` is what its body says.
     pub fn complete(&self, is_error: bool) {
         let has_failed = is_error || self.status() >= StatusCode::BAD_REQUEST;
-        self.lease.report.facts().outcome =
+        self.admission.report.facts().outcome =
             if has_failed { Outcome::ToolError } else { Outcome::Ok };
     }
 
@@ -168,13 +169,13 @@ impl Reply {
             return Ok(None);
         }
 
-        let Self { endpoint, response, lease, remaining, .. } = self;
+        let Self { endpoint, response, admission, remaining, .. } = self;
         let chunk = async { response.chunk().await.map_err(|error| endpoint.broken(&error)) };
-        let chunk = lease.guard(chunk).await?;
+        let chunk = admission.guard(chunk).await?;
 
         match &chunk {
             Some(chunk) => {
-                lease.report.facts().response_bytes += chunk.len();
+                admission.report.facts().response_bytes += chunk.len();
                 *remaining = remaining.map(|bytes| bytes.saturating_sub(chunk.len() as u64));
             }
             None => *remaining = Some(0),

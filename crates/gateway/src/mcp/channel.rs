@@ -197,13 +197,13 @@ impl Channel {
     /// Opens the session's own stream of notifications, or takes over its parked one.
     pub async fn listen(self) -> Result<Response, Rejection> {
         self.exchange.credential.verify().await?;
-        let lease = self.exchange.lease(None);
+        let admission = self.exchange.admission(None);
         let session = self.peer.session().and_then(|id| self.seal.wrap(id));
 
         if let Some(id) = &session
             && let Some(mut stream) = self.sessions.parked.claim(id).await
         {
-            stream.relay.reply.lease = lease;
+            stream.relay.reply.admission = admission;
             return Ok(finish(Response::default(), true, self.listener(stream, session)));
         }
 
@@ -219,7 +219,7 @@ impl Channel {
                 && tokio::select! {
                     () = sleep(limits::HANDOVER_INTERVAL) => true,
                     () = self.exchange.shared.stopping.cancelled() => false,
-                    _ = lease.watch.lapsed() => false,
+                    _ = admission.watch.lapsed() => false,
                 };
             if !should_retry {
                 return self.relay_stream(reply, Value::Null, session).await;
@@ -241,7 +241,7 @@ impl Channel {
 
         let mut relay = Relay::new(sent.reply, Envelope { id, ..Envelope::default() }, sent.peer);
         if !relay.is_stream() {
-            relay.reply.lease.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
+            relay.reply.admission.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
             return Ok(finish(sent.head, false, relay.into_body().await?));
         }
         Ok(finish(sent.head, true, self.listener(Stream::new(relay), session)))

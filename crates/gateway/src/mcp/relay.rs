@@ -66,7 +66,7 @@ impl Relay {
 
     /// Returns whether this is a stream of notifications, which may stay silent.
     fn is_listening(&self) -> bool {
-        self.is_stream() && self.reply.lease.deadline.is_none()
+        self.is_stream() && self.reply.admission.deadline.is_none()
     }
 
     pub fn is_stream(&self) -> bool {

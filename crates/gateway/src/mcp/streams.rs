@@ -54,7 +54,7 @@ impl Listener {
 
     /// Ends without an error, since clients then reconnect.
     async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
-        let watch = Arc::clone(&self.stream.relay.reply.lease.watch);
+        let watch = Arc::clone(&self.stream.relay.reply.admission.watch);
         let status = tokio::select! {
             biased;
             () = self.stopping.cancelled() => return None,
