@@ -249,7 +249,7 @@ impl Client {
         }
 
         // Rewriting the JSON removes any escapes that would hide the secret.
-        let json = format!("{{{}}}", String::from_utf8_lossy(&scanner.member));
+        let json = format!("{{{}}}", String::from_utf8_lossy(scanner.member()));
         let rewritten = Verbatim::parse(&json).unwrap_or(Verbatim::Null).to_string();
         let json = self.masked(rewritten.as_bytes());
         Ok(Received {

@@ -11,11 +11,8 @@ use serde_json::{Value, json, value::RawValue};
 use tokio::task::JoinHandle;
 
 use super::{
-    inspector::ASKED_FOR_INPUT,
-    line_breaks::move_escaped,
-    peer::Peer,
-    results::Envelope,
-    scanner::{Progress, Scanner},
+    inspector::ASKED_FOR_INPUT, line_breaks::move_escaped, peer::Peer, results::Envelope,
+    scanner::Scanner,
 };
 use crate::{
     limits,
@@ -49,8 +46,7 @@ struct ServerMessage<'a> {
 /// A successful response in transit.
 pub struct Relay {
     pub reply: Reply,
-    /// How many pings the upstream has sent.
-    pub pings: u64,
+    pings: u64,
     scanner: Scanner,
     envelope: Envelope,
     peer: Peer,
@@ -70,7 +66,12 @@ impl Relay {
     }
 
     pub fn is_stream(&self) -> bool {
-        self.scanner.is_stream
+        self.scanner.is_stream()
+    }
+
+    /// Returns how many pings the upstream has sent.
+    pub fn pings(&self) -> u64 {
+        self.pings
     }
 
     /// Returns the caller's body, in the upstream's format.
@@ -110,33 +111,37 @@ impl Relay {
 
     /// Returns more of the caller's body. Canceling this loses nothing.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
-        let chunk = match self.scanner.progress {
-            Progress::Complete => {
-                self.reply.drain().await;
-                return Ok(None);
-            }
-            Progress::Truncated | Progress::Refused(_) => None,
-            Progress::Waiting if self.is_listening() => self.reply.next_event().await?,
-            Progress::Waiting | Progress::Reading => self.reply.next().await?,
+        if self.scanner.is_complete() {
+            self.reply.drain().await;
+            return Ok(None);
+        }
+
+        let chunk = if self.scanner.is_done() {
+            None
+        } else if self.scanner.is_waiting() && self.is_listening() {
+            self.reply.next_event().await?
+        } else {
+            self.reply.next().await?
         };
         let chunk =
             chunk.ok_or_else(|| failed("its reply ended without a complete MCP response"))?;
 
-        let was_waiting = self.scanner.progress == Progress::Waiting;
+        let was_waiting = self.scanner.is_waiting();
         self.scan(&chunk)?;
         let notifications = self.take_notifications()?;
 
         // A stream that no request opened has no response.
-        let is_forged = self.envelope.id.is_null() && self.scanner.progress != Progress::Waiting;
+        let is_forged = self.envelope.id.is_null() && !self.scanner.is_waiting();
         Ok((!is_forged).then(|| self.output(notifications, was_waiting)))
     }
 
     fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
         self.scanner.push(chunk);
-        match self.scanner.progress {
-            Progress::Refused(cause) => return Err(failed(cause)),
-            Progress::Complete => self.reply.complete(self.scanner.is_error()),
-            Progress::Waiting | Progress::Reading | Progress::Truncated => {}
+        if let Some(cause) = self.scanner.rejection_cause() {
+            return Err(failed(cause));
+        }
+        if self.scanner.is_complete() {
+            self.reply.complete(self.scanner.is_error());
         }
         Ok(())
     }
@@ -144,7 +149,7 @@ impl Relay {
     /// Handles the server's own messages so far, and returns those for the caller as events.
     fn take_notifications(&mut self) -> Result<String, Rejection> {
         let mut events = String::new();
-        for json in std::mem::take(&mut self.scanner.messages) {
+        for json in self.scanner.take_messages() {
             let Ok(ServerMessage { id, method, params }) = serde_json::from_slice(&json) else {
                 continue;
             };
@@ -178,25 +183,20 @@ impl Relay {
 
     /// Appends to `text` what the scanner has found of the response since the last call.
     fn output(&mut self, mut text: String, was_waiting: bool) -> Bytes {
-        let Scanner { is_stream, progress, member, .. } = &mut self.scanner;
-        let (start, end) = if *is_stream { ("event: message\ndata: ", "\n\n") } else { ("", "") };
-        match progress {
-            Progress::Waiting if *is_stream && text.is_empty() => text += KEEP_ALIVE,
-            Progress::Waiting => {}
-            _ if was_waiting => {
-                text += &format!(r#"{start}{{"jsonrpc":"2.0","id":{},"#, self.envelope.id);
+        let (start, end) =
+            if self.is_stream() { ("event: message\ndata: ", "\n\n") } else { ("", "") };
+        if self.scanner.is_waiting() {
+            if self.is_stream() && text.is_empty() {
+                text += KEEP_ALIVE;
             }
-            _ => {}
+        } else if was_waiting {
+            text += &format!(r#"{start}{{"jsonrpc":"2.0","id":{},"#, self.envelope.id);
         }
 
-        let mut output = Vec::with_capacity(text.len() + member.len());
+        let mut output = Vec::with_capacity(text.len() + self.scanner.member().len());
         move_escaped(&mut text.into_bytes(), &mut output);
-        if *is_stream {
-            move_escaped(member, &mut output);
-        } else {
-            output.append(&mut std::mem::take(member));
-        }
-        if *progress == Progress::Complete {
+        self.scanner.move_member(&mut output);
+        if self.scanner.is_complete() {
             output.extend(b"}".iter().chain(end.as_bytes()));
         }
         self.mask(output)
@@ -205,11 +205,11 @@ impl Relay {
     /// Reads a short response completely, and returns its `result` or `error` in an object.
     pub async fn into_response(mut self) -> Result<Value, Rejection> {
         while !self.scanner.is_done()
-            && self.scanner.member.len() <= limits::MESSAGE_MAX_BYTES
+            && self.scanner.member().len() <= limits::MESSAGE_MAX_BYTES
             && let Some(chunk) = self.reply.next().await?
         {
             self.scan(&chunk)?;
-            self.scanner.messages.clear();
+            drop(self.scanner.take_messages());
         }
         self.reply.drain().await;
         let why = "did not respond as an MCP server. Check its url";
@@ -225,7 +225,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let body = reply.start().await?;
     let endpoint = &reply.endpoint;
     let parsed = json::parse(&body, limits::BODY_JSON).unwrap_or_default();
-    let is_text = !Scanner::new(reply.headers()).is_stream
+    let is_text = !Scanner::new(reply.headers()).is_stream()
         && body
             .trim_ascii()
             .first()
@@ -240,7 +240,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     for (name, value) in parsed.as_object().into_iter().flatten() {
         let mut scanner = Scanner::default();
         scanner.push(json!({folded(name): value}).to_string().as_bytes());
-        let Progress::Refused(cause) = scanner.progress else { continue };
+        let Some(cause) = scanner.rejection_cause() else { continue };
 
         let rejection = if cause == ASKED_FOR_INPUT {
             return Err(failed(cause));

@@ -8,7 +8,7 @@
 use axum::http::HeaderMap;
 use serde_json::Value;
 
-use super::inspector::Inspector;
+use super::{inspector::Inspector, line_breaks::move_escaped};
 use crate::{limits, media_type::has_type};
 
 const DATA: &[u8] = b"data:";
@@ -17,7 +17,7 @@ const OUTCOMES: [&str; 2] = [r#""result""#, r#""error""#];
 
 /// How much of the response has been found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Progress {
+enum Progress {
     #[default]
     Waiting,
     Reading,
@@ -25,18 +25,18 @@ pub enum Progress {
     /// Its event ended before it did.
     Truncated,
     /// It must not be relayed, for this reason.
-    Refused(&'static str),
+    Rejected(&'static str),
 }
 
 /// An incremental parser that tracks only lines, strings and nesting.
 #[derive(Default)]
 pub struct Scanner {
-    pub is_stream: bool,
-    pub progress: Progress,
+    is_stream: bool,
+    progress: Progress,
     /// The other messages so far, as JSON. Those that are too large are dropped.
-    pub messages: Vec<Vec<u8>>,
+    messages: Vec<Vec<u8>>,
     /// The response's `result` or `error` member so far, with its name.
-    pub member: Vec<u8>,
+    member: Vec<u8>,
     /// The start of the current line, up to the length of [`DATA`].
     field: Vec<u8>,
     is_after_cr: bool,
@@ -60,9 +60,32 @@ impl Scanner {
         Self { is_stream: has_type(headers, "text/event-stream"), ..Self::default() }
     }
 
+    /// Returns whether the body consists of server-sent events.
+    pub fn is_stream(&self) -> bool {
+        self.is_stream
+    }
+
+    /// Returns whether the response has yet to start.
+    pub fn is_waiting(&self) -> bool {
+        self.progress == Progress::Waiting
+    }
+
+    /// Returns whether the whole response has been scanned.
+    pub fn is_complete(&self) -> bool {
+        self.progress == Progress::Complete
+    }
+
+    /// Returns the reason if the response must not be relayed.
+    pub fn rejection_cause(&self) -> Option<&'static str> {
+        match self.progress {
+            Progress::Rejected(cause) => Some(cause),
+            _ => None,
+        }
+    }
+
     /// Returns whether the rest of the body is irrelevant.
     pub fn is_done(&self) -> bool {
-        matches!(self.progress, Progress::Complete | Progress::Truncated | Progress::Refused(_))
+        matches!(self.progress, Progress::Complete | Progress::Truncated | Progress::Rejected(_))
     }
 
     /// Returns whether the response reports a failure.
@@ -72,13 +95,32 @@ impl Scanner {
 
     /// Parses a complete response that nothing has been taken from.
     pub fn response(&self) -> Option<Value> {
-        if self.progress != Progress::Complete {
+        if !self.is_complete() {
             return None;
         }
         serde_json::from_slice(&[b"{", &*self.member, b"}"].concat()).ok()
     }
 
-    /// Scans a chunk, adding to `messages` and `member`.
+    /// Returns the buffered part of the response's `result` or `error` member, including its name.
+    pub fn member(&self) -> &[u8] {
+        &self.member
+    }
+
+    /// Moves the buffered part of the member to `output`, escaping line breaks in an event stream.
+    pub fn move_member(&mut self, output: &mut Vec<u8>) {
+        if self.is_stream {
+            move_escaped(&mut self.member, output);
+        } else {
+            output.append(&mut std::mem::take(&mut self.member));
+        }
+    }
+
+    /// Takes the server's requests and notifications so far, as JSON.
+    pub fn take_messages(&mut self) -> Vec<Vec<u8>> {
+        std::mem::take(&mut self.messages)
+    }
+
+    /// Scans the next chunk of the body.
     pub fn push(&mut self, chunk: &[u8]) {
         for &byte in chunk {
             match (self.is_done(), self.is_stream) {
@@ -123,7 +165,7 @@ impl Scanner {
             && let Err(why) =
                 self.inspector.push(byte, self.message.depth - 1, self.message.is_in_string)
         {
-            self.progress = Progress::Refused(why);
+            self.progress = Progress::Rejected(why);
             return;
         }
 
@@ -187,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_response_that_asks_for_input_is_never_completed() {
-        for (json, is_refused) in [
+        for (json, is_rejected) in [
             (r#"{"result":{"content":[{"a":"}"}], "resultType" : "input_required"}}"#, true),
             (r#"{"result":{"resultType":"complete","\u0072esultType":"task"}}"#, true),
             (r#"{"result":{"result_type":["complete"]}}"#, true),
@@ -201,7 +243,7 @@ mod tests {
             (r#"{"error":{"code":-32602,"data":{"code":"x"}}}"#, false),
         ] {
             let progress = scan(false, json, 1).progress;
-            assert_eq!(matches!(progress, Progress::Refused(_)), is_refused, "{json}");
+            assert_eq!(matches!(progress, Progress::Rejected(_)), is_rejected, "{json}");
         }
     }
 

@@ -90,8 +90,8 @@ impl Stream {
         }
 
         // Another replica may be waiting for this stream, and has the most time just after a ping.
-        let pings = self.relay.pings;
-        let reading = async { while self.relay.pings == pings && self.buffer().await {} };
+        let pings = self.relay.pings();
+        let reading = async { while self.relay.pings() == pings && self.buffer().await {} };
         let _ = timeout(limits::LAST_PING_TIMEOUT, reading).await;
     }
 
