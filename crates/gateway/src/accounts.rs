@@ -1,7 +1,8 @@
 //! Personal accounts: exchanges a caller's token for the person's own token at the upstream.
 //!
-//! Tokens are remembered per caller token, never per grant, because only a node can tell which of a
-//! grant's tokens may use its account. Having one admits nothing: every request is still checked.
+//! Account tokens are cached per caller token, never per grant, because only a node can tell which
+//! of a grant's tokens may use its account. A cache hit authorizes nothing: every request is still
+//! checked.
 
 use std::{
     collections::HashMap,
@@ -30,7 +31,7 @@ type Slot = Arc<tokio::sync::Mutex<Option<Account>>>;
 
 /// One upstream's personal accounts.
 pub struct Accounts {
-    /// Separate connections, so that a slow authorization server delays no decision.
+    /// Dedicated connections, so that a slow authorization server cannot delay decisions.
     nodes: Transport,
     secret: SecretString,
     upstream_url: Option<String>,
@@ -87,9 +88,9 @@ impl Accounts {
         }
 
         let release = Box::pin(self.release(upstream, caller, rejected)).await?;
-        let endpoint = anonymous.with_account(release.access_token.into());
-        let endpoint =
-            endpoint.map_err(|_| unavailable("Its token is malformed. Reconnect it."))?;
+        let endpoint = anonymous
+            .with_account(release.access_token.into())
+            .map_err(|_| unavailable("Its token is malformed. Reconnect it."))?;
         let lifetime = release.refresh_in_ms.map_or(Duration::MAX, Duration::from_millis);
 
         let account = slot.insert(Account {
@@ -130,6 +131,7 @@ impl Accounts {
         }
 
         if slots.len() >= limits::CALLERS_MAX {
+            // Evict an arbitrary entry.
             slots.extract_if(|_, _| true).next();
         }
         Arc::clone(slots.entry(caller.token_id.clone()).or_default())

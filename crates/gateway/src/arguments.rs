@@ -1,4 +1,4 @@
-//! A call's arguments, in the form that a node decides.
+//! A call's arguments, in the form sent to a node for a decision.
 
 use authrai_client::Call;
 use authrai_token::{arguments, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, value::RawValue};
 
 use crate::{limits, rejection::Rejection};
 
-/// Arguments that every parser reads alike, with their member order and number literals.
+/// Unambiguous JSON arguments, with their member order and number literals preserved.
 pub struct Arguments {
     json: Box<RawValue>,
     order_id: Option<String>,
@@ -15,21 +15,22 @@ pub struct Arguments {
 impl Arguments {
     /// Validates a JSON object whose parts have passed [`parse_json`].
     pub fn new(json: String) -> Result<Self, Rejection> {
-        let parsed = arguments::Arguments::parse(&json);
-        let order_id = parsed.map_err(|error| invalid(&error))?.order_id();
-        Ok(Self { json: RawValue::from_string(json).map_err(|error| invalid(&error))?, order_id })
+        let order_id =
+            arguments::Arguments::parse(&json).map_err(|error| invalid(&error))?.order_id();
+        let json = RawValue::from_string(json).map_err(|error| invalid(&error))?;
+        Ok(Self { json, order_id })
     }
 
     pub fn json(&self) -> &str {
         self.json.get()
     }
 
-    /// Checks that the caller's token would not be forwarded with them.
+    /// Checks that the arguments do not contain the caller's token.
     pub fn check_free_of(&self, token: &str) -> Result<(), Rejection> {
         check_free_of_token(self.json(), token)
     }
 
-    /// Describes a call to `tool`. Its approval does not fit nested members in another order.
+    /// Describes a call to `tool`. Reordering nested members invalidates its approval.
     pub fn call<'a>(&'a self, tool: &'a str) -> Call<'a> {
         self.call_with_id(tool, self.order_id.as_deref())
     }

@@ -48,7 +48,7 @@ pub struct Config {
     pub metrics_listen: Option<SocketAddr>,
     /// The listener's certificate. Without one, it serves plain HTTP.
     pub tls: Option<Tls>,
-    /// The cluster that decides.
+    /// The cluster that authorizes requests.
     pub authrai: Cluster,
     /// Allows plain HTTP to other machines in `public_url` and `authrai.urls`.
     #[serde(default)]
@@ -119,7 +119,7 @@ pub struct UpstreamConfig {
     pub env: BTreeMap<String, Setting>,
     /// Maximum processes of the command.
     pub max_processes: Option<NonZeroUsize>,
-    /// The same per agent and person.
+    /// Maximum processes per agent and person.
     pub processes_per_caller: Option<NonZeroUsize>,
     /// How long an unused process keeps running.
     pub idle_seconds: Option<NonZeroU32>,
@@ -127,7 +127,7 @@ pub struct UpstreamConfig {
     pub start_seconds: Option<NonZeroU32>,
     /// How people connect their own accounts: the resource's `upstream`, without its `url`.
     pub accounts: Option<Map<String, Value>>,
-    /// The variable with the resource's gateway secret, for which a node releases those accounts.
+    /// The variable with the resource's gateway secret, which is required to fetch account tokens.
     pub gateway_secret_env: Option<String>,
     /// The file with that secret.
     pub gateway_secret_file: Option<PathBuf>,
@@ -165,7 +165,7 @@ pub struct UpstreamConfig {
     pub max_body_bytes: BodyLimit,
     /// The resource's name. Defaults to the upstream's.
     pub resource_name: Option<String>,
-    /// The resource's ID, which keeps it when its name and its URL change at once.
+    /// The resource's ID. It identifies the resource when its name and URL change together.
     pub id: Option<String>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: Option<Value>,
@@ -254,34 +254,42 @@ impl Config {
                        `allow_http: true`";
             return Err(ConfigError::at("public_url", why));
         }
+
         self.public_url = public.origin().ascii_serialization();
         for origin in &mut self.allowed_origins {
             *origin = parse_origin("allowed_origins", origin)?.origin().ascii_serialization();
         }
+
         let id = self.authrai.organization.strip_prefix("org_");
         if !id.is_some_and(|id| id.len() == 26 && id.bytes().all(|c| c.is_ascii_alphanumeric())) {
             let why = "it must be org_ and 26 characters, as `authrai whoami` shows it";
             return Err(ConfigError::at("authrai.organization", why));
         }
+
         parse_url("authrai.issuer", &self.authrai.issuer)?;
-        self.upstreams.keys().try_for_each(|name| check_name(name))?;
+        for name in self.upstreams.keys() {
+            check_name(name)?;
+        }
         self.check_isolation()
     }
 
     /// Returns the name of an upstream that is a command, if any.
     pub(crate) fn any_command(&self) -> Option<&String> {
-        self.upstreams.iter().find_map(|(name, own)| own.command.is_some().then_some(name))
+        self.upstreams
+            .iter()
+            .find_map(|(name, upstream)| upstream.command.is_some().then_some(name))
     }
 
     /// Returns the name of an upstream with personal accounts, if any.
     pub(crate) fn any_accounts(&self) -> Option<&String> {
-        self.upstreams.iter().find_map(|(name, own)| own.accounts.is_some().then_some(name))
+        self.upstreams
+            .iter()
+            .find_map(|(name, upstream)| upstream.accounts.is_some().then_some(name))
     }
 
     fn check_isolation(&self) -> Result<(), ConfigError> {
-        let Some((command, accounts)) = self.any_command().zip(self.any_accounts()) else {
-            return Ok(());
-        };
+        let Some(command) = self.any_command() else { return Ok(()) };
+        let Some(accounts) = self.any_accounts() else { return Ok(()) };
 
         Err(ConfigError(format!(
             "one gateway cannot have both a command ({command}) and personal accounts \
@@ -291,27 +299,27 @@ impl Config {
         )))
     }
 
-    /// Reads the secret for which a node releases the personal accounts of the upstream `name`.
+    /// Reads the gateway secret that unlocks the personal accounts of the upstream `name`.
     ///
     /// # Errors
     /// If the file names none, or it cannot be read.
     pub fn gateway_secret(&self, name: &str) -> Result<SecretString, ConfigError> {
-        let own = &self.upstreams[name];
-        let variable = own.gateway_secret_env.as_deref();
-        let file = own.gateway_secret_file.as_deref();
+        let upstream = &self.upstreams[name];
+        let variable = upstream.gateway_secret_env.as_deref();
+        let file = upstream.gateway_secret_file.as_deref();
 
         read_secret(self.folder(), "gateway_secret", variable, file)?.ok_or_else(|| {
             ConfigError(format!(
                 "`accounts` needs gateway_secret_file or gateway_secret_env. Get the secret from \
                  `authrai resource create-gateway-secret {}`",
-                own.resource_name.as_deref().unwrap_or(name)
+                upstream.resource_name.as_deref().unwrap_or(name)
             ))
         })
     }
 
     /// Returns the URL that callers use for an upstream, which identifies its resource.
     pub fn resource_url(&self, name: &str) -> String {
-        match self.upstreams.get(name).map(|it| it.protocol) {
+        match self.upstreams.get(name).map(|upstream| upstream.protocol) {
             Some(ProtocolName::Mcp) => format!("{}/{name}/mcp", self.public_url),
             Some(ProtocolName::Http) | None => format!("{}/{name}", self.public_url),
         }
@@ -326,7 +334,7 @@ impl Config {
         self.sessions_per_caller.map_or(limits::SESSIONS_PER_CALLER, usize::from)
     }
 
-    /// Returns the directory at which relative paths start.
+    /// Returns the base directory for relative paths.
     pub fn folder(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new(""))
     }
@@ -386,21 +394,23 @@ pub fn check_name(name: &str) -> Result<(), ConfigError> {
         && name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.bytes().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'))
         && !["healthz", "readyz"].contains(&name);
-    is_valid.then_some(()).ok_or_else(|| {
-        ConfigError(format!(
-            "an upstream's name must start with a lowercase letter, have at most {} lowercase \
-             letters, digits, - or _, and not be healthz or readyz",
-            limits::NAME_MAX_BYTES
-        ))
-    })
+    if is_valid {
+        return Ok(());
+    }
+
+    Err(ConfigError(format!(
+        "an upstream's name must start with a lowercase letter, have at most {} lowercase \
+         letters, digits, - or _, and not be healthz or readyz",
+        limits::NAME_MAX_BYTES
+    )))
 }
 
 /// Checks that a tool's scope is one that a resource can define.
 pub(crate) fn check_scope(text: &str) -> Result<(), String> {
-    match scope::is_valid(text) && !text.contains('*') {
-        true => Ok(()),
-        false => Err(format!("the scope {text:?} must be a name such as files.read, without *")),
+    if !scope::is_valid(text) || text.contains('*') {
+        return Err(format!("the scope {text:?} must be a name such as files.read, without *"));
     }
+    Ok(())
 }
 
 /// Reads a text file. An error ends with `fix`.
@@ -436,23 +446,24 @@ pub(crate) fn one_or_many<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 
 /// Parses the URL under `key`. Errors do not quote it, since it may contain a password.
 pub(crate) fn parse_url(key: &str, text: &str) -> Result<Url, ConfigError> {
-    let why = match Url::parse(text) {
-        _ if !text.starts_with("http://") && !text.starts_with("https://") => {
-            "must begin with http:// or https://".to_owned()
-        }
-        Err(error) => format!("is not a valid URL: {error}"),
-        Ok(url) if url.authority().contains('@') || url.fragment().is_some() => {
-            "must have no user, password or fragment. Pass a key with secret_env".to_owned()
-        }
-        Ok(url) => return Ok(url),
-    };
-    Err(ConfigError(format!("{key} {why}")))
+    if !text.starts_with("http://") && !text.starts_with("https://") {
+        return Err(ConfigError(format!("{key} must begin with http:// or https://")));
+    }
+
+    let url = Url::parse(text)
+        .map_err(|error| ConfigError(format!("{key} is not a valid URL: {error}")))?;
+    if url.authority().contains('@') || url.fragment().is_some() {
+        return Err(ConfigError(format!(
+            "{key} must have no user, password or fragment. Pass a key with secret_env"
+        )));
+    }
+    Ok(url)
 }
 
 fn parse_origin(key: &str, text: &str) -> Result<Url, ConfigError> {
     let url = parse_url(key, text)?;
-    match url.path() == "/" && url.query().is_none() {
-        true => Ok(url),
-        false => Err(ConfigError(format!("{key} must have no path or query"))),
+    if url.path() != "/" || url.query().is_some() {
+        return Err(ConfigError(format!("{key} must have no path or query")));
     }
+    Ok(url)
 }

@@ -13,7 +13,7 @@ use crate::{
     upstream::Upstream,
 };
 
-/// Owns an upstream's configured endpoint, through which no request may bypass its caller's
+/// Keeps an upstream's configured endpoint private, so that every request uses its caller's own
 /// account or processes.
 pub struct Connector {
     endpoint: Arc<Endpoint>,
@@ -29,7 +29,7 @@ impl Connector {
     ) -> Result<Self, ConfigError> {
         let name = &endpoint.name;
         let has_accounts = config.upstreams[name].accounts.is_some();
-        let accounts = has_accounts.then(|| Accounts::new(config, name)).transpose()?;
+        let accounts = if has_accounts { Some(Accounts::new(config, name)?) } else { None };
 
         if let Some(previous) = previous
             && let Some(running) = previous.pool()
@@ -41,6 +41,7 @@ impl Connector {
                 client.pool.inherit_closed_sessions(running);
             }
         }
+
         Ok(Self { endpoint: Arc::new(endpoint), accounts })
     }
 

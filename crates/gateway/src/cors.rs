@@ -12,24 +12,30 @@ use crate::{config::Config, rejection::Rejection};
 /// # Errors
 /// If the origin is not allowed. MCP requires this check against DNS rebinding.
 pub fn origin(config: &Config, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
-    let is_allowed = |origin: &HeaderValue| {
-        *origin == config.public_url || config.allowed_origins.iter().any(|it| origin == it)
-    };
-    if headers.get_all(header::ORIGIN).iter().all(is_allowed) {
+    if headers.get_all(header::ORIGIN).iter().all(|origin| is_allowed(config, origin)) {
         return Ok(headers.get(header::ORIGIN).cloned());
     }
+
     let detail = "Pages from this origin cannot call the gateway. Add it to allowed_origins.";
     Err(Rejection::new(StatusCode::FORBIDDEN, "origin_not_allowed", detail))
 }
 
+fn is_allowed(config: &Config, origin: &HeaderValue) -> bool {
+    *origin == config.public_url || config.allowed_origins.iter().any(|allowed| origin == allowed)
+}
+
 /// Responds to a preflight request from an allowed origin. Returns `None` for other requests.
 pub fn preflight<B>(request: &Request<B>) -> Option<Response> {
-    let method = request.headers().get(header::ACCESS_CONTROL_REQUEST_METHOD);
-    let method = method.filter(|_| request.method() == Method::OPTIONS)?;
-    let names = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS);
+    if request.method() != Method::OPTIONS {
+        return None;
+    }
+    let method = request.headers().get(header::ACCESS_CONTROL_REQUEST_METHOD)?;
+
     let mut headers = HeaderMap::new();
     headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, method.clone());
-    headers.extend(names.map(|names| (header::ACCESS_CONTROL_ALLOW_HEADERS, names.clone())));
+    if let Some(names) = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, names.clone());
+    }
     headers.insert(header::ACCESS_CONTROL_MAX_AGE, 600.into());
     Some((StatusCode::NO_CONTENT, headers).into_response())
 }

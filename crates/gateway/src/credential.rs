@@ -37,13 +37,13 @@ impl Callers {
     }
 }
 
-/// A token that was valid once.
+/// A token whose caller is known, but which may have been revoked since.
 pub struct Credential {
     pub upstream: Arc<Upstream>,
     pub caller: Arc<Caller>,
     callers: Arc<Callers>,
     hash: [u8; 32],
-    /// What a node has said about the token during this request.
+    /// The node's verdict on the token during this request.
     verdict: OnceLock<Result<(), Rejection>>,
 }
 
@@ -56,31 +56,40 @@ impl Credential {
     ) -> Result<Arc<Self>, Rejection> {
         let token = &*upstream.token(headers)?;
         let hash = authrai_token::hash(token);
-        let known = callers.lock().get(&hash).cloned();
-        let caller = match known {
-            Some((caller, at)) if at.elapsed() < limits::CALLER_TTL => caller,
+
+        let cached = callers.lock().get(&hash).cloned();
+        let caller = match cached {
+            Some((caller, confirmed_at)) if confirmed_at.elapsed() < limits::CALLER_TTL => caller,
             Some(_) => {
-                let caller = upstream.authenticate(&upstream.verifier, token).await;
-                caller.inspect_err(|_| drop(callers.lock().remove(&hash)))?
+                upstream.authenticate(&upstream.verifier, token).await.inspect_err(|_| {
+                    callers.lock().remove(&hash);
+                })?
             }
             None => upstream.authenticate(&upstream.first_verifier, token).await?,
         };
-        let (upstream, callers) = (Arc::clone(upstream), Arc::clone(callers));
-        Ok(Arc::new(Self { upstream, caller, callers, hash, verdict: OnceLock::new() }))
+
+        Ok(Arc::new(Self {
+            upstream: Arc::clone(upstream),
+            caller,
+            callers: Arc::clone(callers),
+            hash,
+            verdict: OnceLock::new(),
+        }))
     }
 
-    /// Returns whether a node has been asked during this request.
+    /// Returns whether a node has checked the token during this request.
     pub fn is_checked(&self) -> bool {
         self.verdict.get().is_some()
     }
 
-    /// Verifies the token, unless a node has already been asked.
+    /// Verifies the token, at most once per request.
     pub async fn verify(&self) -> Result<(), Rejection> {
         if let Some(verdict) = self.verdict.get() {
             return verdict.clone();
         }
+
         let caller = self.upstream.verifier.authenticate(self.caller.expose_token()).await;
-        self.record(caller, |it| Some(it)).map(drop)
+        self.record(caller, |caller| Some(caller)).map(drop)
     }
 
     /// Records a node's response to a request with the token. `caller` finds the caller in it.
@@ -100,6 +109,7 @@ impl Credential {
             }
             Ok(None) | Err(_) => {}
         }
+
         let response = response.map_err(|error| self.upstream.rejection(&error));
         let _ = self.verdict.set(response.as_ref().map(drop).map_err(Rejection::clone));
         response

@@ -1,4 +1,4 @@
-//! The connection to an upstream over either transport, which masks the secrets that it was given.
+//! The connection to an upstream, over HTTP or stdio. Masks the upstream's secrets in responses.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -58,8 +58,14 @@ enum Transport {
 /// If the upstream's URL, secret or CAs cannot be used, or it does not respond.
 pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, ConfigError> {
     let endpoint = Endpoint::new(config, name)?;
-    let (url, headers) = (endpoint.url.clone(), HeaderMap::new());
-    match endpoint.send(Outgoing { method: Method::HEAD, url, headers, body: None }).await {
+    let request = Outgoing {
+        method: Method::HEAD,
+        url: endpoint.url.clone(),
+        headers: HeaderMap::new(),
+        body: None,
+    };
+
+    match endpoint.send(request).await {
         Ok(_) => Ok(None),
         Err(rejection) if rejection.code == CREDENTIAL_REJECTED => {
             Ok(config.upstreams[name].accounts.is_none().then_some(rejection.detail))
@@ -75,24 +81,24 @@ impl Endpoint {
     }
 
     /// Like [`Endpoint::new`], with relative paths that start at `folder`.
-    pub fn of(name: &str, own: &UpstreamConfig, folder: &Path) -> Result<Self, ConfigError> {
-        let (url, transport) = match Target::of(own)? {
+    pub fn of(name: &str, config: &UpstreamConfig, folder: &Path) -> Result<Self, ConfigError> {
+        let (url, transport) = match Target::of(config)? {
             Target::Url(setting) => {
                 let mut secrets = Secrets::default();
                 let url = secrets.resolve_url(folder, setting)?;
-                let remote = Remote::new(&url, own, folder, secrets)?;
+                let remote = Remote::new(&url, config, folder, secrets)?;
                 (url, Transport::Http(remote))
             }
             Target::Command(command) => {
                 let url = Url::parse("stdio:").map_err(|why| ConfigError::at("command", why))?;
-                let pool = Arc::new(Pool::new(Program::new(name, command, own, folder)?));
+                let pool = Arc::new(Pool::new(Program::new(name, command, config, folder)?));
                 (url, Transport::Stdio(stdio::Client { pool, owner: Owner::Operator }))
             }
         };
 
-        let seconds = own.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
+        let seconds = config.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
         let timeout = Duration::from_secs(seconds.into());
-        Ok(Self { name: name.to_owned(), url, timeout, protocol: own.protocol, transport })
+        Ok(Self { name: name.to_owned(), url, timeout, protocol: config.protocol, transport })
     }
 
     /// Returns a copy that sends and masks a person's own token.
@@ -165,6 +171,7 @@ impl Endpoint {
         let mut request = reqwest::Request::new(method, url);
         *request.headers_mut() = headers;
         *request.body_mut() = body.map(Into::into);
+
         match tokio::time::timeout(self.timeout, remote.client.execute(request)).await {
             Err(_) => Err(self.silent()),
             Ok(Err(error)) if error.is_connect() => Err(self.unreachable(fault::of(&error))),
@@ -198,7 +205,7 @@ impl Endpoint {
         end.take_while(|byte| !matches!(byte, b'\r' | b'\n')).count()
     }
 
-    /// Masks a parsed value, in which no escape or chunk boundary hides the secret any longer.
+    /// Masks a parsed value, where escapes and chunk boundaries can no longer hide the secret.
     pub fn mask_json(&self, value: &Value) -> Option<Value> {
         serde_json::from_slice(&self.mask(value.to_string().into())).ok()
     }
@@ -282,6 +289,7 @@ impl Endpoint {
             | TransportError::ProxyRefused => "Check the gateway's HTTPS_PROXY and NO_PROXY",
             _ => "Check its url, and that it is running",
         };
+
         let why = format!("is unreachable, so nothing was sent: {}. {fix}", fault::cause(error));
         self.bad_gateway(UNREACHABLE, &why)
     }
@@ -292,29 +300,32 @@ impl Endpoint {
     }
 
     fn logged(&self, rejection: Rejection) -> Rejection {
-        let (upstream, error) = (&self.name, &rejection.detail);
+        let upstream = &self.name;
+        let error = &rejection.detail;
         let cause = format!("{upstream} {}", rejection.code);
         log_limited!(warn, &cause, "an upstream failed", %upstream, %error);
         rejection
     }
 }
 
-/// Replaces each word that contains a URL, or a JSON escape that could disguise one.
-fn without_urls(text: &str) -> String {
-    let is_boundary = |c: char| c.is_whitespace() || c == '"';
-
-    let mut kept = String::new();
-    for piece in text.split_inclusive(is_boundary) {
-        let word = piece.trim_end_matches(is_boundary);
-        let may_be_url = [":/", r":\", r"\u00"].iter().any(|mark| word.contains(mark));
-        kept += if may_be_url { "[omitted]" } else { word };
-        kept += &piece[word.len()..];
-    }
-    kept
+fn is_word_boundary(c: char) -> bool {
+    c.is_whitespace() || c == '"'
 }
 
-/// Reads the start of a response that is not relayed: as much as arrives promptly, up to the chunk
-/// that `is_last`.
+/// Replaces each word that contains a URL, or a JSON escape that could disguise one.
+fn without_urls(text: &str) -> String {
+    let mut output = String::new();
+    for piece in text.split_inclusive(is_word_boundary) {
+        let word = piece.trim_end_matches(is_word_boundary);
+        let may_be_url = [":/", r":\", r"\u00"].iter().any(|mark| word.contains(mark));
+        output += if may_be_url { "[omitted]" } else { word };
+        output += &piece[word.len()..];
+    }
+    output
+}
+
+/// Reads the start of a response that will not be relayed. Stops at the read-ahead limit, after a
+/// short timeout, or when `is_last` returns true for a chunk.
 pub async fn start_of(
     mut response: reqwest::Response,
     mut is_last: impl FnMut(&[u8]) -> bool,
@@ -330,6 +341,7 @@ pub async fn start_of(
             }
         }
     };
+
     let _ = tokio::time::timeout(limits::PROBE_TIMEOUT, reading).await;
     start
 }

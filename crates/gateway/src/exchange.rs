@@ -41,7 +41,7 @@ pub struct Exchange {
     pub shared: Arc<Shared>,
     pub credential: Arc<Credential>,
     pub report: Arc<Report>,
-    /// The request's place within its caller's limit.
+    /// Counts the request against its caller's concurrency limit.
     pub permit: Arc<Permit<CallerKey>>,
     /// Whether the arguments may take long to validate.
     pub is_long: bool,
@@ -93,13 +93,13 @@ impl Exchange {
         Ok(())
     }
 
-    /// Returns the caller's endpoint. Call this before the decision, so that an account that cannot
-    /// be used spends no approval.
+    /// Returns the caller's endpoint. Call this before the decision, so that an unusable account
+    /// does not waste an approval.
     pub async fn connect(&self) -> Result<Arc<Endpoint>, Rejection> {
         self.connector.connect(&self.upstream, &self.caller).await
     }
 
-    /// Returns the headers that tell the upstream who is calling, if it is to know.
+    /// Returns the headers that identify the caller to the upstream, if `forward_identity` is set.
     pub async fn identity(&self) -> Result<HeaderMap, Rejection> {
         if !self.upstream.forwards_identity {
             return Ok(HeaderMap::new());
@@ -163,8 +163,8 @@ impl Exchange {
         self.body.grow(bytes).map_err(|_| too_many("large bodies in flight. Send fewer at once"))
     }
 
-    /// Runs `check` on the arguments. A schema can make that take seconds for long ones, so it then
-    /// gets its own thread, one per caller.
+    /// Runs `check` on the arguments. Validating long arguments can take seconds, so that runs on a
+    /// blocking thread, at most one per caller.
     pub async fn validate<T>(
         &self,
         check: impl FnOnce() -> Result<T, Rejection>,
@@ -172,11 +172,12 @@ impl Exchange {
         if !self.is_long {
             return check();
         }
+
         let _turn = self.turn(&self.shared.validations).await?;
         tokio::task::block_in_place(check)
     }
 
-    /// Has a node decide a call to `tool`.
+    /// Requests a node's decision on a call to `tool`.
     pub async fn decide(
         &mut self,
         tool: &str,
@@ -184,10 +185,12 @@ impl Exchange {
         call: Call<'_>,
     ) -> Result<Decision, Rejection> {
         let _turn = self.turn(&self.shared.decisions).await?;
+
         let span = debug_span!("decide", otel.kind = "client", tool);
-        let decision = self.upstream.verifier.decide(self.caller.expose_token(), scope, call);
-        let decision = with_traceparent(telemetry::traceparent(&span), decision).instrument(span);
-        let decision = self.credential.record(decision.await, |decision| match decision {
+        let request = self.upstream.verifier.decide(self.caller.expose_token(), scope, call);
+        let response =
+            with_traceparent(telemetry::traceparent(&span), request).instrument(span).await;
+        let decision = self.credential.record(response, |decision| match decision {
             Decision::Allowed { caller, .. } => Some(caller),
             Decision::Denied { .. } | Decision::Throttled { .. } | Decision::Pending { .. } => None,
         });
@@ -204,7 +207,7 @@ impl Exchange {
 
     /// Has a node record the denial of a tool that is hidden or not pinned. The caller gets
     /// `rejection` whatever the node decides, unless its token is invalid.
-    pub async fn refuse(mut self, tool: &str, rejection: Rejection) -> Rejection {
+    pub async fn reject(mut self, tool: &str, rejection: Rejection) -> Rejection {
         if check_tool_name(tool).is_err() {
             return rejection;
         }
@@ -294,7 +297,7 @@ impl Exchange {
         self.report.facts().outcome = Outcome::Unknown;
         let response = admission.guard(endpoint.send(outgoing).instrument(span)).await;
 
-        // Connecting again has a node refresh the person's token, or end the grant if it cannot.
+        // Reconnecting makes a node refresh the person's token, or revoke the grant if that fails.
         let is_rejected = response.as_ref().is_err_and(|error| error.code == CREDENTIAL_REJECTED);
         if is_rejected
             && let Err(disconnected) = self.connect().await
@@ -302,6 +305,7 @@ impl Exchange {
         {
             return Err(disconnected);
         }
+
         Ok(Reply::new(Arc::clone(&self.upstream), Arc::clone(endpoint), response?, admission))
     }
 }

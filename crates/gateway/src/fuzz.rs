@@ -66,9 +66,11 @@ pub fn message(body: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(body) else { return false };
     let Some(message) = parse_message(text) else { return false };
     assert_eq!(parse_message(&message.to_json()).as_ref(), Some(&message));
-    let Some(json) = message.arguments.filter(|_| message.kind == Kind::CallTool) else {
+
+    if message.kind != Kind::CallTool {
         return true;
-    };
+    }
+    let Some(json) = message.arguments else { return true };
 
     let value = &message.params["arguments"];
     if Arguments::new(json.clone()).is_err() || SCHEMA.check("arguments", value).is_err() {
@@ -133,15 +135,15 @@ pub fn request(text: &[u8]) -> bool {
     };
     let Ok(prepared) = OPERATION.prepare(&matched) else { return false };
     let arguments = Verbatim::parse(prepared.arguments.json()).expect("the arguments are JSON");
-    let seen = |part| arguments.get(part).expect("every part is present");
+    let decided = |part| arguments.get(part).expect("every part is present");
 
-    assert_same_pairs(seen("query"), &pairs::serialize(&pairs));
+    assert_same_pairs(decided("query"), &pairs::serialize(&pairs));
     let forwarded = prepared.body.as_deref().unwrap_or_default();
     if prepared.headers[header::CONTENT_TYPE].as_bytes().starts_with(FORM.as_bytes()) {
-        assert_same_pairs(seen("body"), forwarded);
+        assert_same_pairs(decided("body"), forwarded);
     } else {
-        assert_eq!(Verbatim::parse(forwarded).as_ref(), Some(seen("body")));
-        assert_eq!(Verbatim::parse(body).as_ref(), Some(seen("body")));
+        assert_eq!(Verbatim::parse(forwarded).as_ref(), Some(decided("body")));
+        assert_eq!(Verbatim::parse(body).as_ref(), Some(decided("body")));
     }
 
     for (name, value) in &prepared.headers {
@@ -149,7 +151,7 @@ pub fn request(text: &[u8]) -> bool {
         assert!(!value.contains(TOKEN));
         // CGI servers read all punctuation in a name alike.
         if name.as_str().replace(|c: char| !c.is_ascii_alphanumeric(), "-") == "x-tenant" {
-            assert_eq!(seen("headers").get("x-tenant"), Some(&Verbatim::String(value.into())));
+            assert_eq!(decided("headers").get("x-tenant"), Some(&Verbatim::String(value.into())));
         }
     }
     true
@@ -161,16 +163,16 @@ fn parse_header(line: &str) -> Option<(HeaderName, HeaderValue)> {
 }
 
 /// Checks that each pair is one of the values that rules see under its name, and none is left over.
-fn assert_same_pairs(seen: &Verbatim<'_>, encoded: &str) {
+fn assert_same_pairs(decided: &Verbatim<'_>, encoded: &str) {
     let mut leaves = Vec::new();
-    for (name, value) in seen.members() {
+    for (name, value) in decided.members() {
         collect_leaves(value, vec![name.to_string()], &mut leaves);
     }
 
     for (name, text) in form_urlencoded::parse(encoded.as_bytes()) {
-        let position = leaves
-            .iter()
-            .position(|(spellings, own)| *own == text && spellings.iter().any(|own| *own == name));
+        let position = leaves.iter().position(|(spellings, value)| {
+            *value == text && spellings.iter().any(|spelling| *spelling == name)
+        });
         leaves.remove(position.expect("rules see the pair"));
     }
     assert!(leaves.is_empty());

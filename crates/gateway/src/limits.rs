@@ -60,7 +60,7 @@ pub const REQUESTS_PER_CALLER: usize = 128;
 pub const SESSIONS_PER_CALLER: usize = 100;
 /// How long a session must be idle before it is closed to make room for its caller's next one.
 pub const SESSION_IDLE_MIN: Duration = Duration::from_secs(60);
-/// The same if there may be other replicas, whose requests this one does not see.
+/// Replaces [`SESSION_IDLE_MIN`] when other replicas may be serving the session too.
 pub const SHARED_SESSION_IDLE_MIN: Duration = Duration::from_secs(600);
 /// How long an idle session that the upstream refuses to close can block a new one.
 pub const UNCLOSABLE_SESSION_IDLE_MAX: Duration = Duration::from_secs(1_800);
@@ -72,20 +72,20 @@ pub const UNDECIDED_PER_SECOND: usize = 100;
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum calls that are remembered as awaiting approval.
 pub const PENDING_CALLS_MAX: usize = 64 * 1024;
-/// The same per caller.
+/// Maximum calls per caller that are remembered as awaiting approval.
 pub const PENDING_CALLS_PER_CALLER: usize = 256;
 
 /// How long an upstream's stream stays open after its caller's token has expired.
 pub const PARKED_TIMEOUT: Duration = Duration::from_secs(45);
-/// Maximum size of the notifications that are kept for the caller meanwhile.
+/// Maximum size of the notifications that a parked stream buffers.
 pub const MISSED_MAX_BYTES: usize = 64 * 1024;
-/// How much longer the stream waits for a ping, so that the next one does not fall between two streams.
+/// How long a parked stream waits for one last ping, so that none arrives during the handover.
 pub const LAST_PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new stream waits for another replica to close the session's parked one.
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(55);
-/// How often it tries meanwhile.
+/// The retry interval during a handover.
 pub const HANDOVER_INTERVAL: Duration = Duration::from_millis(250);
-/// Maximum pings per stream that are being answered at once.
+/// Maximum ping responses in flight per stream.
 pub const PINGS_MAX: usize = 4;
 /// How long an upstream has to respond to one of the gateway's own requests, such as a ping.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -125,7 +125,7 @@ pub const BACKTRACK_MAX: usize = 1_000;
 /// Maximum nesting of subschemas that describe one value, through references. Validation recurses
 /// that deep for each level of the value.
 pub const SUBSCHEMA_DEPTH_MAX: usize = 16;
-/// Maximum number of such chains of the same length in a schema.
+/// Maximum number of subschema chains of any one length in a schema.
 pub const SUBSCHEMA_CHAINS_MAX: usize = 16 * 1024;
 /// A longer body is validated outside the runtime's threads.
 pub const SHORT_BODY_MAX_BYTES: usize = 2 * 1024;
@@ -133,9 +133,9 @@ pub const SHORT_BODY_MAX_BYTES: usize = 2 * 1024;
 /// The largest invalid value whose error is explained. Finding the error, unlike checking for one,
 /// collects the failures of every alternative in a schema.
 pub const EXPLAINED: Limits = Limits { values: 2_048, depth: 32 };
-/// The same for a schema with references, where that work grows exponentially with depth.
+/// Replaces [`EXPLAINED`] for a schema with references, where the cost is exponential in depth.
 pub const EXPLAINED_WITH_REFERENCES: Limits = Limits { values: 128, depth: 2 };
-/// The size limit for both, since each failure holds a copy of its value.
+/// Maximum size of a value whose error is explained. Each failure holds a copy of it.
 pub const EXPLAINED_MAX_BYTES: usize = 4 * 1024;
 
 /// Minimum length of a session key.
@@ -149,7 +149,8 @@ pub const NAME_MAX_BYTES: usize = 40;
 pub const HOLD_BACK_MAX: Duration = Duration::from_millis(500);
 /// How long the nodes have to release an account's token, which they may have to refresh.
 pub const RELEASE_TIMEOUT: Duration = Duration::from_secs(25);
-/// How long a released token is reused at most, and so outlasts the gateway secret.
+/// Maximum time that an account token is cached, and so remains usable after the gateway secret is
+/// revoked.
 pub const ACCOUNT_REUSE_MAX: Duration = Duration::from_secs(300);
 
 /// The default for `max_processes`.
@@ -166,11 +167,11 @@ pub const PROCESS_EXIT_GRACE: Duration = Duration::from_secs(2);
 pub const PROCESS_QUEUE_MAX: usize = 256;
 /// The minimum time between two starts of an upstream's command.
 pub const START_INTERVAL: Duration = Duration::from_millis(20);
-/// The same for one caller.
+/// The minimum time between two starts for the same caller.
 pub const CALLER_START_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay after a caller's second crash in a row. It doubles with each further one.
 pub const BACKOFF_MIN: Duration = Duration::from_millis(500);
-/// The longest such delay.
+/// The maximum delay after repeated crashes.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// A request waits out a delay of up to this length. Otherwise, it is rejected.
 pub const START_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -180,9 +181,9 @@ pub const DISCOVER_PATIENCE: Duration = Duration::from_secs(2);
 pub const HANDSHAKE_MAX_BYTES: usize = 1024;
 /// How many closed sessions an upstream remembers. An older one's caller could resume it.
 pub const CLOSED_SESSIONS_MAX: usize = 4_096;
-/// Maximum length of a line on standard output, and of all that its caller has yet to read.
+/// Maximum length of a line on standard output, and total size of a caller's unread messages.
 pub const LINE_MAX_BYTES: usize = 16 << 20;
-/// What even the shortest of those messages is charged.
+/// The minimum size charged for an unread message.
 pub const UNREAD_MESSAGE_MIN_BYTES: usize = 1024;
 /// Maximum unread notifications on a session's own stream. Further ones are dropped.
 pub const UNREAD_NOTIFICATIONS_MAX_BYTES: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! How each request ended, for the log and the metrics. Neither ever has a call's content.
+//! Records each request's outcome in the log and metrics, without the call's content.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -132,7 +132,7 @@ impl Drop for Report {
     }
 }
 
-/// Logs a request that named no tool, or was rejected before the gateway knew.
+/// Logs a request that named no tool, or was rejected before its tool was known.
 fn log_unnamed(upstream: &str, facts: &Facts) {
     let outcome = facts.outcome.as_str();
     match (&facts.caller, facts.outcome) {

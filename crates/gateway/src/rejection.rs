@@ -53,7 +53,7 @@ impl Rejection {
         Self::new(StatusCode::BAD_REQUEST, INVALID_ARGUMENTS, detail)
     }
 
-    /// Reports that a forwarded request failed, because of `cause`, a clause.
+    /// Reports that a forwarded request failed. `cause` is a clause that follows "but".
     pub fn outcome_unknown(status: StatusCode, cause: &str) -> Self {
         let detail = format!(
             "The outcome is unknown: the request was sent to the upstream, but {cause}. It may \
@@ -112,7 +112,10 @@ impl Rejection {
     /// Builds a response with this status and header, and a protocol's own `json`.
     pub fn respond(self, json: String) -> Response {
         let mut response = json_response(self.status, json);
-        response.headers_mut().extend(self.header.map(|it| *it));
+        if let Some(header) = self.header {
+            let (name, value) = *header;
+            response.headers_mut().append(name, value);
+        }
         response.extensions_mut().insert(Rejected(self.code));
         response
     }

@@ -49,24 +49,24 @@ impl Remote {
     /// Reads the upstream's CAs, and adds to its `secrets`. Relative paths start at `folder`.
     pub fn new(
         url: &Url,
-        own: &UpstreamConfig,
+        config: &UpstreamConfig,
         folder: &Path,
         mut secrets: Secrets,
     ) -> Result<Self, ConfigError> {
-        let variable = own.secret_env.as_deref();
-        let file = own.secret_file.as_deref();
+        let variable = config.secret_env.as_deref();
+        let file = config.secret_file.as_deref();
         let secret = read_secret(folder, "secret", variable, file)?;
-        let source = own.secret_env.clone().or(file.map(|path| path.display().to_string()));
+        let source = config.secret_env.clone().or(file.map(|path| path.display().to_string()));
 
-        let secret_header = secret_header(own)?;
+        let secret_header = secret_header(config)?;
         let usual_scheme = if secret_header == header::AUTHORIZATION { "Bearer" } else { "" };
-        let ca_file = own.ca_file.as_ref().map(|file| folder.join(file));
+        let ca_file = config.ca_file.as_ref().map(|file| folder.join(file));
         let mut remote = Self {
-            headers: fixed_headers(own, folder, &mut secrets)?,
+            headers: fixed_headers(config, folder, &mut secrets)?,
             client: http_client(url, ca_file.as_deref())?,
             secrets,
             secret_header,
-            scheme: own.secret_scheme.as_deref().unwrap_or(usual_scheme).to_owned(),
+            scheme: config.secret_scheme.as_deref().unwrap_or(usual_scheme).to_owned(),
             source: source.map_or(Source::None, Source::Shared),
         };
 
@@ -100,7 +100,7 @@ impl Remote {
         }
     }
 
-    /// Records a 401, and explains it in words that continue "The upstream NAME".
+    /// Records a 401, and returns an explanation that follows "The upstream NAME".
     pub fn record_rejection(&self) -> String {
         match &self.source {
             Source::Account { was_rejected } => {
@@ -123,8 +123,8 @@ impl Remote {
 }
 
 /// Returns the header that carries an upstream's secret.
-pub fn secret_header(own: &UpstreamConfig) -> Result<HeaderName, ConfigError> {
-    header_name(own.secret_header.as_deref().unwrap_or("authorization"))
+pub fn secret_header(config: &UpstreamConfig) -> Result<HeaderName, ConfigError> {
+    header_name(config.secret_header.as_deref().unwrap_or("authorization"))
 }
 
 fn header_name(name: &str) -> Result<HeaderName, ConfigError> {
@@ -136,7 +136,7 @@ fn header_name(name: &str) -> Result<HeaderName, ConfigError> {
 }
 
 fn fixed_headers(
-    own: &UpstreamConfig,
+    config: &UpstreamConfig,
     folder: &Path,
     secrets: &mut Secrets,
 ) -> Result<HeaderMap, ConfigError> {
@@ -144,13 +144,15 @@ fn fixed_headers(
     // GitHub rejects requests without one.
     headers.insert(header::USER_AGENT, HeaderValue::from_static("authrai-gateway"));
 
-    for (name, setting) in &own.headers {
+    for (name, setting) in &config.headers {
         let header = header_name(name)?;
-        let text = secrets.resolve(folder, setting);
-        let text = text.map_err(|why| ConfigError::at(format!("headers.{name}"), why))?;
+        let text = secrets
+            .resolve(folder, setting)
+            .map_err(|why| ConfigError::at(format!("headers.{name}"), why))?;
 
-        let invalid = |_| ConfigError(format!("the value of the header {name} is not valid"));
-        let mut value: HeaderValue = text.parse().map_err(invalid)?;
+        let mut value: HeaderValue = text
+            .parse()
+            .map_err(|_| ConfigError(format!("the value of the header {name} is not valid")))?;
         value.set_sensitive(setting.as_plain().is_none());
         headers.insert(header, value);
     }
@@ -168,7 +170,8 @@ fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
     let pair = decoded.as_deref().unwrap_or(text);
     let Some((user, password)) = pair.split_once(':') else { return vec![secret] };
 
-    // A user is often an account ID that responses contain, unless the password is a dummy.
+    // Mask the user only if the password is a dummy. Otherwise it is often an account ID that
+    // legitimately appears in responses.
     let key = if password.len() < limits::MASKED_MIN_BYTES { user } else { password };
     vec![STANDARD.encode(pair).into(), key.into()]
 }

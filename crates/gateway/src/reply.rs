@@ -150,7 +150,7 @@ impl Reply {
             };
 
             let held = std::mem::take(&mut self.held);
-            let Some(chunk) = chunk else { return Ok(Some(held).filter(|held| !held.is_empty())) };
+            let Some(chunk) = chunk else { return Ok((!held.is_empty()).then_some(held)) };
             let joined = if held.is_empty() { chunk } else { [held, chunk].concat().into() };
 
             let mut ready = self.endpoint.mask(joined);

@@ -45,7 +45,7 @@ const WITHHELD: &[&str] = &[
     "x-reproxy-url",
 ];
 
-/// Families of the same kinds.
+/// Prefixes of further headers that are withheld for the same reasons.
 const WITHHELD_PREFIXES: &[&str] = &[
     "access-control-",
     "content-security-policy",

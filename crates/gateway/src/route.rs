@@ -136,7 +136,7 @@ impl Route {
             Err(rejection) => Err(rejection),
         };
 
-        // What the gateway says itself, such as the tool list, also needs a valid token.
+        // The gateway's own responses, such as the tool list, also require a valid token.
         if !credential.is_checked() {
             credential.verify().await?;
         }

@@ -63,14 +63,16 @@ impl Router {
     pub async fn serve(&self, request: Request) -> Response {
         let mut response = self.dispatch(request).await.unwrap_or_else(Rejection::into_problem);
         for (name, value) in HARDENING {
-            let (name, value) = (HeaderName::from_static(name), HeaderValue::from_static(value));
-            response.headers_mut().insert(name, value);
+            response
+                .headers_mut()
+                .insert(HeaderName::from_static(name), HeaderValue::from_static(value));
         }
         response
     }
 
     async fn dispatch(&self, request: Request) -> Result<Response, Rejection> {
         check_framing(&request)?;
+
         let path = request.uri().path();
         match (path, path.strip_prefix(METADATA_PREFIX)) {
             ("/healthz", _) => Ok(json_response(StatusCode::OK, r#"{"status":"alive"}"#.into())),
@@ -82,7 +84,8 @@ impl Router {
 
     fn route(&self, path: &str) -> Result<Arc<Route>, Rejection> {
         let name = path.split('/').nth(1).unwrap_or_default();
-        self.routes.load().get(name).ok_or_else(not_found)?.clone().ok_or_else(|| {
+        let route = self.routes.load().get(name).ok_or_else(not_found)?.clone();
+        route.ok_or_else(|| {
             let detail = format!("The upstream {name} failed to load. The gateway's log says why.");
             Rejection::new(StatusCode::SERVICE_UNAVAILABLE, "upstream_misconfigured", detail)
         })
@@ -112,6 +115,7 @@ impl Router {
         if let Ok(Some(origin)) = origin {
             cors::allow(&mut response, origin);
         }
+
         report.responded(&response);
         response
     }
@@ -122,8 +126,9 @@ impl Router {
         if upstream.path != path.trim_end_matches('/') {
             return Err(not_found());
         }
-        let document = || json_response(StatusCode::OK, upstream.metadata.to_string());
-        let mut response = cors::preflight(request).unwrap_or_else(document);
+
+        let mut response = cors::preflight(request)
+            .unwrap_or_else(|| json_response(StatusCode::OK, upstream.metadata.to_string()));
         cors::allow(&mut response, HeaderValue::from_static("*"));
         Ok(response)
     }
@@ -144,7 +149,7 @@ impl Router {
         Ok(response)
     }
 
-    /// Runs forever, forgetting what idle callers have left behind.
+    /// Periodically evicts the state of idle callers. Never returns.
     pub async fn sweep(&self) {
         loop {
             tokio::time::sleep(limits::SWEEP_INTERVAL).await;
@@ -156,14 +161,17 @@ impl Router {
         }
     }
 
-    /// Runs forever. Anyone can request `/readyz`, so that must not reach the nodes.
+    /// Polls the nodes' readiness forever, so that unauthenticated `/readyz` requests never reach
+    /// a node.
     pub async fn probe_nodes(&self) {
         loop {
             let probe = authrai_client::Request::new(Method::GET, "/readyz");
-            let ready = self.nodes.background.call(probe).await.inspect_err(|error| {
+            let response = self.nodes.background.call(probe).await;
+            if let Err(error) = &response {
                 log_limited!(warn, "nodes", "no node is ready; check authrai.urls", %error);
-            });
-            self.has_node.store(ready.is_ok(), Ordering::Relaxed);
+            }
+
+            self.has_node.store(response.is_ok(), Ordering::Relaxed);
             tokio::time::sleep(limits::RECHECK_INTERVAL).await;
         }
     }
@@ -181,22 +189,29 @@ fn not_found() -> Rejection {
 
 /// Rejects requests that a load balancer and the gateway could read differently.
 fn check_framing(request: &Request) -> Result<(), Rejection> {
-    let is_only = |name, coding: &[u8]| {
-        request.headers().get_all(name).iter().all(|it| it.as_bytes().eq_ignore_ascii_case(coding))
-    };
-    let options = request.headers().get_all(header::CONNECTION).iter();
+    let connection_bytes: usize =
+        request.headers().get_all(header::CONNECTION).iter().map(HeaderValue::len).sum();
+
     let detail = if request.extensions().get::<AmbiguousLength>().is_some() {
         "The request has both Content-Length and Transfer-Encoding."
     } else if request.version() != Version::HTTP_2 && request.uri().authority().is_some() {
         "The request target must be a path. The gateway is not a forward proxy."
-    } else if options.map(HeaderValue::len).sum::<usize>() > limits::CONNECTION_MAX_BYTES {
+    } else if connection_bytes > limits::CONNECTION_MAX_BYTES {
         "The Connection header is too long."
-    } else if !is_only(header::CONTENT_ENCODING, b"identity")
-        || !is_only(header::TRANSFER_ENCODING, b"chunked")
+    } else if !has_only_coding(request, header::CONTENT_ENCODING, b"identity")
+        || !has_only_coding(request, header::TRANSFER_ENCODING, b"chunked")
     {
         "The body must not be compressed. Send it without Content-Encoding."
     } else {
         return Ok(());
     };
     Err(Rejection::bad_request(detail))
+}
+
+fn has_only_coding(request: &Request, name: HeaderName, coding: &[u8]) -> bool {
+    request
+        .headers()
+        .get_all(name)
+        .iter()
+        .all(|value| value.as_bytes().eq_ignore_ascii_case(coding))
 }

@@ -71,36 +71,39 @@ impl Gateway {
         let nodes = Nodes { requests: transport(&config)?, background: transport(&config)? };
         let (routes, errors) = load_routes(&config, &nodes, &Routes::new());
         if routes.values().all(Option::is_none) {
-            let none = "the file has no upstream. Add one with `authrai gateway add`".to_owned();
-            return Err(ConfigError(if errors.is_empty() { none } else { errors.join("\n") }));
+            if errors.is_empty() {
+                let why = "the file has no upstream. Add one with `authrai gateway add`";
+                return Err(ConfigError(why.to_owned()));
+            }
+            return Err(ConfigError(errors.join("\n")));
         }
-        errors.iter().for_each(|error| tracing::error!(%error, "an upstream is unavailable"));
+        for error in &errors {
+            tracing::error!(%error, "an upstream is unavailable");
+        }
+
         let shared = Arc::new(Shared::new(&config));
         let sessions = Arc::new(mcp::Sessions::new(&config)?);
         let metrics = metrics_listen.or(config.metrics_listen).map(serve_metrics).transpose()?;
-        let (total, per_address) = (limits::REQUESTS.total as u64, limits::REQUESTS.per_key as u64);
-        let limiter = ConnectionLimiter::within_descriptors(total, per_address);
+
+        let limiter = ConnectionLimiter::within_descriptors(
+            limits::REQUESTS.total as u64,
+            limits::REQUESTS.per_key as u64,
+        );
         let address = listen.or(config.listen).unwrap_or(LISTEN);
         let (listener, address) = bind("listen", address, limiter, tls(&config)?)?;
-        let routes = ArcSwap::from_pointee(routes);
+
         let router = Arc::new(Router {
             config,
             nodes,
             has_node: false.into(),
-            routes,
+            routes: ArcSwap::from_pointee(routes),
             loaded_at_ms,
             shared,
             sessions,
         });
-        let serving = Arc::clone(&router);
-        listener.open(service_fn(move |request| {
-            let router = Arc::clone(&serving);
-            async move { Ok::<_, Infallible>(router.serve(request).await) }
-        }));
-        let running = Arc::clone(&router);
-        let background = AbortOnDropHandle::new(tokio::spawn(async move {
-            tokio::join!(running.shared.watcher.run(), running.probe_nodes(), running.sweep());
-        }));
+        serve(&listener, Arc::clone(&router));
+        let background = spawn_background(Arc::clone(&router));
+
         Ok(Self {
             router,
             listener,
@@ -121,18 +124,19 @@ impl Gateway {
     /// Returns the URL of each upstream that has loaded, by name.
     pub fn urls(&self) -> BTreeMap<String, String> {
         let routes = self.router.routes.load();
-        let url = |(name, route): (&String, &Option<Arc<Route>>)| {
-            Some((name.clone(), route.as_ref()?.upstream.url.clone()))
-        };
-        routes.iter().filter_map(url).collect()
+        routes
+            .iter()
+            .filter_map(|(name, route)| Some((name.clone(), route.as_ref()?.upstream.url.clone())))
+            .collect()
     }
 
     /// Rereads the upstreams with their files and secrets, and logs the outcome. Whatever fails to
     /// load keeps its previous configuration. Requests in flight are not affected.
     pub fn reload(&mut self) {
         let started_at_ms = now_ms();
-        let errors = self.swap_routes().unwrap_or_else(|error| vec![error.0]);
+        let errors = self.swap_routes().unwrap_or_else(|error| vec![error.to_string()]);
         telemetry::count_reload(errors.is_empty());
+
         for error in &errors {
             tracing::error!(%error, "cannot reload; the previous configuration stays in use");
         }
@@ -156,6 +160,7 @@ impl Gateway {
             let why = "switching between commands and personal accounts needs a restart";
             return Err(ConfigError::at(old.path.display(), why));
         }
+
         self.has_had_command = has_command;
         self.has_had_accounts = has_accounts;
         protect_accounts(&new)?;
@@ -187,6 +192,19 @@ impl Gateway {
     }
 }
 
+fn serve(listener: &Listener, router: Arc<Router>) {
+    listener.open(service_fn(move |request| {
+        let router = Arc::clone(&router);
+        async move { Ok::<_, Infallible>(router.serve(request).await) }
+    }));
+}
+
+fn spawn_background(router: Arc<Router>) -> AbortOnDropHandle<()> {
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        tokio::join!(router.shared.watcher.run(), router.probe_nodes(), router.sweep());
+    }))
+}
+
 fn pools(routes: &Routes) -> impl Iterator<Item = &Arc<Pool>> {
     routes.values().flatten().filter_map(|route| route.connector.pool())
 }
@@ -202,20 +220,28 @@ fn protect_accounts(config: &Config) -> Result<(), ConfigError> {
 
 /// Loads every upstream. One that fails keeps its route in `old`, and adds an error.
 fn load_routes(config: &Config, nodes: &Nodes, old: &Routes) -> (Routes, Vec<String>) {
-    let (mut routes, mut errors) = (Routes::new(), Vec::new());
+    let mut routes = Routes::new();
+    let mut errors = Vec::new();
+
     for name in config.upstreams.keys() {
-        let previous = old.get(name).and_then(Option::as_deref);
-        let route = Route::load(config, nodes, name, previous).map(Arc::new);
-        let route = route.map_err(|error| errors.push(format!("upstream {name}: {error}")));
-        routes.insert(name.clone(), route.ok().or_else(|| old.get(name)?.clone()));
+        let previous = old.get(name).and_then(Option::as_ref);
+        let route = match Route::load(config, nodes, name, previous.map(Arc::as_ref)) {
+            Ok(route) => Some(Arc::new(route)),
+            Err(error) => {
+                errors.push(format!("upstream {name}: {error}"));
+                previous.cloned()
+            }
+        };
+        routes.insert(name.clone(), route);
     }
+
     (routes, errors)
 }
 
 fn tls(config: &Config) -> Result<Option<Tls>, ConfigError> {
     let files = TlsFiles {
-        certificate_file: config.tls.as_ref().map(|it| config.resolve(&it.certificate_file)),
-        key_file: config.tls.as_ref().map(|it| config.resolve(&it.key_file)),
+        certificate_file: config.tls.as_ref().map(|tls| config.resolve(&tls.certificate_file)),
+        key_file: config.tls.as_ref().map(|tls| config.resolve(&tls.key_file)),
         client_ca_file: None,
     };
     Tls::start(&files).map_err(|error| ConfigError(error.to_string()))
@@ -228,15 +254,22 @@ fn bind(
     tls: Option<Tls>,
 ) -> Result<(Listener, SocketAddr), ConfigError> {
     let transport = server::Transport { limiter, tls, proxies: TrustedProxies::default(), reject };
-    let start = || {
-        let socket = TcpListener::bind(address)?;
-        socket.set_nonblocking(true)?;
-        let address = socket.local_addr()?;
-        Ok((Listener::start(socket, transport)?, address))
-    };
-    start().map_err(|error: std::io::Error| {
-        ConfigError(format!("cannot listen on {address}: {error}. Stop what runs there, or set `{key}` to another address"))
+    start_listener(address, transport).map_err(|error| {
+        ConfigError(format!(
+            "cannot listen on {address}: {error}. Stop what runs there, or set `{key}` to another \
+             address"
+        ))
     })
+}
+
+fn start_listener(
+    address: SocketAddr,
+    transport: server::Transport,
+) -> std::io::Result<(Listener, SocketAddr)> {
+    let socket = TcpListener::bind(address)?;
+    socket.set_nonblocking(true)?;
+    let address = socket.local_addr()?;
+    Ok((Listener::start(socket, transport)?, address))
 }
 
 fn reject(_: &Request, why: Unserved) -> Response {
@@ -252,9 +285,11 @@ fn reject(_: &Request, why: Unserved) -> Response {
 }
 
 fn serve_metrics(address: SocketAddr) -> Result<Listener, ConfigError> {
-    let handle = telemetry::record_metrics().map_err(|it| ConfigError::at("metrics_listen", it))?;
+    let handle =
+        telemetry::record_metrics().map_err(|error| ConfigError::at("metrics_listen", error))?;
     let limiter = ConnectionLimiter::new(SCRAPERS_MAX, SCRAPERS_MAX);
     let (listener, address) = bind("metrics_listen", address, limiter, None)?;
+
     listener.open(service_fn(move |request: Request| {
         let media_type = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
         std::future::ready(Ok::<_, Infallible>(match request.uri().path() {
@@ -262,6 +297,7 @@ fn serve_metrics(address: SocketAddr) -> Result<Listener, ConfigError> {
             _ => StatusCode::NOT_FOUND.into_response(),
         }))
     }));
+
     tracing::info!(%address, "serving metrics");
     Ok(listener)
 }

@@ -1,4 +1,4 @@
-//! What all upstreams share, and each caller's part of it.
+//! State that all upstreams share, including the per-caller limits.
 
 use std::{num::NonZeroU32, sync::Arc};
 
@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{config::Config, limits, rejection::Rejection, watcher::Watcher};
 
-/// An agent and its subject, and the upstream for limits that protect one. Anyone can mint more
-/// tokens, so the limits ignore those.
+/// Identifies an agent and its subject, plus the upstream for per-upstream limits. It excludes the
+/// token, because a caller can always mint more.
 pub type CallerKey = Arc<str>;
 
 /// State that survives a reload.

@@ -10,33 +10,35 @@ pub enum Target<'a> {
 
 impl<'a> Target<'a> {
     /// Rejects every key that would have no effect on this kind of upstream.
-    pub fn of(own: &'a UpstreamConfig) -> Result<Self, ConfigError> {
-        let shared_secret =
-            [("secret_env", own.secret_env.is_some()), ("secret_file", own.secret_file.is_some())];
+    pub fn of(config: &'a UpstreamConfig) -> Result<Self, ConfigError> {
+        let shared_secret = [
+            ("secret_env", config.secret_env.is_some()),
+            ("secret_file", config.secret_file.is_some()),
+        ];
         let gateway_secret = [
-            ("gateway_secret_env", own.gateway_secret_env.is_some()),
-            ("gateway_secret_file", own.gateway_secret_file.is_some()),
+            ("gateway_secret_env", config.gateway_secret_env.is_some()),
+            ("gateway_secret_file", config.gateway_secret_file.is_some()),
         ];
-        let of_url = [
-            ("protocol: http", own.protocol == ProtocolName::Http),
-            ("secret_header", own.secret_header.is_some()),
-            ("secret_scheme", own.secret_scheme.is_some()),
-            ("headers", !own.headers.is_empty()),
-            ("forward_identity", own.forward_identity),
-            ("ca_file", own.ca_file.is_some()),
+        let url_keys = [
+            ("protocol: http", config.protocol == ProtocolName::Http),
+            ("secret_header", config.secret_header.is_some()),
+            ("secret_scheme", config.secret_scheme.is_some()),
+            ("headers", !config.headers.is_empty()),
+            ("forward_identity", config.forward_identity),
+            ("ca_file", config.ca_file.is_some()),
         ];
-        let of_command = [
-            ("args", !own.args.is_empty()),
-            ("cwd", own.cwd.is_some()),
-            ("env", !own.env.is_empty()),
-            ("max_processes", own.max_processes.is_some()),
-            ("processes_per_caller", own.processes_per_caller.is_some()),
-            ("idle_seconds", own.idle_seconds.is_some()),
-            ("start_seconds", own.start_seconds.is_some()),
+        let command_keys = [
+            ("args", !config.args.is_empty()),
+            ("cwd", config.cwd.is_some()),
+            ("env", !config.env.is_empty()),
+            ("max_processes", config.max_processes.is_some()),
+            ("processes_per_caller", config.processes_per_caller.is_some()),
+            ("idle_seconds", config.idle_seconds.is_some()),
+            ("start_seconds", config.start_seconds.is_some()),
         ];
 
-        if own.accounts.is_some() {
-            if own.plain_url().is_none() {
+        if config.accounts.is_some() {
+            if config.plain_url().is_none() {
                 return Err(ConfigError(
                     "personal `accounts` need a `url` that is not secret".into(),
                 ));
@@ -46,15 +48,15 @@ impl<'a> Target<'a> {
             reject(&gateway_secret, "is only for personal `accounts`. Remove it")?;
         }
 
-        match (&own.url, &own.command) {
+        match (&config.url, &config.command) {
             (Some(url), None) => {
-                reject(&of_command, "is only for a `command`. Remove it")?;
+                reject(&command_keys, "is only for a `command`. Remove it")?;
                 Ok(Self::Url(url))
             }
             (None, Some(command)) => {
                 let fix = "is only for a `url`. Use `env: {NAME: {secret_env: VARIABLE}}` instead";
                 reject(&shared_secret, fix)?;
-                reject(&of_url, "is only for a `url`. Remove it")?;
+                reject(&url_keys, "is only for a `url`. Remove it")?;
                 Ok(Self::Command(command))
             }
             (Some(_), Some(_)) => Err(ConfigError("set `url` or `command`, not both".into())),

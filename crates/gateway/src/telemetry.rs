@@ -23,6 +23,7 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Installs the process's metrics recorder. Without it, nothing is recorded.
 pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
     let handle = PrometheusBuilder::new().set_buckets(BUCKETS_S)?.install_recorder()?;
+
     describe_counter!(REQUESTS, "Requests, by upstream and outcome.");
     describe_histogram!(REQUEST_SECONDS, "Time until a response's headers, by upstream.");
     describe_counter!(CALLS, "Requests that name a tool, by upstream, tool and outcome.");
@@ -30,6 +31,7 @@ pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
     describe_gauge!(PROCESSES, "Running stdio servers, by upstream.");
     describe_counter!(RELOADS, "Reloads, by outcome: ok or failed.");
     gauge!(IN_FLIGHT).set(0);
+
     let upkeep = handle.clone();
     tokio::spawn(async move {
         loop {
@@ -37,6 +39,7 @@ pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
             upkeep.run_upkeep();
         }
     });
+
     Ok(handle)
 }
 
@@ -44,17 +47,25 @@ pub fn record_metrics() -> Result<PrometheusHandle, BuildError> {
 pub fn request_span(upstream: &str, headers: &HeaderMap) -> Span {
     let span = debug_span!("request", otel.kind = "server", upstream, outcome = field::Empty);
     if !span.is_disabled() {
+        let parent =
+            get_text_map_propagator(|propagator| propagator.extract(&HeaderExtractor(headers)));
         // This fails only if traces are not exported.
-        let _ =
-            span.set_parent(get_text_map_propagator(|it| it.extract(&HeaderExtractor(headers))));
+        let _ = span.set_parent(parent);
     }
     span
 }
 
 /// Returns the `traceparent` header that makes `span` the parent, if traces are exported.
 pub fn traceparent(span: &Span) -> Option<HeaderValue> {
-    let (context, mut headers) = ((!span.is_disabled()).then(|| span.context())?, HeaderMap::new());
-    get_text_map_propagator(|it| it.inject_context(&context, &mut HeaderInjector(&mut headers)));
+    if span.is_disabled() {
+        return None;
+    }
+
+    let context = span.context();
+    let mut headers = HeaderMap::new();
+    get_text_map_propagator(|propagator| {
+        propagator.inject_context(&context, &mut HeaderInjector(&mut headers));
+    });
     headers.remove("traceparent")
 }
 

@@ -29,15 +29,17 @@ pub fn find<'a>(
     secret_header: &HeaderName,
 ) -> Result<Cow<'a, str>, NoToken> {
     let expected = [&header::AUTHORIZATION, secret_header];
-    match only(expected.into_iter().flat_map(|name| headers.get_all(name))) {
+    match sole_token(expected.into_iter().flat_map(|name| headers.get_all(name))) {
         Err(NoToken::Missing) => {
-            only(KEY_HEADERS.into_iter().flat_map(|name| headers.get_all(name)))
+            sole_token(KEY_HEADERS.into_iter().flat_map(|name| headers.get_all(name)))
         }
-        found => found,
+        result => result,
     }
 }
 
-fn only<'a>(mut values: impl Iterator<Item = &'a HeaderValue>) -> Result<Cow<'a, str>, NoToken> {
+fn sole_token<'a>(
+    mut values: impl Iterator<Item = &'a HeaderValue>,
+) -> Result<Cow<'a, str>, NoToken> {
     let first = values.next().ok_or(NoToken::Missing)?;
     let token = within(first).ok_or(NoToken::Ambiguous)?;
     if values.any(|other| other != first && within(other).as_ref() != Some(&token)) {

@@ -19,7 +19,7 @@ use crate::{
 /// The path prefix of resource metadata (RFC 9728, section 3).
 pub const METADATA_PREFIX: &str = "/.well-known/oauth-protected-resource";
 
-/// Two sets of connections to the nodes, so that no load from callers can end open streams.
+/// Separate connection pools to the nodes, so that caller load cannot starve stream rechecks.
 pub struct Nodes {
     pub requests: Transport,
     pub background: Transport,
@@ -33,8 +33,14 @@ pub fn transport(config: &Config) -> Result<Transport, ConfigError> {
         ca_file: config.authrai.ca_file.as_ref().map(|file| config.resolve(file)),
         ..Options::default()
     };
-    let transport = Transport::new(&config.authrai.urls.join(","), options);
-    transport.map_err(|error| ConfigError::at("authrai.urls or authrai.ca_file", error))
+    Transport::new(&config.authrai.urls.join(","), options)
+        .map_err(|error| ConfigError::at("authrai.urls or authrai.ca_file", error))
+}
+
+fn verifier(config: &Config, transport: &Transport, url: &str) -> Result<Verifier, ConfigError> {
+    let verifier = Verifier::new(transport.clone(), url, &config.authrai.organization)
+        .map_err(|error| ConfigError(error.to_string()))?;
+    Ok(verifier.environment(config.authrai.environment))
 }
 
 /// A protected server.
@@ -44,7 +50,7 @@ pub struct Upstream {
     pub url: String,
     /// The path of that URL.
     pub path: String,
-    /// Asks about the requests of known callers.
+    /// Verifies and decides the requests of known callers.
     pub verifier: Verifier,
     /// Rechecks open streams.
     pub stream_verifier: Verifier,
@@ -72,22 +78,17 @@ impl Upstream {
     ) -> Result<Self, ConfigError> {
         let url = config.resource_url(name);
         let path = url[config.public_url.len()..].to_owned();
-        let verifier = |transport: &Transport| {
-            let verifier = Verifier::new(transport.clone(), &url, &config.authrai.organization);
-            let verifier = verifier.map_err(|error| ConfigError(error.to_string()))?;
-            Ok::<_, ConfigError>(verifier.environment(config.authrai.environment))
-        };
+        let upstream = &config.upstreams[name];
+        let max_call_s = upstream.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from);
 
-        let own = &config.upstreams[name];
-        let max_call_s = own.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from);
         Ok(Self {
-            max_body: own.max_body_bytes,
+            max_body: upstream.max_body_bytes,
             max_call: Duration::from_secs(max_call_s.into()),
-            forwards_identity: own.forward_identity,
+            forwards_identity: upstream.forward_identity,
             nodes: nodes.requests.clone(),
-            verifier: verifier(&nodes.requests)?,
-            stream_verifier: verifier(&nodes.background)?,
-            first_verifier: verifier(&nodes.requests)?,
+            verifier: verifier(config, &nodes.requests, &url)?,
+            stream_verifier: verifier(config, &nodes.background, &url)?,
+            first_verifier: verifier(config, &nodes.requests, &url)?,
             metadata: json!({
                 "resource": url,
                 "resource_name": name,
@@ -97,7 +98,7 @@ impl Upstream {
             }),
             metadata_url: format!("{}{METADATA_PREFIX}{path}", config.public_url),
             name: name.to_owned(),
-            secret_header: secret_header(own)?,
+            secret_header: secret_header(upstream)?,
             url,
             path,
             scopes,
@@ -125,16 +126,18 @@ impl Upstream {
         verifier: &Verifier,
         token: &str,
     ) -> Result<Arc<Caller>, Rejection> {
-        let caller = verifier.authenticate(token).await.map_err(|it| self.rejection(&it))?;
+        let caller = verifier.authenticate(token).await.map_err(|error| self.rejection(&error))?;
+
         // MCP requires a token that was issued for the server itself (RFC 8707).
         if caller.target_service == "any" {
             let detail = format!("The token is for any resource. Get one for {}.", self.url);
             return Err(self.invalid_token(detail));
         }
-        match self.scopes.iter().any(|scope| may_request(&caller, scope)) {
-            true => Ok(Arc::new(caller)),
-            false => Err(self.insufficient_scope(&caller, None)),
+        if !self.scopes.iter().any(|scope| may_request(&caller, scope)) {
+            return Err(self.insufficient_scope(&caller, None));
         }
+
+        Ok(Arc::new(caller))
     }
 
     /// Returns forward auth's `X-AuthRAI-*` headers for a caller. Only a node knows what the
@@ -155,24 +158,27 @@ impl Upstream {
             return Err(unavailable());
         }
 
-        let own =
-            response.headers().iter().filter(|(name, _)| name.as_str().starts_with("x-authrai-"));
-        Ok(own.map(|(name, value)| (name.clone(), value.clone())).collect())
+        Ok(response
+            .headers()
+            .iter()
+            .filter(|(name, _)| name.as_str().starts_with("x-authrai-"))
+            .map(|(name, value)| (name.clone(), value.clone()))
+            .collect())
     }
 
-    /// Asks for `missing`, or else for every scope. Some hosts request exactly the scopes in the
-    /// challenge, so it includes those that the caller already has.
+    /// Challenges the caller for `missing`, or for every scope if that is `None`. The challenge
+    /// includes the caller's current scopes, because some hosts request exactly what it lists.
     pub fn insufficient_scope(&self, caller: &Caller, missing: Option<&str>) -> Rejection {
-        let wanted = |scope: &&String| {
-            missing.is_none_or(|missing| missing == *scope) || may_request(caller, scope)
-        };
         let detail = match missing {
             Some(scope) => format!("The request requires a token with the scope {scope}."),
             None => format!("The token has none of the scopes of {}.", self.url),
         };
         let rejection = Rejection::new(StatusCode::FORBIDDEN, "insufficient_scope", detail);
-        let error = r#"error="insufficient_scope", "#;
-        self.challenge(rejection, error, self.scopes.iter().filter(wanted))
+
+        let scopes = self.scopes.iter().filter(|scope| {
+            missing.is_none_or(|missing| missing == *scope) || may_request(caller, scope)
+        });
+        self.challenge(rejection, r#"error="insufficient_scope", "#, scopes)
     }
 
     /// Converts the failure of a request to a node. Nothing has been forwarded.
@@ -181,7 +187,7 @@ impl Upstream {
             return self.not_registered();
         }
 
-        let retry_after = error.retry_after().map_or(1, |it| it.as_secs().max(1));
+        let retry_after = error.retry_after().map_or(1, |wait| wait.as_secs().max(1));
         match error.kind() {
             ErrorKind::InvalidToken => self.invalid_token(error.to_string()),
             ErrorKind::InsufficientScope | ErrorKind::Denied => {
@@ -226,13 +232,14 @@ impl Upstream {
         error: &str,
         scopes: impl Iterator<Item = &'a String>,
     ) -> Rejection {
-        let (scope, metadata) = (scopes.cloned().collect::<Vec<_>>().join(" "), &self.metadata_url);
+        let scope = scopes.cloned().collect::<Vec<_>>().join(" ");
+        let metadata = &self.metadata_url;
         let challenge = format!(r#"Bearer {error}scope="{scope}", resource_metadata="{metadata}""#);
         rejection.with_header(header::WWW_AUTHENTICATE, challenge)
     }
 }
 
-/// Reports that no node could be asked in time.
+/// Reports that no node responded in time.
 pub fn unavailable() -> Rejection {
     let detail =
         "The call has not run, because it cannot be authorized right now. Try again later.";
@@ -242,5 +249,5 @@ pub fn unavailable() -> Rejection {
 
 /// Returns whether a caller has `scope`, or can use it with an approval.
 pub fn may_request(caller: &Caller, scope: &str) -> bool {
-    caller.has_scope(scope) || caller.on_approval.iter().any(|it| it == scope)
+    caller.has_scope(scope) || caller.on_approval.iter().any(|approvable| approvable == scope)
 }

@@ -99,16 +99,22 @@ impl Watch {
     }
 
     async fn recheck(&self) {
-        self.update(match self.verifier.authenticate(self.caller.expose_token()).await {
+        let status = match self.verifier.authenticate(self.caller.expose_token()).await {
             Ok(_) => Status::Valid,
             Err(error) if error.kind() != ErrorKind::InvalidToken => Status::Unconfirmed,
             Err(error) if error.code() == Some("expired") => Status::Expired,
             Err(_) => Status::Revoked,
-        });
+        };
+        self.update(status);
     }
 
     fn update(&self, new: Status) {
-        self.status
-            .send_if_modified(|status| !status.is_final() && std::mem::replace(status, new) != new);
+        self.status.send_if_modified(|status| {
+            if status.is_final() || *status == new {
+                return false;
+            }
+            *status = new;
+            true
+        });
     }
 }

@@ -83,7 +83,7 @@ impl Api {
         exchange.report.facts().tool = Some(ToolName::Listed(operation.name.clone()));
         if operation.settings.hidden {
             let rejection = unlisted(&exchange.upstream.name, &parts.method, path);
-            return Err(exchange.refuse(&operation.name, rejection).await);
+            return Err(exchange.reject(&operation.name, rejection).await);
         }
         exchange.require(&operation.settings.scope)?;
 

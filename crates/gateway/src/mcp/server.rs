@@ -257,7 +257,7 @@ impl Server {
             if [Feature::Resources.tool(), Feature::Prompts.tool()].contains(&name) {
                 return Err(rejection);
             }
-            return Err(channel.exchange.refuse(name, rejection).await);
+            return Err(channel.exchange.reject(name, rejection).await);
         };
 
         let _process = admit_call(&mut channel, tool, &message, resumed).await?;
