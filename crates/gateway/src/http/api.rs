@@ -1,4 +1,4 @@
-//! Serves an HTTP upstream: matches a request to an operation, has it decided, and forwards it.
+//! Serves an HTTP upstream: matches a request to an operation, authorizes it, and forwards it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -36,10 +36,13 @@ use crate::{
 const DOTS_MAX: usize = 8;
 
 /// An operation, and the values of its path variables.
-type Found<'a> = (&'a Operation, Map<String, Value>);
+type RouteMatch<'a> = (&'a Operation, Map<String, Value>);
 
-/// An HTTP upstream's operations, most specific first.
-pub struct Api(Vec<Operation>);
+/// An HTTP upstream's operations.
+pub struct Api {
+    /// Sorted with the most specific first.
+    operations: Vec<Operation>,
+}
 
 impl Api {
     /// Compiles `text`, the tools file of the upstream `name`.
@@ -48,19 +51,20 @@ impl Api {
             ConfigError::at(config.path.display(), format!("upstreams.{name}.{why}"))
         })?;
         let file: Operations = parse_yaml(text, &config.tools_file(name))?;
-        file.compile(&headers).map(Self)
+        Ok(Self { operations: file.compile(&headers)? })
     }
 
     pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
-        let callable = self.0.iter().filter(|operation| !operation.settings.hidden);
-        callable
+        self.operations
+            .iter()
+            .filter(|operation| !operation.settings.hidden)
             .map(|operation| (operation.name.clone(), operation.settings.scope.clone()))
             .collect()
     }
 
     /// Returns the tools of the upstream's resource, sorted by name.
     pub(crate) fn declared(&self) -> Vec<DeclaredTool> {
-        let mut tools: Vec<_> = self.0.iter().map(Operation::declared).collect();
+        let mut tools: Vec<_> = self.operations.iter().map(Operation::declared).collect();
         tools.sort_by(|left, right| left.name.cmp(&right.name));
         tools
     }
@@ -87,8 +91,8 @@ impl Api {
         }
         exchange.require(&operation.settings.scope)?;
 
-        let received =
-            exchange.read(body, operation.max_body.unwrap_or(exchange.upstream.max_body)).await?;
+        let max_body = operation.max_body.unwrap_or(exchange.upstream.max_body);
+        let received = exchange.read(body, max_body).await?;
         let matched = Matched {
             path: &values,
             query: &target.query,
@@ -97,6 +101,7 @@ impl Api {
             token: exchange.caller.expose_token(),
         };
         let prepared = exchange.validate(|| operation.prepare(&matched)).await?;
+
         // Escapes can make a form or text several times as long.
         let longest =
             prepared.arguments.json().len().max(prepared.body.as_ref().map_or(0, String::len));
@@ -110,7 +115,7 @@ impl Api {
         Ok(response)
     }
 
-    /// Has a valid request decided, forwards it, and relays the response.
+    /// Authorizes a validated request, forwards it, and relays the response.
     async fn call(
         &self,
         mut exchange: Exchange,
@@ -127,22 +132,26 @@ impl Api {
         admit(exchange.decide(&operation.name, &operation.settings.scope, call).await?)?;
         drop(arguments);
 
-        let method = operation.method.clone();
-        let reply = exchange
-            .forward(endpoint, Outgoing { method, url: url.clone(), headers, body })
-            .await?;
+        let outgoing =
+            Outgoing { method: operation.method.clone(), url: url.clone(), headers, body };
+        let reply = exchange.forward(endpoint, outgoing).await?;
+
         let mut response = reply.head();
         response.headers_mut().extend(self.links(&reply, &url, has_stray_token)?);
-        response
-            .headers_mut()
-            .extend(length_of(&reply).map(|length| (header::CONTENT_LENGTH, length)));
+        if let Some(length) = length_of(&reply) {
+            response.headers_mut().append(header::CONTENT_LENGTH, length);
+        }
         *response.body_mut() = reply.into_body().await?;
         Ok(response)
     }
 
     /// Returns the operation for a request, with the values of its path variables. A hidden one
     /// keeps its route, so that its requests cannot reach a broader one.
-    fn find(&self, method: &Method, segments: &[String]) -> Result<Option<Found<'_>>, Rejection> {
+    fn find(
+        &self,
+        method: &Method,
+        segments: &[String],
+    ) -> Result<Option<RouteMatch<'_>>, Rejection> {
         let Some(operation) = self.best_match(method, segments) else { return Ok(None) };
 
         if segments.iter().any(|segment| segment.contains('/'))
@@ -153,6 +162,7 @@ impl Api {
                 operation.name, other.name
             )));
         }
+
         Ok(operation.template.capture(segments).map(|values| (operation, values)))
     }
 
@@ -171,7 +181,7 @@ impl Api {
             })
     }
 
-    /// Returns the most specific operation that the upstream could take the request for.
+    /// Returns the most specific operation that the upstream might route the request to.
     ///
     /// An upstream may ignore case and file extensions. So if `/users/admin` is an operation,
     /// `/users/ADMIN` and `/users/admin.json` must not match `/users/{id}`.
@@ -185,7 +195,7 @@ impl Api {
             dots.map(|end| [parents, &[last[..end].to_owned()]].concat()).collect();
         paths.push(folded);
 
-        self.0.iter().find(|operation| {
+        self.operations.iter().find(|operation| {
             operation.method == method
                 && paths.iter().any(|path| operation.lowercase.capture(path).is_some())
         })
@@ -193,8 +203,8 @@ impl Api {
 
     fn can_get(&self, path: &str) -> bool {
         let Ok(target) = Target::parse(path, "") else { return false };
-        let found = self.find(&Method::GET, &target.segments);
-        matches!(found, Ok(Some((operation, _))) if !operation.settings.hidden)
+        let matched = self.find(&Method::GET, &target.segments);
+        matches!(matched, Ok(Some((operation, _))) if !operation.settings.hidden)
     }
 
     /// Returns the rewritten headers that hold URLs.
@@ -226,6 +236,7 @@ impl Api {
                 } else {
                     links.location(&text)
                 };
+
                 // A client may fetch the URL with its token, but the call itself has not failed.
                 let name = match name {
                     "location" if !is_followed && links.is_foreign(&text) => "x-authrai-location",
@@ -237,6 +248,7 @@ impl Api {
                 }
             }
         }
+
         Ok(headers)
     }
 }
@@ -294,6 +306,7 @@ fn url_of(base: &Url, path: &str, query: &[Pair]) -> Result<Url, Rejection> {
     let mut url = base.clone();
     url.set_path(&format!("{}{path}", base.path().trim_end_matches('/')));
     url.set_query(Some(query.trim_matches('&')).filter(|query| !query.is_empty()));
+
     if url.as_str().len() > limits::URL_MAX_BYTES {
         let detail = format!("The encoded URL exceeds {} bytes.", limits::URL_MAX_BYTES);
         return Err(Rejection::new(StatusCode::URI_TOO_LONG, "too_large", detail));
@@ -302,10 +315,13 @@ fn url_of(base: &Url, path: &str, query: &[Pair]) -> Result<Url, Rejection> {
 }
 
 fn unlisted(upstream: &str, method: &Method, path: &str) -> Rejection {
-    let hint = match path.rsplit('/').next().is_some_and(|last| last.contains(':')) {
-        true => " In a route's last segment, {*name} matches a colon, but {name} does not.",
-        false => "",
+    let has_colon = path.rsplit('/').next().is_some_and(|last| last.contains(':'));
+    let hint = if has_colon {
+        " In a route's last segment, {*name} matches a colon, but {name} does not."
+    } else {
+        ""
     };
+
     let detail = format!(
         "{} is not an operation of {upstream}. To allow it, add or unhide it in {upstream}.tools.yaml, run \
          `authrai apply` and reload the gateway.{hint}",

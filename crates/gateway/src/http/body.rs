@@ -93,6 +93,7 @@ impl BodyShape {
         if types.is_empty() {
             types.push(JSON.to_owned());
         }
+
         let schema = match body {
             Value::Object(_) => Some(Schema::new(body)?),
             _ if body == "any" => None,
@@ -106,23 +107,26 @@ impl BodyShape {
                         Replace `any` with a schema, such as {properties: {amount: {type: integer}}}"
                 .to_owned());
         }
-        if shape.has(Format::Text) && shape.types.iter().any(|own| own.format != Format::Text) {
+        if shape.has(Format::Text)
+            && shape.types.iter().any(|declared| declared.format != Format::Text)
+        {
             return Err(
                 "its content_type mixes text with another format. An upstream could parse \
                         the text, which rules see only as a string"
                     .to_owned(),
             );
         }
+
         Ok(shape)
     }
 
     fn has(&self, format: Format) -> bool {
-        self.types.iter().any(|own| own.format == format)
+        self.types.iter().any(|declared| declared.format == format)
     }
 
     /// Returns the schema of its form, if it can be one.
     pub fn form(&self) -> Option<&Schema> {
-        self.schema.as_ref().filter(|_| self.has(Format::Form))
+        if self.has(Format::Form) { self.schema.as_ref() } else { None }
     }
 
     /// Returns whether the caller chooses the media type, which rules then see.
@@ -139,8 +143,8 @@ impl BodyShape {
         token: &str,
     ) -> Result<Option<Body>, Rejection> {
         let sent = MediaType::of(headers)?;
-        let declared = match self.types.iter().find(|own| own.format == Format::Form) {
-            // No body is a form without pairs.
+        let declared = match self.types.iter().find(|declared| declared.format == Format::Form) {
+            // An empty body counts as a form with no pairs.
             Some(form) if bytes.is_empty() => form,
             None if bytes.is_empty() && !self.has(Format::Text) => return self.absent(),
             Some(_) | None => self.declared_type(sent.as_ref(), headers)?,
@@ -164,7 +168,7 @@ impl BodyShape {
 
     /// Returns whether all its media types are JSON.
     pub fn is_json(&self) -> bool {
-        self.types.iter().all(|own| own.format == Format::Json)
+        self.types.iter().all(|declared| declared.format == Format::Json)
     }
 
     /// Validates an omitted JSON body. Rules see an empty object, so that its defaults apply.
@@ -184,21 +188,27 @@ impl BodyShape {
         sent: Option<&MediaType>,
         headers: &HeaderMap,
     ) -> Result<&DeclaredType, Rejection> {
-        let found = self.types.iter().find(|own| sent.is_none_or(|sent| sent.is(&own.parsed)));
-        found.ok_or_else(|| {
-            let stated = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-            let stated = quote(stated.unwrap_or_default());
-            let fix = match sent.and_then(Format::of) {
-                Some(_) => format!(
-                    "Correct the request's Content-Type, or give the operation \
-                     `content_type: {stated}`"
-                ),
-                None => "The gateway cannot forward multipart or binary bodies".to_owned(),
-            };
+        for declared in &self.types {
+            if sent.is_none_or(|sent| sent.is(&declared.parsed)) {
+                return Ok(declared);
+            }
+        }
 
-            let declared: Vec<_> = self.types.iter().map(|own| own.text.as_str()).collect();
-            unsupported(format!("The body must be {}, not {stated}. {fix}.", declared.join(" or ")))
-        })
+        let stated = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let stated = quote(stated.unwrap_or_default());
+        let fix = match sent.and_then(Format::of) {
+            Some(_) => format!(
+                "Correct the request's Content-Type, or give the operation \
+                 `content_type: {stated}`"
+            ),
+            None => "The gateway cannot forward multipart or binary bodies".to_owned(),
+        };
+
+        let declared: Vec<_> = self.types.iter().map(|declared| declared.text.as_str()).collect();
+        Err(unsupported(format!(
+            "The body must be {}, not {stated}. {fix}.",
+            declared.join(" or ")
+        )))
     }
 
     /// Validates a body that rules see as `json`. `forwarded` returns the text for the upstream.

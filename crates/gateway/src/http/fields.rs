@@ -92,7 +92,7 @@ enum FieldError {
     OutOfSequence,
     /// Servers disagree about it. Continues a sentence that starts with its name.
     Ambiguous(&'static str),
-    /// The value is not this, a noun phrase.
+    /// The value has the wrong type. Holds the expected type as a noun phrase.
     Not(&'static str),
 }
 
@@ -129,8 +129,8 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Stores a pair's value in `slot`, which the first `offset` bytes of its name lead to. A slot
-    /// is null until it is used.
+    /// Stores a pair's value under `slot`, the node that the first `offset` bytes of its name
+    /// refer to. An unused slot is null.
     fn insert(
         &mut self,
         slot: &mut Verbatim<'a>,
@@ -266,7 +266,7 @@ fn member<'s, 'a>(
     }
     let Verbatim::Object(members) = slot else { return Err(FieldError::Repeated) };
 
-    let position = members.iter().position(|(own, _)| own == name).unwrap_or(members.len());
+    let position = members.iter().position(|(key, _)| key == name).unwrap_or(members.len());
     if position == members.len() {
         members.push((name.into(), Verbatim::Null));
     }

@@ -31,7 +31,7 @@ pub const FORWARDED: &[&str] = &[
     "x-vault-request",
 ];
 
-/// They belong to the caller's connection or credentials, so they are dropped whatever the settings.
+/// Connection and credential headers, which are always dropped.
 pub const CONSUMED: &[&str] = &[
     "accept-encoding",
     "connection",
@@ -50,7 +50,7 @@ pub const CONSUMED: &[&str] = &[
     "upgrade",
 ];
 
-/// They would run another operation, or speak for someone else, so they cannot be forwarded.
+/// Headers that could select another operation or impersonate someone. They are never forwarded.
 pub const FORBIDDEN: &[&str] = &[
     "*_*",
     "*.*",

@@ -44,11 +44,14 @@ enum Treatment {
 
 impl HeaderPolicy {
     pub fn new(upstream: &UpstreamConfig) -> Result<Self, String> {
-        let fixed = upstream.headers.iter();
         let policy = Self {
             declared: Vec::new(),
             ignored: upstream.ignore_headers.iter().map(|name| name.to_ascii_lowercase()).collect(),
-            fixed: fixed.map(|(name, value)| (name.to_ascii_lowercase(), value.clone())).collect(),
+            fixed: upstream
+                .headers
+                .iter()
+                .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
+                .collect(),
             secret_header: upstream.secret_header.as_deref().map(str::to_ascii_lowercase),
             has_accounts: upstream.accounts.is_some(),
         };
@@ -60,33 +63,40 @@ impl HeaderPolicy {
         if policy.fixed.contains_key("content-type") {
             return Err("headers: set an operation's `content_type` instead of Content-Type".into());
         }
+
         policy.forwarding(&upstream.forward_headers)
     }
 
     /// Adds the names of a `forward_headers`.
     pub fn forwarding(mut self, names: &[String]) -> Result<Self, String> {
         for name in names {
-            let why = match name.parse::<HeaderName>() {
-                Ok(_) | Err(_) if name.contains('*') || !is_pattern(name) => {
-                    "is not a header's name"
-                }
-                Err(_) => "is too long",
-                Ok(name) if idempotency::is_key(&name) => "is always forwarded, so remove it",
-                Ok(name) if self.fixed.contains_key(name.as_str()) => "is already set in `headers`",
-                Ok(name)
-                    if self.is_forbidden(name.as_str()) || is_among(CONSUMED, name.as_str()) =>
-                {
-                    "cannot be forwarded. Credentials, cookies, method overrides, hop-by-hop \
-                     headers, X-AuthRAI-* and names with _ or . never are"
-                }
-                Ok(name) => {
-                    self.declared.push(name.to_string());
-                    continue;
-                }
-            };
-            return Err(format!("forward_headers: {} {why}", quote(name)));
+            let header = self
+                .parse_forwardable(name)
+                .map_err(|why| format!("forward_headers: {} {why}", quote(name)))?;
+            self.declared.push(header.to_string());
         }
         Ok(self)
+    }
+
+    /// Parses a name in `forward_headers`. An error is a clause about the name.
+    fn parse_forwardable(&self, name: &str) -> Result<HeaderName, &'static str> {
+        if name.contains('*') || !is_pattern(name) {
+            return Err("is not a header's name");
+        }
+
+        let name: HeaderName = name.parse().map_err(|_| "is too long")?;
+        if idempotency::is_key(&name) {
+            return Err("is always forwarded, so remove it");
+        }
+        if self.fixed.contains_key(name.as_str()) {
+            return Err("is already set in `headers`");
+        }
+        if self.is_forbidden(name.as_str()) || is_among(CONSUMED, name.as_str()) {
+            return Err("cannot be forwarded. Credentials, cookies, method overrides, hop-by-hop \
+                        headers, X-AuthRAI-* and names with _ or . never are");
+        }
+
+        Ok(name)
     }
 
     /// Sorts the headers of a request that was made with `token`.
@@ -103,14 +113,12 @@ impl HeaderPolicy {
                 Treatment::Forward => false,
                 Treatment::Argument => true,
             };
-            let text = match value.to_str() {
-                Ok(text) if text.contains(token) => {
-                    return Err(not_allowed(name, "contains the token"));
-                }
-                Ok(text) => text,
-                Err(_) => return Err(not_allowed(name, "must be ASCII")),
-            };
-            if !asks_only_for_ascii_charsets(name, text) {
+
+            let text = value.to_str().map_err(|_| not_allowed(name, "must be ASCII"))?;
+            if text.contains(token) {
+                return Err(not_allowed(name, "contains the token"));
+            }
+            if !accepts_only_ascii_charsets(name, text) {
                 return Err(not_allowed(name, "must not ask for a charset other than UTF-8"));
             }
             if is_connection_option(name, incoming) {
@@ -125,6 +133,7 @@ impl HeaderPolicy {
                 headers.arguments.insert(name.to_string(), text.to_owned());
             }
         }
+
         Ok(headers)
     }
 
@@ -138,8 +147,8 @@ impl HeaderPolicy {
         if is_among(&self.declared, name) {
             return Ok(Treatment::Argument);
         }
-        // Only its full name makes a header irrelevant that is known to matter.
-        if is_among(CONSUMED, name) || self.ignored.iter().any(|own| own == name) {
+        // Ignoring a header that is known to matter takes its exact name, not a wildcard.
+        if is_among(CONSUMED, name) || self.ignored.iter().any(|ignored| ignored == name) {
             return Ok(Treatment::Ignore);
         }
 
@@ -177,7 +186,8 @@ impl HeaderPolicy {
         }
     }
 
-    /// Two ranges could split a person's echoed token, so that neither half is masked.
+    /// Excludes `Range` with personal accounts: two ranges could split an echoed token, and neither
+    /// half would be masked.
     fn is_forwarded(&self, name: &str) -> bool {
         is_among(FORWARDED, name) && !(self.has_accounts && name == header::RANGE)
     }
@@ -190,7 +200,7 @@ impl HeaderPolicy {
 }
 
 /// The upstream's secret could not be masked in a response in UTF-16.
-fn asks_only_for_ascii_charsets(name: &HeaderName, value: &str) -> bool {
+fn accepts_only_ascii_charsets(name: &HeaderName, value: &str) -> bool {
     let is_list = name == header::ACCEPT_CHARSET;
     if !is_list && name != header::ACCEPT {
         return true;

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-/// What a rejection adds, since its request may be a retry.
+/// Appended to a rejection if the request has a key, since it may be a retry.
 pub const NOTE: &str = "An earlier request with this Idempotency-Key may have run.";
 
 /// Returns whether a header holds an idempotency key.

@@ -20,10 +20,10 @@ impl Links<'_> {
     /// Rewrites a URL. Returns `None` if it is invalid, or on the upstream but outside its base.
     pub fn location(&self, reference: &str) -> Option<String> {
         let url = self.requested.join(reference).ok()?;
-        match url.origin() == self.base.origin() {
-            true => Some(self.public_url(self.relative_path(&url)?, &url)),
-            false => Some(url.into()),
+        if url.origin() != self.base.origin() {
+            return Some(url.into());
         }
+        Some(self.public_url(self.relative_path(&url)?, &url))
     }
 
     /// Returns whether a URL leads to another origin than the upstream's.
@@ -33,52 +33,68 @@ impl Links<'_> {
 
     /// Rewrites a `Link` header, dropping the links that [`Links::location`] does.
     ///
-    /// A page link whose path is not `is_listed` keeps the requested path. GitHub, for example,
-    /// links from `/repos/acme/web/issues` to `/repositories/1/issues?page=2`. So does one to
-    /// another origin, which clients would follow with their token.
+    /// A pagination link keeps the requested path if its own path is not listed, or if it points
+    /// to another origin, where clients would send their token. GitHub, for example, links from
+    /// `/repos/acme/web/issues` to `/repositories/1/issues?page=2`.
     pub fn link(&self, header: &str, is_listed: impl Fn(&str) -> bool) -> Option<String> {
-        let rewrite = |link: &str| {
-            let (reference, parameters) = link.split_once('>')?;
-            let mut words = parameters.split(|c: char| !c.is_ascii_alphabetic());
-            let is_page = words.any(|word| PAGES.contains(&word.to_ascii_lowercase().as_str()));
-            let url = self.requested.join(reference).ok()?;
-            let path = self.relative_path(&url).filter(|_| url.origin() == self.base.origin());
-            let target = if is_page && !path.is_some_and(&is_listed) {
-                self.public_url(self.relative_path(self.requested)?, &url)
-            } else if self.is_foreign(reference) && reference.contains(';') {
-                // Some clients read parameters from the first semicolon on, even within the URL.
-                return None;
-            } else {
-                self.location(reference)?
-            };
-
-            Some(format!("<{target}>{}", plain_parameters(parameters)))
-        };
-        let links: Vec<_> = header.split('<').skip(1).filter_map(rewrite).collect();
+        let links: Vec<_> = header
+            .split('<')
+            .skip(1)
+            .filter_map(|link| self.rewrite_link(link, &is_listed))
+            .collect();
         (!links.is_empty()).then(|| links.join(", "))
     }
 
+    /// Rewrites one link, given without its leading `<`.
+    fn rewrite_link(&self, link: &str, is_listed: impl Fn(&str) -> bool) -> Option<String> {
+        let (reference, parameters) = link.split_once('>')?;
+        let mut words = parameters.split(|c: char| !c.is_ascii_alphabetic());
+        let is_page = words.any(|word| PAGES.contains(&word.to_ascii_lowercase().as_str()));
+
+        let url = self.requested.join(reference).ok()?;
+        let is_same_origin = url.origin() == self.base.origin();
+        let path = if is_same_origin { self.relative_path(&url) } else { None };
+        let target = if is_page && !path.is_some_and(is_listed) {
+            self.public_url(self.relative_path(self.requested)?, &url)
+        } else if self.is_foreign(reference) && reference.contains(';') {
+            // Some clients read parameters from the first semicolon on, even within the URL.
+            return None;
+        } else {
+            self.location(reference)?
+        };
+
+        Some(format!("<{target}>{}", plain_parameters(parameters)))
+    }
+
     fn relative_path<'a>(&self, url: &'a Url) -> Option<&'a str> {
-        let rest = url.path().strip_prefix(self.base.path().trim_end_matches('/'));
-        rest.filter(|rest| rest.is_empty() || rest.starts_with('/'))
+        url.path()
+            .strip_prefix(self.base.path().trim_end_matches('/'))
+            .filter(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// The gateway adds the base URL's own query to each request, so callers neither see nor send it.
     fn public_url(&self, path: &str, with_query_of: &Url) -> String {
-        let pairs = |url: &'_ Url| {
-            url.query().unwrap_or_default().split('&').map(str::to_owned).collect::<Vec<_>>()
-        };
-        let (mut query, own) = (pairs(with_query_of), pairs(self.base));
-        query.retain(|pair| !own.contains(pair));
-        let query = Some(query.join("&")).filter(|it| !it.is_empty()).map(|it| format!("?{it}"));
-        let fragment = with_query_of.fragment().map(|fragment| format!("#{fragment}"));
-        format!(
-            "{}{path}{}{}",
-            self.public,
-            query.unwrap_or_default(),
-            fragment.unwrap_or_default()
-        )
+        let base_pairs: Vec<_> = raw_pairs(self.base).collect();
+        let pairs: Vec<_> =
+            raw_pairs(with_query_of).filter(|pair| !base_pairs.contains(pair)).collect();
+        let query = pairs.join("&");
+
+        let mut url = format!("{}{path}", self.public);
+        if !query.is_empty() {
+            url.push('?');
+            url.push_str(&query);
+        }
+        if let Some(fragment) = with_query_of.fragment() {
+            url.push('#');
+            url.push_str(fragment);
+        }
+        url
     }
+}
+
+/// Splits a URL's query into `name=value` pairs without decoding them.
+fn raw_pairs(url: &Url) -> impl Iterator<Item = &str> {
+    url.query().unwrap_or_default().split('&')
 }
 
 /// Keeps the parameters that every client reads alike. An escape, an open quote or a quoted

@@ -147,6 +147,7 @@ impl Operation {
         if [Method::GET, Method::HEAD].contains(&self.method) {
             return Err(format!("servers ignore a form in a {}. Use `query`", self.method));
         }
+
         match common_name(self.query.place().names(), form.place().names()) {
             Some(name) => Err(format!(
                 "{} is in both its query and its form, so a rule on one would miss the other",
@@ -215,14 +216,17 @@ impl Operation {
         if let Some(body) = &body {
             self.check_repeats(request, &query, body)?;
 
-            let content_type = HeaderValue::from_str(&body.content_type).ok();
-            let content_type = content_type.filter(|value| !value.is_empty());
-            headers.forwarded.extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
+            if let Ok(content_type) = HeaderValue::from_str(&body.content_type)
+                && !content_type.is_empty()
+            {
+                headers.forwarded.append(header::CONTENT_TYPE, content_type);
+            }
             headers.has_stray_token |= body.had_token;
             if self.shows_type() {
                 headers.arguments.insert("content-type".to_owned(), body.declared_type.clone());
             }
         }
+
         let is_empty = body.as_ref().is_none_or(|body| body.text.is_empty());
         if is_empty && request.headers.contains_key(header::CONTENT_LENGTH) {
             // Some servers reject a POST without a length.
@@ -241,23 +245,25 @@ impl Operation {
 
     /// Many frameworks merge the query and the body into one set of parameters.
     fn check_parameters(&self, query: &[Pair], body: &[String]) -> Result<(), Rejection> {
-        let query = query.iter().map(|pair| &pair.name);
+        let mut names = query.iter().map(|pair| &pair.name).chain(body);
+        if names.any(|name| name == "_method") {
+            return Err(Rejection::invalid_arguments(
+                "No operation takes a method override, _method.",
+            ));
+        }
+
         let schema = self.body.as_ref().and_then(|shape| shape.schema.as_ref()).map(Schema::place);
         let unlisted =
             body.iter().filter(|name| !schema.as_ref().is_some_and(|place| place.lists(name)));
-
-        let detail = if query.chain(body).any(|name| name == "_method") {
-            "No operation takes a method override, _method.".to_owned()
-        } else if let Some(name) = common_name(self.query.place().names(), unlisted) {
-            format!(
+        if let Some(name) = common_name(self.query.place().names(), unlisted) {
+            return Err(Rejection::invalid_arguments(format!(
                 "{} is declared only for the query, so rules would miss it in the body. Send it \
                  there, or list it in the schema of the operation's `body`.",
                 quote(name)
-            )
-        } else {
-            return Ok(());
-        };
-        Err(Rejection::invalid_arguments(detail))
+            )));
+        }
+
+        Ok(())
     }
 
     /// Checks that the body agrees with the query and the path, since the upstream could read a
@@ -276,9 +282,8 @@ impl Operation {
             return Ok(());
         }
 
-        let unreadable = || Rejection::invalid_arguments("The arguments are nested too deeply.");
-        let query = Verbatim::parse(query).ok_or_else(unreadable)?;
-        let body = Verbatim::parse(&body.json).ok_or_else(unreadable)?;
+        let query = parse_verbatim(query)?;
+        let body = parse_verbatim(&body.json)?;
         let place = schema.place();
 
         // An unlisted member is the caller's data, such as the `id` in an Elasticsearch document.
@@ -303,6 +308,7 @@ impl Operation {
             let detail = format!("{} differs between the body and the {conflict}.", quote(name));
             return Err(Rejection::invalid_arguments(detail));
         }
+
         Ok(())
     }
 
@@ -316,7 +322,8 @@ impl Operation {
                     self.name
                 )));
             }
-            // A prefix or suffix in the route has hidden its ends from the check of the segment.
+            // The segment was checked with the route's prefix and suffix attached, so check the
+            // bare value too.
             if !value.split('/').all(is_plain) {
                 let detail = format!("A part of the path variable {name} is empty or only dots.");
                 return Err(Rejection::bad_request(detail));
@@ -340,6 +347,11 @@ impl Operation {
             ))),
         }
     }
+}
+
+fn parse_verbatim(json: &str) -> Result<Verbatim<'_>, Rejection> {
+    Verbatim::parse(json)
+        .ok_or_else(|| Rejection::invalid_arguments("The arguments are nested too deeply."))
 }
 
 fn split_route(route: &str) -> Option<(Method, &str)> {

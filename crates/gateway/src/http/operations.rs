@@ -32,20 +32,22 @@ impl Operations {
 
     /// Validates the operations, and sorts the most specific first.
     pub(super) fn compile(self, headers: &HeaderPolicy) -> Result<Vec<Operation>, ToolsFileError> {
-        let mut all = Vec::new();
+        let mut operations = Vec::new();
         for (name, entry) in self.operations {
-            let operation = Operation::new(&name, entry, headers.clone());
-            all.push(operation.map_err(|why| invalid(&name, format!("operation {name}: {why}")))?);
+            let operation = Operation::new(&name, entry, headers.clone())
+                .map_err(|why| invalid(&name, format!("operation {name}: {why}")))?;
+            operations.push(operation);
         }
 
-        all.sort_by_cached_key(Operation::precedence);
-        for (first, second) in all.iter().zip(all.iter().skip(1)) {
+        operations.sort_by_cached_key(Operation::precedence);
+        for (first, second) in operations.iter().zip(operations.iter().skip(1)) {
             if first.precedence() == second.precedence() {
                 let message = format!("{} and {} have the same route", first.name, second.name);
                 return Err(invalid(&second.name, message));
             }
         }
-        Ok(all)
+
+        Ok(operations)
     }
 }
 

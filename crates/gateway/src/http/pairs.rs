@@ -47,6 +47,7 @@ pub fn parse(kind: &str, text: &str) -> Result<Vec<Pair>, String> {
         }
         pairs.push(Pair { name, value: parts.next().map(decode).transpose()? });
     }
+
     Ok(pairs)
 }
 
@@ -76,8 +77,10 @@ pub fn encode(text: &str) -> String {
 }
 
 pub fn decode(raw: &str) -> Result<String, String> {
-    let text = percent_decode_str(raw).decode_utf8();
-    Ok(text.map_err(|_| format!("{} is not valid UTF-8.", quote(raw)))?.into_owned())
+    let text = percent_decode_str(raw)
+        .decode_utf8()
+        .map_err(|_| format!("{} is not valid UTF-8.", quote(raw)))?;
+    Ok(text.into_owned())
 }
 
 #[cfg(test)]

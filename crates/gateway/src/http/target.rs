@@ -36,6 +36,7 @@ impl Target {
         if path.contains("//") {
             return Err("The path must not contain an empty segment.".to_owned());
         }
+
         let segments = path.strip_prefix('/').unwrap_or(path).split('/').map(segment);
         Ok(Self {
             segments: segments.collect::<Result<_, _>>()?,
@@ -62,7 +63,7 @@ fn segment(raw: &str) -> Result<String, String> {
     ))
 }
 
-/// Returns whether every server reads the text between two slashes as itself.
+/// Returns whether every server treats this path segment literally.
 pub fn is_plain(piece: &str) -> bool {
     !piece.contains(|c: char| untrusted::is_hidden(c) || STRUCTURAL.contains(c))
         && piece.trim() == piece

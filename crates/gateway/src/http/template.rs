@@ -8,7 +8,9 @@ use super::pairs::encode;
 
 /// A parsed path template.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Template(Vec<Segment>);
+pub struct Template {
+    segments: Vec<Segment>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Segment {
@@ -31,97 +33,80 @@ impl Template {
     pub fn parse(text: &str) -> Result<Self, String> {
         let path = text.strip_prefix('/').ok_or("its path must start with a slash")?;
         let segments: Vec<_> = path.split('/').map(Segment::parse).collect::<Result<_, _>>()?;
-        let is_final = |it: &Segment| matches!(it, Segment::Rest(_)) || it.is_empty();
-        if segments.iter().rev().skip(1).any(is_final) {
+        if segments.iter().rev().skip(1).any(Segment::must_be_last) {
             return Err("only its last segment can be empty or {*name}".to_owned());
         }
+
         let mut names = BTreeSet::new();
-        match segments
-            .iter()
-            .filter_map(Segment::name)
-            .all(|name| names.insert(name.to_lowercase()))
-        {
-            true => Ok(Self(segments)),
-            false => Err("its path has two variables with the same name".to_owned()),
+        for name in segments.iter().filter_map(Segment::name) {
+            if !names.insert(name.to_lowercase()) {
+                return Err("its path has two variables with the same name".to_owned());
+            }
         }
+
+        Ok(Self { segments })
     }
 
     /// Returns the variables' values if the template matches these decoded segments.
     pub fn capture(&self, segments: &[String]) -> Option<Map<String, Value>> {
         let mut values = Map::new();
-        for (at, own) in self.0.iter().enumerate() {
-            let segment = segments.get(at)?;
-            match own {
-                Segment::Literal(text) => (text == segment).then_some(())?,
+        for (index, pattern) in self.segments.iter().enumerate() {
+            let segment = segments.get(index)?;
+            match pattern {
+                Segment::Literal(text) if text == segment => {}
+                Segment::Literal(_) => return None,
                 Segment::Variable { prefix, name, suffix } => {
                     let value = segment.strip_prefix(prefix)?.strip_suffix(suffix)?;
                     // `/items/1:purge` is another operation, a custom method (Google AIP-136).
-                    let is_method = at + 1 == self.0.len() && value.contains(':');
-                    let value = (!value.is_empty() && !is_method).then_some(value)?;
+                    let is_method = index + 1 == self.segments.len() && value.contains(':');
+                    if value.is_empty() || is_method {
+                        return None;
+                    }
                     values.insert(name.clone(), value.into());
                 }
                 Segment::Rest(name) => {
-                    values.insert(name.clone(), segments[at..].join("/").into());
-                    return segments[at..].iter().all(|it| !it.is_empty()).then_some(values);
+                    let rest = &segments[index..];
+                    if rest.iter().any(String::is_empty) {
+                        return None;
+                    }
+                    values.insert(name.clone(), rest.join("/").into());
+                    return Some(values);
                 }
             }
         }
-        (segments.len() == self.0.len()).then_some(values)
+
+        (segments.len() == self.segments.len()).then_some(values)
     }
 
     /// Returns the names of the variables.
     pub(super) fn variables(&self) -> impl Iterator<Item = &String> {
-        self.0.iter().filter_map(Segment::name)
+        self.segments.iter().filter_map(Segment::name)
     }
 
     /// Returns the position and name of its `{*name}`, if it has one.
     pub(super) fn rest(&self) -> Option<(usize, &str)> {
-        match self.0.last()? {
-            Segment::Rest(name) => Some((self.0.len() - 1, name)),
+        match self.segments.last()? {
+            Segment::Rest(name) => Some((self.segments.len() - 1, name)),
             Segment::Literal(_) | Segment::Variable { .. } => None,
         }
     }
 
     /// Builds an encoded path from the result of [`Template::capture`].
     pub fn render(&self, values: &Map<String, Value>) -> String {
-        let value = |name: &String| values.get(name).and_then(Value::as_str).unwrap_or_default();
-        let render = |segment: &Segment| match segment {
-            Segment::Literal(text) => format!("/{text}"),
-            Segment::Variable { prefix, name, suffix } => {
-                format!("/{prefix}{}{suffix}", encode(value(name)))
-            }
-            Segment::Rest(name) => {
-                value(name).split('/').map(|it| format!("/{}", encode(it))).collect()
-            }
-        };
-        self.0.iter().map(render).collect()
+        self.segments.iter().map(|segment| segment.render(values)).collect()
     }
 
     /// Returns a key that sorts more specific templates first, comparing from the left. Templates
     /// with equal keys match the same paths.
     pub(super) fn precedence(&self) -> Vec<(usize, String)> {
-        let key = |segment: &Segment| match segment {
-            Segment::Literal(text) => (0, text.clone()),
-            Segment::Variable { prefix, suffix, .. } => {
-                (usize::MAX - 1 - prefix.len() - suffix.len(), format!("{prefix}/{suffix}"))
-            }
-            Segment::Rest(_) => (usize::MAX, String::new()),
-        };
-        self.0.iter().map(key).collect()
+        self.segments.iter().map(Segment::precedence).collect()
     }
 }
 
 impl Segment {
     fn parse(text: &str) -> Result<Self, String> {
-        let is_literal = |text: &str| {
-            text.bytes().all(|c| c.is_ascii_alphanumeric() || b"-._~:@!$&'()+,=".contains(&c))
-        };
-        let is_name = |name: &str| {
-            !name.is_empty()
-                && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-".contains(&c))
-        };
         let parts =
-            text.split_once('{').and_then(|(prefix, it)| Some((prefix, it.split_once('}')?)));
+            text.split_once('{').and_then(|(prefix, rest)| Some((prefix, rest.split_once('}')?)));
         match parts {
             None if is_literal(text) && ![".", ".."].contains(&text) => {
                 Ok(Self::Literal(text.into()))
@@ -145,8 +130,31 @@ impl Segment {
         }
     }
 
-    fn is_empty(&self) -> bool {
-        matches!(self, Self::Literal(text) if text.is_empty())
+    fn render(&self, values: &Map<String, Value>) -> String {
+        let value = self.name().and_then(|name| values.get(name)?.as_str()).unwrap_or_default();
+        match self {
+            Self::Literal(text) => format!("/{text}"),
+            Self::Variable { prefix, suffix, .. } => format!("/{prefix}{}{suffix}", encode(value)),
+            Self::Rest(_) => value.split('/').map(|part| format!("/{}", encode(part))).collect(),
+        }
+    }
+
+    fn precedence(&self) -> (usize, String) {
+        match self {
+            Self::Literal(text) => (0, text.clone()),
+            Self::Variable { prefix, suffix, .. } => {
+                (usize::MAX - 1 - prefix.len() - suffix.len(), format!("{prefix}/{suffix}"))
+            }
+            Self::Rest(_) => (usize::MAX, String::new()),
+        }
+    }
+
+    fn must_be_last(&self) -> bool {
+        match self {
+            Self::Literal(text) => text.is_empty(),
+            Self::Variable { .. } => false,
+            Self::Rest(_) => true,
+        }
     }
 
     fn name(&self) -> Option<&String> {
@@ -155,6 +163,14 @@ impl Segment {
             Self::Variable { name, .. } | Self::Rest(name) => Some(name),
         }
     }
+}
+
+fn is_literal(text: &str) -> bool {
+    text.bytes().all(|c| c.is_ascii_alphanumeric() || b"-._~:@!$&'()+,=".contains(&c))
+}
+
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"_-".contains(&c))
 }
 
 #[cfg(test)]
