@@ -60,10 +60,15 @@ impl Channel {
         let seal = sessions.seal(&exchange.credential);
         let mut headers = exchange.identity().await?;
         headers.insert(header::ACCEPT, ACCEPT);
-        headers.extend(seal.unwrap(incoming)?.map(|id| (SESSION, id)));
+        if let Some(id) = seal.unwrap(incoming)? {
+            headers.append(SESSION, id);
+        }
         // A clone would keep the connection's read buffer alive for as long as a stream is open.
-        let version = incoming.get(VERSION).and_then(|version| version.as_bytes().try_into().ok());
-        headers.extend(version.map(|version| (VERSION, version)));
+        if let Some(version) = incoming.get(VERSION)
+            && let Ok(version) = HeaderValue::from_bytes(version.as_bytes())
+        {
+            headers.append(VERSION, version);
+        }
 
         let peer = Peer { endpoint: exchange.connect().await?, headers };
         Ok(Self { exchange, sessions: Arc::clone(sessions), peer, seal })
@@ -98,7 +103,9 @@ impl Channel {
         let outgoing = self.peer.outgoing(Method::DELETE, None);
         let sent = self.send(outgoing).await?;
 
-        if let Some(id) = sent.peer.session().filter(|_| sent.is_success()) {
+        if sent.is_success()
+            && let Some(id) = sent.peer.session()
+        {
             sessions.open.remove(&caller, id);
         }
         sent.without_body().await
@@ -123,28 +130,31 @@ impl Channel {
 
         let response =
             Relay::new(sent.reply, Envelope::default(), sent.peer).into_response().await?;
-        Ok(finish(sent.head, false, pinned.limit(&message.id, &response).to_string().into()))
+        let body = pinned.limit(&message.id, &response).to_string();
+        Ok(finish(sent.head, false, body.into()))
     }
 
     async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
         let Self { exchange, sessions, peer, seal } = self;
         exchange.credential.verify().await?;
 
-        // A stdio session takes no room but that of its process.
+        // Stdio sessions are limited by their processes instead.
         let permit = match peer.endpoint.stdio() {
             Some(_) => None,
             None => Some(sessions.open.reserve(&exchange, &peer).await?),
         };
-        let mut sent = Sent::new(exchange.forward(&peer.endpoint, outgoing).await?, peer)?;
+        let reply = exchange.forward(&peer.endpoint, outgoing).await?;
+        let mut sent = Sent::new(reply, peer)?;
 
-        match sent.session().filter(|_| sent.is_success()) {
-            Some(id) => {
-                sent.head.headers_mut().extend(seal.wrap(&id).map(|id| (SESSION, id)));
-                if let Some(permit) = permit {
-                    sessions.open.insert(id, permit);
-                }
+        if sent.is_success()
+            && let Some(id) = sent.session()
+        {
+            sent.add_session(&seal, &id);
+            if let Some(permit) = permit {
+                sessions.open.insert(id, permit);
             }
-            None => sent.relay_session(&seal),
+        } else {
+            sent.relay_session(&seal);
         }
         Ok(sent)
     }
@@ -262,8 +272,8 @@ impl Channel {
     }
 
     async fn forward(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
-        let mut sent =
-            Sent::new(self.exchange.forward(&self.peer.endpoint, outgoing).await?, self.peer)?;
+        let reply = self.exchange.forward(&self.peer.endpoint, outgoing).await?;
+        let mut sent = Sent::new(reply, self.peer)?;
         sent.relay_session(&self.seal);
         Ok(sent)
     }
@@ -290,11 +300,19 @@ impl Sent {
         self.reply.headers().get(SESSION).map(|id| self.reply.masked(id))
     }
 
-    /// Repeats the session of the request. Only `initialize` starts one, so that all are counted.
+    /// Adds the sealed session ID to the caller's response.
+    fn add_session(&mut self, seal: &Seal, id: &HeaderValue) {
+        if let Some(sealed) = seal.wrap(id) {
+            self.head.headers_mut().append(SESSION, sealed);
+        }
+    }
+
+    /// Echoes the request's session ID. Any other is withheld, because only sessions opened by
+    /// `initialize` are counted.
     fn relay_session(&mut self, seal: &Seal) {
         let Some(id) = self.session() else { return };
         if self.peer.session() == Some(&id) {
-            self.head.headers_mut().extend(seal.wrap(&id).map(|id| (SESSION, id)));
+            self.add_session(seal, &id);
         } else if !self.is_success() {
             // The Python SDK opens a session even for a request that it rejects.
             tokio::spawn(self.peer.in_session(id).close());

@@ -24,31 +24,41 @@ impl Handshake {
         }
     }
 
-    fn result(&self, theirs: &Value) -> Value {
-        let mut result = pick(theirs, &RELAYED);
-        result["capabilities"] = pick(&theirs["capabilities"], &self.capabilities);
+    fn result(&self, upstream: &Value) -> Value {
+        let mut result = pick(upstream, &RELAYED);
+        result["capabilities"] = pick(&upstream["capabilities"], &self.capabilities);
         // The gateway always has a tool of its own.
         result["capabilities"]["tools"] = json!({});
+
         if let Some(instructions) = &self.instructions {
             result["instructions"] = json!(instructions);
         }
-        if let Some(server) = theirs.get("serverInfo") {
+        if let Some(server) = upstream.get("serverInfo") {
             result["serverInfo"] = pick(server, &["name", "version"]);
         }
-        if let Some(server) = theirs["_meta"].get(SERVER_KEY) {
+        if let Some(server) = upstream["_meta"].get(SERVER_KEY) {
             result["_meta"][SERVER_KEY] = pick(server, &["name", "version"]);
         }
-        if let Some(versions) = theirs["supportedVersions"].as_array() {
-            let known = versions.iter().filter(|version| VERSIONS.iter().any(|it| *version == it));
-            result["supportedVersions"] = known.cloned().collect();
+        if let Some(versions) = upstream["supportedVersions"].as_array() {
+            result["supportedVersions"] = versions
+                .iter()
+                .filter(|version| VERSIONS.iter().any(|supported| *version == supported))
+                .cloned()
+                .collect();
             result["cacheScope"] = json!("private");
         }
+
         result
     }
 }
 
 /// Copies the listed members of an object.
 pub fn pick(object: &Value, names: &[&str]) -> Value {
-    let member = |name: &&str| Some(((*name).to_owned(), object.get(name)?.clone()));
-    names.iter().filter_map(member).collect::<Map<_, _>>().into()
+    let mut members = Map::new();
+    for &name in names {
+        if let Some(value) = object.get(name) {
+            members.insert(name.to_owned(), value.clone());
+        }
+    }
+    members.into()
 }

@@ -29,65 +29,84 @@ pub struct Param {
 impl Param {
     /// Finds the annotations in a tool's input schema.
     pub fn of(schema: &Value) -> Result<Vec<Self>, String> {
-        let mut found = Vec::new();
+        let mut params = Vec::new();
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
             let mut inner = Self::of(property)?;
             if let Some(suffix) = property.get("x-mcp-header") {
-                let header =
-                    suffix.as_str().and_then(|it| format!("{PARAM_PREFIX}{it}").parse().ok());
-                let header = header.ok_or("it has an invalid x-mcp-header")?;
+                let header = suffix
+                    .as_str()
+                    .and_then(|suffix| format!("{PARAM_PREFIX}{suffix}").parse().ok())
+                    .ok_or("it has an invalid x-mcp-header")?;
                 inner.push(Self { header, path: Vec::new() });
             }
-            inner.iter_mut().for_each(|param| param.path.insert(0, name.clone()));
-            found.extend(inner);
+
+            for mut param in inner {
+                param.path.insert(0, name.clone());
+                params.push(param);
+            }
         }
-        Ok(found)
+        Ok(params)
     }
 }
 
 /// Returns the headers that a message implies, with their unencoded values.
 fn mirrored(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
-    let name = message.params.get("name").or(message.params.get("uri"));
-    let name = name.filter(|_| matches!(message.kind, Kind::CallTool | Kind::Read(_)));
-    let mut all = vec![(METHOD, message.method.into()), (NAME, name.cloned().unwrap_or_default())];
+    let mut headers = vec![(METHOD, Value::from(message.method))];
+    if matches!(message.kind, Kind::CallTool | Kind::Read(_))
+        && let Some(name) = message.params.get("name").or(message.params.get("uri"))
+    {
+        headers.push((NAME, name.clone()));
+    }
     for Param { header, path } in params {
         let value = path.iter().fold(&message.params["arguments"], |value, name| &value[name]);
-        all.push((header.clone(), value.clone()));
+        headers.push((header.clone(), value.clone()));
     }
-    all.retain(|(_, value)| value.is_string() || value.is_number() || value.is_boolean());
-    all
+
+    headers.retain(|(_, value)| value.is_string() || value.is_number() || value.is_boolean());
+    headers
 }
 
 /// Checks that a request's headers agree with its message. `params` are those of the called tool.
 pub fn check(headers: &HeaderMap, message: &Message, params: &[Param]) -> Result<(), Rejection> {
     check_version(headers, message)?;
+
     let expected = mirrored(message, params);
-    let is_mirror = |name: &HeaderName| {
-        [METHOD, NAME].contains(name) || name.as_str().starts_with(PARAM_PREFIX)
-    };
     for (name, given) in headers.iter().filter(|(name, _)| is_mirror(name)) {
-        if !expected.iter().any(|(own, value)| own == name && agrees(given, value)) {
+        if !expected.iter().any(|(header, value)| header == name && agrees(given, value)) {
             return Err(mismatch(name, "does not match the body"));
         }
     }
-    let is_required = message.version().is_some() && !message.id.is_null();
-    match expected.iter().find(|(name, _)| is_required && !headers.contains_key(name)) {
-        Some((name, _)) => Err(mismatch(name, "is missing")),
-        None => Ok(()),
+
+    if message.version().is_some()
+        && !message.id.is_null()
+        && let Some((name, _)) = expected.iter().find(|(name, _)| !headers.contains_key(name))
+    {
+        return Err(mismatch(name, "is missing"));
     }
+    Ok(())
+}
+
+fn is_mirror(name: &HeaderName) -> bool {
+    [METHOD, NAME].contains(name) || name.as_str().starts_with(PARAM_PREFIX)
 }
 
 fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection> {
-    let version = headers.get(VERSION).map(|it| it.to_str().unwrap_or_default());
+    if headers.get_all(VERSION).iter().count() > 1 {
+        return Err(mismatch(&VERSION, "is repeated"));
+    }
+
+    let version = headers.get(VERSION).map(|header| header.to_str().unwrap_or_default());
+    if message.version().is_some_and(|in_body| version != Some(in_body)) {
+        return Err(mismatch(&VERSION, "does not match the version in _meta"));
+    }
+    // Clients detect the upstream's versions from its own response.
+    if message.kind == Kind::Handshake {
+        return Ok(());
+    }
+
     let is_complete =
         message.version().is_some() && message.params["_meta"][CAPABILITIES_KEY].is_object();
     match version {
-        _ if headers.get_all(VERSION).iter().count() > 1 => Err(mismatch(&VERSION, "is repeated")),
-        _ if message.version().is_some_and(|own| version != Some(own)) => {
-            Err(mismatch(&VERSION, "does not match the version in _meta"))
-        }
-        // Clients detect the upstream's versions from its own response.
-        _ if message.kind == Kind::Handshake => Ok(()),
         Some(MODERN) if !is_complete && !message.id.is_null() => {
             Err(invalid_params("The _meta needs a protocol version and the client's capabilities."))
         }
@@ -102,8 +121,14 @@ fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection
 
 /// Returns the headers that mirror a modern message, and none for a legacy one.
 pub fn mirror(message: &Message, params: &[Param]) -> HeaderMap {
-    let all = message.version().map(|_| mirrored(message, params)).unwrap_or_default();
-    all.into_iter().filter_map(|(name, value)| Some((name, encode(&value)?))).collect()
+    if message.version().is_none() {
+        return HeaderMap::new();
+    }
+
+    mirrored(message, params)
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, encode(&value)?)))
+        .collect()
 }
 
 fn mismatch(name: &HeaderName, why: &str) -> Rejection {
@@ -114,13 +139,16 @@ fn mismatch(name: &HeaderName, why: &str) -> Rejection {
 fn agrees(header: &HeaderValue, value: &Value) -> bool {
     let Ok(text) = header.to_str() else { return false };
     let decoded = match in_sentinel(text) {
-        Some(base64) => STANDARD.decode(base64).ok().and_then(|it| String::from_utf8(it).ok()),
+        Some(base64) => {
+            STANDARD.decode(base64).ok().and_then(|bytes| String::from_utf8(bytes).ok())
+        }
         None => Some(text.to_owned()),
     };
+
     decoded.is_some_and(|text| match value {
-        Value::String(own) => *own == text,
-        Value::Number(own) => own.as_f64() == text.parse().ok(),
-        own => own.as_bool() == text.parse().ok(),
+        Value::String(expected) => *expected == text,
+        Value::Number(expected) => expected.as_f64() == text.parse().ok(),
+        expected => expected.as_bool() == text.parse().ok(),
     })
 }
 
@@ -130,6 +158,7 @@ fn encode(value: &Value) -> Option<HeaderValue> {
         Value::Number(number) => canonical_number(&number.to_string()).into_owned(),
         other => other.to_string(),
     };
+
     let is_plain = text.bytes().all(|c| matches!(c, b' '..=b'~'))
         && text.trim() == text
         && !text.starts_with("=?");

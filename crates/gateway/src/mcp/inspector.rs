@@ -5,15 +5,15 @@
 
 use serde_json::Value;
 
-/// Why a response that asks for input is refused. It continues "the request was sent, but".
-pub const ASKED_FOR_INPUT: &str = "it asked for input by sampling, elicitation or roots, which the \
+/// The cause for rejecting a response that requests input. Follows "the request was sent, but".
+pub const INPUT_REQUESTED: &str = "it asked for input by sampling, elicitation or roots, which the \
                                    gateway does not relay because rules cannot see it";
 const INCOMPLETE: &str = "its resultType is not complete, and the gateway relays no other";
 const BAD_CODE: &str = "it responded with an error whose code is not an integer";
 
 /// `URLElicitationRequiredError` (MCP 2025-11-25).
 const URL_ELICITATION: i32 = -32042;
-/// More than any name or value that matters takes, even if all of it is escaped.
+/// Long enough for any name or value that we check, even when fully escaped.
 const TOKEN_MAX_BYTES: usize = 128;
 
 /// The state within one response.
@@ -46,7 +46,7 @@ impl Inspector {
             (b' ' | b'\t' | b'\r' | b'\n', _) => return Ok(()),
             (b':', 1) => self.name = self.folded_token(),
             (b':', 2) if self.is_error && self.folded_token() == "elicitations" => {
-                return Err(ASKED_FOR_INPUT);
+                return Err(INPUT_REQUESTED);
             }
             (b',' | b'}' | b'{' | b'[', 1) => self.check_value()?,
             _ => {}
@@ -65,16 +65,16 @@ impl Inspector {
     fn check_value(&mut self) -> Result<(), &'static str> {
         match self.name.as_str() {
             "code" if self.is_error => match serde_json::from_slice(&self.token) {
-                Ok(URL_ELICITATION) => return Err(ASKED_FOR_INPUT),
+                Ok(URL_ELICITATION) => return Err(INPUT_REQUESTED),
                 Ok(_) => {}
                 Err(_) => return Err(BAD_CODE),
             },
             _ if self.token == b"null" => {}
-            "inputrequests" | "requeststate" => return Err(ASKED_FOR_INPUT),
+            "inputrequests" | "requeststate" => return Err(INPUT_REQUESTED),
             "resulttype" => {
                 match serde_json::from_slice::<Value>(&self.token).unwrap_or_default().as_str() {
                     Some("complete") => {}
-                    Some("input_required") => return Err(ASKED_FOR_INPUT),
+                    Some("input_required") => return Err(INPUT_REQUESTED),
                     Some(_) | None => return Err(INCOMPLETE),
                 }
             }

@@ -1,9 +1,10 @@
-//! Escapes the characters at which some clients split an event stream, although its standard does not.
+//! Escapes the nonstandard line breaks at which some clients split an event stream.
 //!
 //! Clients built on Python's `splitlines` would otherwise read part of a result as an event of its
 //! own, which could ask for input or pose as the tool list.
 
-/// Appends JSON to `output`. The start of a character stays in `json` until its end has arrived.
+/// Moves `json` to `output`, escaping line breaks. Bytes that may start one stay in `json` until
+/// the rest of the character arrives.
 pub fn move_escaped(json: &mut Vec<u8>, output: &mut Vec<u8>) {
     let mut rest = json.as_slice();
     loop {

@@ -140,27 +140,33 @@ impl Incoming {
         if members.remove("id").is_some() && id.is_null() {
             return Err(Rejection::bad_request("The id must be a short string or an integer."));
         }
+
         let Some(Value::String(name)) = members.remove("method") else {
             return response(&id, &members);
         };
-        let params = members.remove("params").filter(|it| !it.is_null()).unwrap_or(json!({}));
-        only(&members, &[])?;
+        let params =
+            members.remove("params").filter(|params| !params.is_null()).unwrap_or(json!({}));
+        check_members(&members, &[])?;
         if name.starts_with("notifications/") != id.is_null() {
             return Err(Rejection::bad_request(
                 "A request needs an id, and a notification has none.",
             ));
         }
-        match METHODS.iter().find(|(method, ..)| *method == name) {
-            Some(&(method, kind, names)) => {
-                let params = parameters(params, names)?;
-                let is_of_resource = params["ref"]["type"] == "ref/resource";
-                let kind = if is_of_resource { Kind::Browse(Feature::Resources) } else { kind };
-                let arguments = params.get("arguments").map(|_| arguments_in(text)).transpose()?;
-                Ok(Self::Message(Message { id, method, kind, params, arguments }))
+
+        let Some(&(method, kind, names)) = METHODS.iter().find(|(method, ..)| *method == name)
+        else {
+            if id.is_null() {
+                return Ok(Self::Ignored);
             }
-            None if id.is_null() => Ok(Self::Ignored),
-            None => Err(method_not_found(&name, "the gateway does not relay it")),
-        }
+            return Err(method_not_found(&name, "the gateway does not relay it"));
+        };
+
+        let params = parameters(params, names)?;
+        let is_resource_ref = params["ref"]["type"] == "ref/resource";
+        let kind = if is_resource_ref { Kind::Browse(Feature::Resources) } else { kind };
+        let arguments =
+            if params.get("arguments").is_some() { Some(arguments_in(text)?) } else { None };
+        Ok(Self::Message(Message { id, method, kind, params, arguments }))
     }
 }
 
@@ -217,7 +223,8 @@ fn arguments_in(text: &str) -> Result<String, Rejection> {
 
 /// Returns a message's ID, or null if it has no valid one.
 pub fn id_of(body: &Value) -> Value {
-    Some(&body["id"]).filter(|id| is_id(id)).cloned().unwrap_or_default()
+    let id = &body["id"];
+    if is_id(id) { id.clone() } else { Value::Null }
 }
 
 pub fn method_not_found(method: &str, why: &str) -> Rejection {
@@ -230,25 +237,22 @@ pub fn invalid_params(detail: impl Into<String>) -> Rejection {
 }
 
 fn is_id(value: &Value) -> bool {
-    value.is_i64() || value.as_str().is_some_and(|it| it.len() <= limits::IDENTIFIER_MAX_BYTES)
+    value.is_i64() || value.as_str().is_some_and(|text| text.len() <= limits::IDENTIFIER_MAX_BYTES)
 }
 
 /// Accepts a response only if it carries no input, which rules could not see.
 fn response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
-    let mut members = members.iter().filter(|_| !id.is_null());
-    match (members.next(), members.next()) {
-        (Some((name, value)), None)
-            if name == "error" || (name == "result" && *value == json!({})) =>
-        {
-            Ok(Incoming::Ignored)
-        }
-        _ => Err(Rejection::bad_request(
-            "The message needs a method. The gateway does not relay sampling, elicitation or roots.",
-        )),
+    let has_no_input = members.contains_key("error") || members.get("result") == Some(&json!({}));
+    if !id.is_null() && members.len() == 1 && has_no_input {
+        return Ok(Incoming::Ignored);
     }
+
+    Err(Rejection::bad_request(
+        "The message needs a method. The gateway does not relay sampling, elicitation or roots.",
+    ))
 }
 
-fn only(members: &Map<String, Value>, names: &[&str]) -> Result<(), Rejection> {
+fn check_members(members: &Map<String, Value>, names: &[&str]) -> Result<(), Rejection> {
     match members.keys().find(|name| !names.contains(&name.as_str())) {
         Some(name) => Err(Rejection::bad_request(format!("{} is not allowed here.", quote(name)))),
         None => Ok(()),
@@ -259,22 +263,28 @@ fn parameters(params: Value, names: &[&str]) -> Result<Value, Rejection> {
     let Value::Object(mut params) = params else {
         return Err(invalid_params("The params must be an object."));
     };
+
     let meta = params.remove("_meta");
     if params.contains_key("inputResponses") || params.contains_key("requestState") {
-        let detail = "The gateway does not relay inputResponses or requestState, because rules cannot see them.";
+        let detail = "The gateway does not relay inputResponses or requestState, because rules \
+                      cannot see them.";
         return Err(Rejection::bad_request(detail));
     }
-    only(&params, names)?;
+    check_members(&params, names)?;
+
     params.retain(|_, value| !value.is_null());
     for (name, value) in &mut params {
         sanitize(name, value)?;
     }
-    if let Some(name) =
-        ["name", "uri", "ref"].iter().find(|it| names.contains(it) && !params.contains_key(**it))
-    {
-        return Err(invalid_params(format!("The parameter {name} is missing.")));
+    for name in ["name", "uri", "ref"] {
+        if names.contains(&name) && !params.contains_key(name) {
+            return Err(invalid_params(format!("The parameter {name} is missing.")));
+        }
     }
-    params.extend(meta.map(|meta| ("_meta".to_owned(), metadata(&meta))));
+
+    if let Some(meta) = meta {
+        params.insert("_meta".to_owned(), metadata(&meta));
+    }
     Ok(params.into())
 }
 
@@ -294,12 +304,14 @@ fn sanitize(name: &str, value: &mut Value) -> Result<(), Rejection> {
         }
         _ => value.is_string(),
     };
-    is_valid
-        .then_some(())
-        .ok_or_else(|| invalid_params(format!("The parameter {name} is invalid.")))
+
+    if !is_valid {
+        return Err(invalid_params(format!("The parameter {name} is invalid.")));
+    }
+    Ok(())
 }
 
-/// Returns whether URL parsers leave a URI's path as rules see it. They drop tabs and resolve dots.
+/// Returns whether a URI's path survives URL parsing unchanged. Parsers drop tabs and resolve dots.
 fn is_plain_uri(uri: &str) -> bool {
     let decoded = uri
         .to_ascii_lowercase()
@@ -313,19 +325,26 @@ fn is_plain_uri(uri: &str) -> bool {
 }
 
 fn metadata(meta: &Value) -> Value {
-    let keep = |(key, value): (&String, &Value)| {
+    let mut relayed = Map::new();
+    for (key, value) in meta.as_object().into_iter().flatten() {
         let value = match key.as_str() {
             "progressToken" | VERSION_KEY | LOG_LEVEL_KEY if is_id(value) => value.clone(),
             CAPABILITIES_KEY => json!({}),
             CLIENT_KEY => client(value),
-            _ => return None,
+            _ => continue,
         };
-        Some((key.clone(), value))
-    };
-    meta.as_object().into_iter().flatten().filter_map(keep).collect::<Map<_, _>>().into()
+        relayed.insert(key.clone(), value);
+    }
+    relayed.into()
 }
 
 fn client(info: &Value) -> Value {
-    let text = |name: &str| info[name].as_str().filter(|_| is_id(&info[name])).unwrap_or("unknown");
-    json!({"name": text("name"), "version": text("version")})
+    json!({"name": identifier(&info["name"]), "version": identifier(&info["version"])})
+}
+
+fn identifier(value: &Value) -> &str {
+    match value.as_str() {
+        Some(text) if is_id(value) => text,
+        _ => "unknown",
+    }
 }

@@ -73,6 +73,7 @@ impl Offer {
         let headers = HeaderMap::from_iter([(header::ACCEPT, ACCEPT)]);
         let mut client = Client { endpoint, headers, meta: None, bytes: 0 };
         let offer = client.offer().await;
+
         if client.headers.contains_key(SESSION) {
             // The server expires the session anyway.
             let _ = client.send(Method::DELETE, None).await;
@@ -101,7 +102,7 @@ struct Received {
 
 impl Received {
     fn result(&self) -> Option<&Value> {
-        self.message.get("result").filter(|_| self.status.is_success())
+        if self.status.is_success() { self.message.get("result") } else { None }
     }
 
     fn tools(&self) -> Option<Vec<Definition>> {
@@ -143,6 +144,7 @@ impl Client {
                 None => return Ok(offer),
             }
         }
+
         Err(self.failed("has a tool list that does not end"))
     }
 
@@ -152,9 +154,12 @@ impl Client {
         let params =
             json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": info});
         let legacy = self.request("initialize", params).await?;
+
         if let Some(result) = legacy.result() {
             let version = result["protocolVersion"].as_str().and_then(|text| text.parse().ok());
-            self.headers.extend(version.map(|version| (VERSION, version)));
+            if let Some(version) = version {
+                self.headers.append(VERSION, version);
+            }
 
             let initialized = self.message(Value::Null, "notifications/initialized", json!({}));
             self.send(Method::POST, Some(&initialized)).await?;
@@ -213,7 +218,9 @@ impl Client {
         message: Option<&Message>,
     ) -> Result<Received, Rejection> {
         let response = self.send(method, message).await?;
-        self.headers.extend(response.headers().get(SESSION).map(|id| (SESSION, id.clone())));
+        if let Some(id) = response.headers().get(SESSION) {
+            self.headers.append(SESSION, id.clone());
+        }
 
         let read = tokio::time::timeout(self.endpoint.timeout, self.read(response)).await;
         read.map_err(|_| self.endpoint.silent())?
@@ -225,7 +232,9 @@ impl Client {
         message: Option<&Message>,
     ) -> Result<reqwest::Response, Rejection> {
         let mut headers = self.headers.clone();
-        headers.extend(message.map(|message| headers::mirror(message, &[])).unwrap_or_default());
+        if let Some(message) = message {
+            headers.extend(headers::mirror(message, &[]));
+        }
 
         let url = self.endpoint.url.clone();
         let body = message.map(Message::to_json);
@@ -274,11 +283,19 @@ impl Client {
             ));
         }
 
+        // A stdio server has no HTTP status of its own.
+        let is_stdio = self.endpoint.stdio().is_some();
+        let status_note = if is_stdio && status == StatusCode::OK {
+            String::new()
+        } else {
+            format!(" ({status})")
+        };
+
         let is_rpc_error = received.message["error"]["message"].is_string();
         let mut why = if status.is_success() && !is_rpc_error {
-            format!("did not respond to {method} as an MCP server ({status})")
+            format!("did not respond to {method} as an MCP server{status_note}")
         } else {
-            format!("rejected {method} ({status})")
+            format!("rejected {method}{status_note}")
         };
 
         let body = if is_rpc_error { received.json.as_bytes() } else { received.body.as_slice() };
@@ -286,9 +303,9 @@ impl Client {
         if !gist.is_empty() {
             why = format!("{why}: {}", self.endpoint.quote_text(&gist));
         }
-        if self.endpoint.stdio().is_some() {
-            return self
-                .failed(&format!("{}. Check its args and env", why.replacen(" (200 OK)", "", 1)));
+
+        if is_stdio {
+            return self.failed(&format!("{why}. Check its args and env"));
         }
         self.failed(&format!("{why}. {}", diagnosis::fix(status, is_rpc_error)))
     }

@@ -34,7 +34,8 @@ struct Session {
 struct Times {
     /// When its last request ended.
     used: Instant,
-    /// That, or when it last failed to make room, so that it does not block the others.
+    /// Its position in the eviction order: its last use or failed eviction. A session that cannot
+    /// be closed thus moves behind the others.
     queued: Instant,
 }
 
@@ -77,7 +78,7 @@ impl OpenSessions {
         }
     }
 
-    /// Returns a place for a new session.
+    /// Reserves capacity for a new session, evicting an idle one if necessary.
     pub async fn reserve(
         &self,
         exchange: &Exchange,

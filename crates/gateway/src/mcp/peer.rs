@@ -86,10 +86,11 @@ impl Peer {
         let json = scanner.response().unwrap_or_default();
 
         // MCP prescribes 404, but many servers use 400 or an ordinary error.
-        let is_refusal = status == StatusCode::BAD_REQUEST
+        let is_rejection = status == StatusCode::BAD_REQUEST
             || (status.is_success() && json.get("error").is_some());
         let blames_session = status == StatusCode::NOT_FOUND
-            || (is_refusal && String::from_utf8_lossy(&body).to_lowercase().contains("session"));
+            || (is_rejection && String::from_utf8_lossy(&body).to_lowercase().contains("session"));
+
         if json["error"]["code"] == METHOD_NOT_FOUND {
             Ok(())
         } else if self.session().is_some() && blames_session {

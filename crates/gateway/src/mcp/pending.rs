@@ -74,10 +74,10 @@ impl Index {
 
     /// Returns the position of the call that must make room for the caller's next one.
     fn displaced_by(&self, caller: &CallerKey) -> Option<u64> {
-        if let Some(own) = self.by_caller.get(caller)
-            && own.len() >= limits::PENDING_CALLS_PER_CALLER
+        if let Some(calls) = self.by_caller.get(caller)
+            && calls.len() >= limits::PENDING_CALLS_PER_CALLER
         {
-            return own.values().min().copied();
+            return calls.values().min().copied();
         }
 
         let oldest = self.by_age.keys().next()?;
@@ -86,10 +86,10 @@ impl Index {
 
     fn remove(&mut self, position: u64) {
         let Some((caller, hash)) = self.by_age.remove(&position) else { return };
-        let Some(own) = self.by_caller.get_mut(&caller) else { return };
+        let Some(calls) = self.by_caller.get_mut(&caller) else { return };
 
-        own.remove(&hash);
-        if own.is_empty() {
+        calls.remove(&hash);
+        if calls.is_empty() {
             self.by_caller.remove(&caller);
         }
     }

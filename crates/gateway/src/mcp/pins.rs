@@ -125,11 +125,11 @@ impl Pins {
     /// Returns the settings of every tool that has a line or a definition. One whose line has been
     /// deleted is hidden, and has the write scope of the `upstream`.
     pub fn settings(&self, upstream: &str) -> BTreeMap<String, ToolSettings> {
-        let mut all = self.tools.clone();
+        let mut settings = self.tools.clone();
         for definition in &self.definitions {
-            all.entry(definition.name().to_owned()).or_insert_with(|| withheld(upstream));
+            settings.entry(definition.name().to_owned()).or_insert_with(|| withheld(upstream));
         }
-        all
+        settings
     }
 
     /// Returns the tools of the `upstream`'s resource, including the hidden ones.
@@ -151,7 +151,9 @@ impl Pins {
                 path,
                 settings,
                 title: definition.and_then(title_of).map(str::to_owned),
-                input_schema: definition.and_then(|known| known.get("inputSchema")).cloned(),
+                input_schema: definition
+                    .and_then(|definition| definition.get("inputSchema"))
+                    .cloned(),
             });
         }
 

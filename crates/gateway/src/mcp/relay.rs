@@ -11,7 +11,7 @@ use serde_json::{Value, json, value::RawValue};
 use tokio::task::JoinHandle;
 
 use super::{
-    inspector::ASKED_FOR_INPUT, line_breaks::move_escaped, peer::Peer, results::Envelope,
+    inspector::INPUT_REQUESTED, line_breaks::move_escaped, peer::Peer, results::Envelope,
     scanner::Scanner,
 };
 use crate::{
@@ -20,8 +20,8 @@ use crate::{
     reply::Reply,
 };
 
-/// What a server can send to a client. The tool list is pinned, so it does not change on the
-/// server's word, and the client's sampling, elicitation and roots are withheld.
+/// The notifications that are relayed to the client. Tool list changes are not, because the list
+/// is pinned. Neither are requests for sampling, elicitation or roots.
 const RELAYED: [&str; 6] = [
     "notifications/progress",
     "notifications/message",
@@ -81,14 +81,18 @@ impl Relay {
                 relay?.next_events().await.map(|(events, rest)| (Ok::<_, Rejection>(events), rest))
             })));
         }
+
         let mut start = Vec::new();
         while start.len() <= limits::READ_AHEAD_BYTES {
             let Some(chunk) = self.next().await? else { return Ok(self.mask(start).into()) };
             start.extend_from_slice(&chunk);
         }
+
         let start = stream::iter([Ok::<_, Rejection>(self.mask(start))]);
-        let next = async |mut relay: Self| Ok(relay.next().await?.map(|chunk| (chunk, relay)));
-        Ok(Body::from_stream(start.chain(stream::try_unfold(self, next))))
+        let rest = stream::try_unfold(self, async |mut relay: Self| {
+            Ok(relay.next().await?.map(|chunk| (chunk, relay)))
+        });
+        Ok(Body::from_stream(start.chain(rest)))
     }
 
     /// Masks the secret again, in case it spanned two chunks.
@@ -109,7 +113,7 @@ impl Relay {
         }
     }
 
-    /// Returns more of the caller's body. Canceling this loses nothing.
+    /// Returns the next chunk of the caller's body. This method is cancel safe.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
         if self.scanner.is_complete() {
             self.reply.drain().await;
@@ -132,7 +136,10 @@ impl Relay {
 
         // A stream that no request opened has no response.
         let is_forged = self.envelope.id.is_null() && !self.scanner.is_waiting();
-        Ok((!is_forged).then(|| self.output(notifications, was_waiting)))
+        if is_forged {
+            return Ok(None);
+        }
+        Ok(Some(self.output(notifications, was_waiting)))
     }
 
     fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
@@ -155,10 +162,10 @@ impl Relay {
             };
 
             match id {
-                Some(id) if method == "ping" => self.answer_ping(id),
+                Some(id) if method == "ping" => self.respond_to_ping(id),
                 // The server would otherwise wait for a reply that never comes.
                 Some(_) if !self.is_listening() && !self.scanner.is_done() => {
-                    return Err(failed(ASKED_FOR_INPUT));
+                    return Err(failed(INPUT_REQUESTED));
                 }
                 _ if RELAYED.contains(&method.as_str()) => {
                     let params =
@@ -172,8 +179,9 @@ impl Relay {
         Ok(events)
     }
 
-    /// The caller could not respond once its token has expired, which would cost it the session.
-    fn answer_ping(&mut self, id: Box<RawValue>) {
+    /// Responds on the caller's behalf. A caller whose token has expired could not, and would lose
+    /// its session.
+    fn respond_to_ping(&mut self, id: Box<RawValue>) {
         self.pings += 1;
         self.pongs.retain(|pong| !pong.is_finished());
         if self.pongs.len() < limits::PINGS_MAX {
@@ -181,7 +189,7 @@ impl Relay {
         }
     }
 
-    /// Appends to `text` what the scanner has found of the response since the last call.
+    /// Appends the newly scanned part of the response to `text`.
     fn output(&mut self, mut text: String, was_waiting: bool) -> Bytes {
         let (start, end) =
             if self.is_stream() { ("event: message\ndata: ", "\n\n") } else { ("", "") };
@@ -212,6 +220,7 @@ impl Relay {
             drop(self.scanner.take_messages());
         }
         self.reply.drain().await;
+
         let why = "did not respond as an MCP server. Check its url";
         let response =
             self.scanner.response().and_then(|json| self.reply.endpoint.mask_json(&json));
@@ -230,6 +239,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
             .trim_ascii()
             .first()
             .is_none_or(|first| first.is_ascii_alphanumeric() || b"<\"".contains(first));
+
     if body.len() > limits::READ_AHEAD_BYTES || !(parsed.is_object() || is_text) {
         let cause =
             format!("it responded with {}, and a body that cannot be checked", reply.status());
@@ -242,9 +252,11 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
         scanner.push(json!({folded(name): value}).to_string().as_bytes());
         let Some(cause) = scanner.rejection_cause() else { continue };
 
-        let rejection = if cause == ASKED_FOR_INPUT {
+        if cause == INPUT_REQUESTED {
             return Err(failed(cause));
-        } else if reply.status().is_client_error() {
+        }
+
+        let rejection = if reply.status().is_client_error() {
             // The status tells a client to reconnect, or to try another version.
             Rejection::new(reply.status(), UPSTREAM_INVALID, "The upstream rejected the request.")
         } else {

@@ -34,10 +34,12 @@ impl Envelope {
             INVALID_ARGUMENTS => format!("The call has not run. {}", rejection.detail),
             _ => rejection.detail.clone(),
         };
+
         if self.is_tool_call && self.is_for_model(rejection) {
             let content = json!([{"type": "text", "text": text}]);
             return self.result(&format!(r#""content":{content},"isError":true"#));
         }
+
         let error = json!({"code": rpc_code(rejection), "message": text, "data": rejection.data()});
         json!({"jsonrpc": "2.0", "id": self.id, "error": error}).to_string()
     }
@@ -93,10 +95,12 @@ pub fn admit(decision: Decision, is_tool_call: bool) -> Result<(), Rejection> {
             let text = format!("The call exceeds a budget and has not run. {message}");
             Rejection::new(StatusCode::OK, "call_throttled", text)
         }
-        Decision::Pending { approval_id, approval_url, .. } => match is_tool_call {
-            true => pending(&approval_url, &resume_hint(&approval_id)),
-            false => pending(&approval_url, "Once it is approved, repeat the request."),
-        },
+        Decision::Pending { approval_id, approval_url, .. } if is_tool_call => {
+            pending(&approval_url, &resume_hint(&approval_id))
+        }
+        Decision::Pending { approval_url, .. } => {
+            pending(&approval_url, "Once it is approved, repeat the request.")
+        }
     })
 }
 

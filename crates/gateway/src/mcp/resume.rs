@@ -32,6 +32,7 @@ pub async fn check_upstream(exchange: &Exchange, peer: &Peer) -> Result<(), Reje
             peer.endpoint.with_quote(rejection, &body)
         }
     };
+
     let start = "The call has not run. The approval has not been used by this request, so you can \
                  try again. ";
     rejection.detail.insert_str(0, start);
@@ -66,6 +67,7 @@ pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Re
     if held.status == ApprovalStatus::Approved {
         return Ok(held);
     }
+
     while held.status == ApprovalStatus::Pending
         && Instant::now() + limits::RECHECK_INTERVAL <= deadline
         && !exchange.shared.stopping.is_cancelled()
@@ -73,7 +75,13 @@ pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Re
         sleep(limits::RECHECK_INTERVAL).await;
         held = look_up(exchange, id).await?;
     }
-    Err(match held.status {
+
+    Err(explain_status(&held))
+}
+
+/// Tells the model why a held call did not run, and what to do next.
+fn explain_status(held: &HeldCall) -> Rejection {
+    match held.status {
         ApprovalStatus::Pending => {
             let text = format!(
                 "Nobody has decided yet, so the call has not run. It is still waiting at {}\nCall \
@@ -101,7 +109,7 @@ pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Re
                         get it, check the call's effect before you ask for a new approval.";
             Rejection::new(StatusCode::OK, "call_denied", text)
         }
-    })
+    }
 }
 
 async fn look_up(exchange: &Exchange, id: &str) -> Result<HeldCall, Rejection> {

@@ -2,7 +2,7 @@
 //! standard, section 9.2).
 //!
 //! Clients match a response to a request by its ID alone, on any stream, so an upstream could
-//! answer `tools/list` in the gateway's place. The gateway therefore writes every envelope itself,
+//! forge the response to `tools/list`. The gateway therefore writes every envelope itself,
 //! around a result that this scanner extracts as it streams through.
 
 use axum::http::HeaderMap;
@@ -22,7 +22,7 @@ enum Progress {
     Waiting,
     Reading,
     Complete,
-    /// Its event ended before it did.
+    /// The event ended in the middle of the response.
     Truncated,
     /// It must not be relayed, for this reason.
     Rejected(&'static str),
@@ -123,10 +123,14 @@ impl Scanner {
     /// Scans the next chunk of the body.
     pub fn push(&mut self, chunk: &[u8]) {
         for &byte in chunk {
-            match (self.is_done(), self.is_stream) {
-                (true, _) => return,
-                (false, true) => self.push_event(byte),
-                (false, false) => self.push_json(byte),
+            if self.is_done() {
+                return;
+            }
+
+            if self.is_stream {
+                self.push_event(byte);
+            } else {
+                self.push_json(byte);
             }
         }
     }
@@ -187,16 +191,21 @@ impl Partial {
         match (self.is_in_string, byte) {
             (true, b'\\') => self.is_escaped = !is_escaped,
             (true, b'"') => self.is_in_string = is_escaped,
-            (false, b'"') => (self.is_in_string, self.string_start) = (true, self.text.len()),
+            (false, b'"') => {
+                self.is_in_string = true;
+                self.string_start = self.text.len();
+            }
             (false, b'{' | b'[') => self.depth += 1,
             (false, b'}' | b']') => self.depth = self.depth.saturating_sub(1),
             _ => {}
         }
     }
 
-    /// Returns the name of the member whose value starts now, if it is a response's.
+    /// Returns the quoted name of the member whose value starts now, if it is `result` or `error`.
     fn outcome(&self) -> Option<&'static str> {
-        OUTCOMES.into_iter().find(|it| self.text[self.string_start..].starts_with(it.as_bytes()))
+        OUTCOMES
+            .into_iter()
+            .find(|name| self.text[self.string_start..].starts_with(name.as_bytes()))
     }
 }
 

@@ -73,16 +73,22 @@ impl Server {
         let resources = open_scope(Feature::Resources, pins.resources.as_ref())?;
         let prompts = open_scope(Feature::Prompts, pins.prompts.as_ref())?;
         let mut capabilities = vec!["logging"];
-        capabilities.extend(resources.iter().flat_map(|_| ["resources", "completions"]));
-        capabilities.extend(prompts.iter().flat_map(|_| ["prompts", "completions"]));
+        if resources.is_some() {
+            capabilities.extend(["resources", "completions"]);
+        }
+        if prompts.is_some() {
+            capabilities.extend(["prompts", "completions"]);
+        }
+
         let handshake = Handshake { instructions: pins.instructions.clone(), capabilities };
         Ok(Self { tools, pinned, resources, prompts, handshake })
     }
 
     pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
-        let features = [Feature::Resources, Feature::Prompts].into_iter();
-        let features = features.filter_map(|it| Some((it.tool(), self.scope_of(it)?)));
-        let tools = self.tools.values().map(|it| (it.name.as_str(), it.scope.as_str()));
+        let features = [Feature::Resources, Feature::Prompts]
+            .into_iter()
+            .filter_map(|feature| Some((feature.tool(), self.scope_of(feature)?)));
+        let tools = self.tools.values().map(|tool| (tool.name.as_str(), tool.scope.as_str()));
         tools.chain(features).map(|(tool, scope)| (tool.to_owned(), scope.to_owned())).collect()
     }
 
@@ -99,7 +105,7 @@ impl Server {
         sessions: &Arc<Sessions>,
         request: Request,
     ) -> Response {
-        let is_modern = request.headers().get(VERSION).is_some_and(|it| it == MODERN);
+        let is_modern = request.headers().get(VERSION).is_some_and(|version| version == MODERN);
         let mut envelope = Envelope { is_modern, ..Envelope::default() };
         let response = self.receive(exchange, sessions, request, &mut envelope).await;
         response.unwrap_or_else(|rejection| envelope.reject(rejection))
@@ -163,7 +169,9 @@ impl Server {
             let json = parse_json(text)?;
             envelope.id = id_of(&json);
             envelope.is_tool_call = json["method"] == "tools/call";
-            if let Some(name) = json["params"]["name"].as_str().filter(|_| envelope.is_tool_call) {
+            if envelope.is_tool_call
+                && let Some(name) = json["params"]["name"].as_str()
+            {
                 self.report_tool(exchange, name);
             }
             Incoming::parse(json, text)
@@ -206,7 +214,7 @@ impl Server {
             Kind::Browse(feature) => {
                 let Exchange { caller, upstream, .. } = &channel.exchange;
                 let scope = self.open(feature, &message)?;
-                // No approval is asked for, so a scope that needs one does not count.
+                // Browsing never requests an approval, so the caller must hold the scope outright.
                 if !caller.has_scope(scope) {
                     return Err(upstream.insufficient_scope(caller, Some(scope)));
                 }
@@ -220,18 +228,25 @@ impl Server {
     }
 
     fn params_of(&self, message: &Message) -> &[Param] {
-        let name = message.params["name"].as_str().filter(|_| message.kind == Kind::CallTool);
-        name.and_then(|name| self.tools.get(name)).map_or(&[], |tool| &tool.params)
+        if message.kind != Kind::CallTool {
+            return &[];
+        }
+
+        let tool = message.params["name"].as_str().and_then(|name| self.tools.get(name));
+        tool.map_or(&[], |tool| &tool.params)
     }
 
     fn list_tools(&self, exchange: &Exchange, envelope: &Envelope) -> Response {
-        let usable = self
+        let resume_tool = resume::definition().to_string();
+        let tools: Vec<_> = self
             .pinned
             .iter()
             .filter_map(|name| self.tools.get(name))
-            .filter(|tool| may_request(&exchange.caller, &tool.scope));
-        let own = resume::definition().to_string();
-        let tools = Vec::from_iter(usable.map(|it| it.definition.as_str()).chain([own.as_str()]));
+            .filter(|tool| may_request(&exchange.caller, &tool.scope))
+            .map(|tool| tool.definition.as_str())
+            .chain([resume_tool.as_str()])
+            .collect();
+
         let members = format!(r#""tools":[{}],"cacheScope":"private","ttlMs":0"#, tools.join(","));
         json_response(StatusCode::OK, envelope.result(&members))
     }
@@ -277,6 +292,7 @@ impl Server {
         self.report_tool(exchange, &tool);
         exchange.charge(arguments.get().len())?;
         exchange.charge_parsing(arguments.get().as_bytes())?;
+
         message.params["name"] = tool.into();
         message.params["arguments"] = parse_json(arguments.get())?;
         message.arguments = Some(arguments.get().to_owned());
@@ -301,7 +317,8 @@ impl Server {
 
         let process = channel.reserve_process().await?;
         let call = arguments.call(feature.tool());
-        results::admit(channel.exchange.decide(feature.tool(), scope, call).await?, false)?;
+        let decision = channel.exchange.decide(feature.tool(), scope, call).await?;
+        results::admit(decision, false)?;
         Ok(process)
     }
 
@@ -313,13 +330,17 @@ impl Server {
 
     fn limit_subscriptions(&self, exchange: &Exchange, message: &mut Message) {
         let can_use =
-            |feature| self.scope_of(feature).is_some_and(|it| exchange.caller.has_scope(it));
+            |feature| self.scope_of(feature).is_some_and(|scope| exchange.caller.has_scope(scope));
+
         // Tool changes are never relayed, but servers end a subscription to nothing at once.
         let mut names = vec!["toolsListChanged"];
         if can_use(Feature::Resources) {
             names.extend(["resourcesListChanged", "resourceSubscriptions"]);
         }
-        names.extend(can_use(Feature::Prompts).then_some("promptsListChanged"));
+        if can_use(Feature::Prompts) {
+            names.push("promptsListChanged");
+        }
+
         message.params["notifications"] = pick(&message.params["notifications"], &names);
     }
 }
@@ -365,6 +386,7 @@ async fn admit_call(
     } else if was_held {
         sessions.pending.remove(exchange.caller_key(), message);
     }
+
     results::admit(decision, true)?;
     Ok(process)
 }
@@ -385,7 +407,10 @@ fn open_scope(
 }
 
 fn approval_id(arguments: &Value) -> Result<String, Rejection> {
-    let is_alone = arguments.as_object().is_some_and(|it| it.len() == 1);
-    let id = arguments["approval_id"].as_str().filter(|_| is_alone).map(str::to_owned);
-    id.ok_or_else(|| Rejection::invalid_arguments("The only argument is approval_id, a string."))
+    if arguments.as_object().is_some_and(|members| members.len() == 1)
+        && let Some(id) = arguments["approval_id"].as_str()
+    {
+        return Ok(id.to_owned());
+    }
+    Err(Rejection::invalid_arguments("The only argument is approval_id, a string."))
 }

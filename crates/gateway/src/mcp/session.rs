@@ -42,19 +42,22 @@ pub struct Seal {
 impl Sessions {
     /// Reads the configured key, or generates one.
     pub fn new(config: &Config) -> Result<Self, ConfigError> {
-        let (variable, file) =
-            (config.session_key_env.as_deref(), config.session_key_file.as_deref());
+        let variable = config.session_key_env.as_deref();
+        let file = config.session_key_file.as_deref();
         let key = match read_secret(config.folder(), "session_key", variable, file)? {
             Some(key) => key.expose_secret().as_bytes().to_vec(),
             None => [mint::salt(), mint::salt()].concat(),
         };
-        let mac = Hmac::new_from_slice(&key).ok().filter(|_| key.len() >= SESSION_KEY_MIN_BYTES);
-        let key = mac.ok_or_else(|| {
-            ConfigError(format!(
-                "the session key must have at least {SESSION_KEY_MIN_BYTES} characters. Generate \
-                 one with `openssl rand -hex 32`"
-            ))
-        })?;
+
+        let key = match Hmac::new_from_slice(&key) {
+            Ok(mac) if key.len() >= SESSION_KEY_MIN_BYTES => mac,
+            _ => {
+                return Err(ConfigError(format!(
+                    "the session key must have at least {SESSION_KEY_MIN_BYTES} characters. \
+                     Generate one with `openssl rand -hex 32`"
+                )));
+            }
+        };
 
         let are_shared = variable.is_some() || file.is_some();
         Ok(Self {
@@ -74,10 +77,11 @@ impl Sessions {
 impl Seal {
     /// A caller is the agent, subject and grant together, plus the token itself if it is delegated.
     fn mac(&self, id: &str) -> Hmac<Sha256> {
-        let (url, caller) = (&self.credential.upstream.url, &self.credential.caller);
+        let url = &self.credential.upstream.url;
+        let caller = &self.credential.caller;
         let token = caller.delegation.as_ref().map(|_| &caller.token_id);
-        let owned = json!([url, caller.agent_id, caller.subject, caller.grant_id, token, id]);
-        self.key.clone().chain_update(owned.to_string())
+        let binding = json!([url, caller.agent_id, caller.subject, caller.grant_id, token, id]);
+        self.key.clone().chain_update(binding.to_string())
     }
 
     /// Returns the caller's form of an upstream's session ID.
@@ -92,22 +96,27 @@ impl Seal {
     /// # Errors
     /// A 404, which makes a client start a new session, if the ID is not this caller's.
     pub fn unwrap(&self, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
-        let open = |wrapped: &HeaderValue| {
-            let (tag, id) = wrapped.to_str().ok()?.split_once('.')?;
-            let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
-            self.mac(id).verify_slice(&tag).ok()?;
-            id.try_into().ok()
-        };
-        let mut all = headers.get_all(SESSION).iter();
-        match (all.next().map(open), all.next()) {
-            (None, _) => Ok(None),
-            (Some(Some(id)), None) => Ok(Some(id)),
-            (Some(_), _) => Err(Rejection::new(
-                StatusCode::NOT_FOUND,
-                "session_not_found",
-                "The caller has no such session. Start a new one. Sessions survive a restart or \
-                 move between replicas only if the gateway has a session key.",
-            )),
+        let mut values = headers.get_all(SESSION).iter();
+        let Some(wrapped) = values.next() else { return Ok(None) };
+        if let Some(id) = self.verify(wrapped)
+            && values.next().is_none()
+        {
+            return Ok(Some(id));
         }
+
+        Err(Rejection::new(
+            StatusCode::NOT_FOUND,
+            "session_not_found",
+            "The caller has no such session. Start a new one. Sessions survive a restart or \
+             move between replicas only if the gateway has a session key.",
+        ))
+    }
+
+    /// Returns the ID inside `wrapped` if its tag is valid.
+    fn verify(&self, wrapped: &HeaderValue) -> Option<HeaderValue> {
+        let (tag, id) = wrapped.to_str().ok()?.split_once('.')?;
+        let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
+        self.mac(id).verify_slice(&tag).ok()?;
+        id.try_into().ok()
     }
 }

@@ -43,7 +43,7 @@ pub struct Listener {
     pub stream: Stream,
     pub stopping: CancellationToken,
     pub parked: ParkedStreams,
-    /// The session whose own stream this is. No other kind is parked.
+    /// The session ID, if this is a session's `GET` stream. Only those are parked.
     pub session: Option<HeaderValue>,
 }
 
@@ -89,7 +89,7 @@ impl Stream {
             return;
         }
 
-        // Another replica may be waiting for this stream, and has the most time just after a ping.
+        // Close just after a ping, so that a waiting replica has the longest time to take over.
         let pings = self.relay.pings();
         let reading = async { while self.relay.pings() == pings && self.buffer().await {} };
         let _ = timeout(limits::LAST_PING_TIMEOUT, reading).await;

@@ -22,13 +22,17 @@ impl Tool {
         let name = definition.name();
         check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
         let reserved = [RESUME, Feature::Resources.tool(), Feature::Prompts.tool()];
-        if reserved.iter().any(|own| own.eq_ignore_ascii_case(name)) {
+        if reserved.iter().any(|reserved| reserved.eq_ignore_ascii_case(name)) {
             return Err("its name is reserved for the gateway".to_owned());
         }
         check_scope(scope)?;
 
-        let schema = definition.value().get("inputSchema").filter(|schema| schema.is_object());
-        let schema = schema.ok_or("it has no inputSchema")?;
+        let schema = definition
+            .value()
+            .get("inputSchema")
+            .filter(|schema| schema.is_object())
+            .ok_or("it has no inputSchema")?;
+
         Ok(Self {
             name: name.to_owned(),
             scope: scope.to_owned(),
