@@ -62,6 +62,7 @@ impl Document {
             strict_booleans: true,
             with_snippet: false,
         };
+
         let root: Value = if text.trim_start().starts_with('{') {
             serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?
         } else {
@@ -78,6 +79,7 @@ impl Document {
                     .to_owned(),
             );
         }
+
         Ok(Self { root })
     }
 
@@ -101,7 +103,7 @@ impl Document {
     }
 
     pub(super) fn definitions(&self) -> Result<Vec<Definition<'_>>, String> {
-        let mut all = Vec::new();
+        let mut definitions = Vec::new();
         let mut names = BTreeSet::new();
         for (path, item) in members(&self.root["paths"]).filter(|(key, _)| !key.starts_with("x-")) {
             let path_item = self.resolve(item).map_err(|why| format!("{}: {why}", quote(path)))?;
@@ -113,18 +115,18 @@ impl Document {
                     name = tool_name(&format!("{method} {}", path.replace('/', " ")));
                 }
                 while !names.insert(name.to_ascii_lowercase()) {
-                    let _ = write!(name, "_{}", all.len() + 1);
+                    let _ = write!(name, "_{}", definitions.len() + 1);
                 }
 
                 let method = method.to_ascii_uppercase();
-                all.push(Definition { name, method, path, path_item, operation });
+                definitions.push(Definition { name, method, path, path_item, operation });
             }
         }
 
-        if all.is_empty() {
+        if definitions.is_empty() {
             return Err("the document has no operations under `paths`".to_owned());
         }
-        Ok(all)
+        Ok(definitions)
     }
 
     /// Follows references until it reaches a value that is not one.
@@ -153,21 +155,22 @@ impl Document {
 
 impl Selection<'_> {
     /// Checks that every ID and tag matches an operation.
-    pub(super) fn check(&self, all: &[Definition<'_>]) -> Result<(), String> {
+    pub(super) fn check(&self, definitions: &[Definition<'_>]) -> Result<(), String> {
         let fix = "To list the operations, omit --operation and --tag";
         for id in self.operations {
-            if !all.iter().any(|definition| definition.has_id(id)) {
-                let similar = suggestions(id, all);
+            if !definitions.iter().any(|definition| definition.has_id(id)) {
+                let similar = suggestions(id, definitions);
                 return Err(format!("no operation has the ID {}. {similar}{fix}", quote(id)));
             }
         }
 
         for tag in self.tags {
-            if !all.iter().any(|definition| definition.has_tag(tag)) {
-                let tags = all.iter().flat_map(|definition| items(&definition.operation["tags"]));
+            if !definitions.iter().any(|definition| definition.has_tag(tag)) {
+                let tags =
+                    definitions.iter().flat_map(|definition| items(&definition.operation["tags"]));
                 let similar = match spelling::nearest(tag, tags.map(text)) {
                     Some(nearest) => format!("Did you mean {}? ", quote(nearest)),
-                    None => suggestions(tag, all),
+                    None => suggestions(tag, definitions),
                 };
                 return Err(format!("no operation has the tag {}. {similar}{fix}", quote(tag)));
             }
@@ -191,7 +194,7 @@ impl Definition<'_> {
     }
 
     fn has_tag(&self, tag: &str) -> bool {
-        items(&self.operation["tags"]).iter().any(|own| text(own).eq_ignore_ascii_case(tag))
+        items(&self.operation["tags"]).iter().any(|listed| text(listed).eq_ignore_ascii_case(tag))
     }
 }
 
@@ -202,15 +205,18 @@ fn tool_name(id: &str) -> String {
     name
 }
 
-/// Returns a sentence with the names that contain `wanted`, or else the nearest name, if any.
-fn suggestions(wanted: &str, all: &[Definition<'_>]) -> String {
-    let simplified = |name: &str| name.to_lowercase().replace(['_', '.', '/', '-'], "");
-    let needle = simplified(wanted);
-    let names = all.iter().map(|definition| definition.name.as_str());
+fn simplified(name: &str) -> String {
+    name.to_lowercase().replace(['_', '.', '/', '-'], "")
+}
+
+/// Returns a sentence with the names that contain `input`, or else the nearest name, if any.
+fn suggestions(input: &str, definitions: &[Definition<'_>]) -> String {
+    let needle = simplified(input);
+    let names = definitions.iter().map(|definition| definition.name.as_str());
     let mut similar: Vec<_> =
         names.clone().filter(|name| simplified(name).contains(&needle)).collect();
     if similar.is_empty() {
-        similar.extend(spelling::nearest(wanted, names));
+        similar.extend(spelling::nearest(input, names));
     }
     if similar.is_empty() {
         return String::new();

@@ -71,14 +71,14 @@ pub fn import(
     existing: Option<&str>,
     operations_max: usize,
 ) -> Result<Imported, String> {
-    let all = document.definitions()?;
-    selection.check(&all)?;
+    let definitions = document.definitions()?;
+    selection.check(&definitions)?;
 
     let file = existing.filter(|file| !file.trim().is_empty()).unwrap_or(NEW_FILE);
     let mut importer = Importer::new(document, name, upstream, file)?;
     let first_new = importer.listed.len();
-    for definition in all.iter().filter(|definition| selection.includes(definition)) {
-        if let Err(why) = importer.add(definition, &all) {
+    for definition in definitions.iter().filter(|definition| selection.includes(definition)) {
+        if let Err(why) = importer.add(definition, &definitions) {
             if selection.names(definition) {
                 return Err(format!("cannot import {}: {why}", definition.name));
             }
@@ -88,10 +88,11 @@ pub fn import(
     }
 
     let imported = first_new..importer.listed.len();
-    for definition in &all {
+    for definition in &definitions {
         importer.hide_if_reachable(definition, imported.clone())?;
         importer.check_count(operations_max)?;
     }
+
     importer.finish()
 }
 
@@ -105,7 +106,7 @@ impl<'a> Importer<'a> {
         let url = Url::parse(upstream.plain_url().unwrap_or_default())
             .map_err(|_| "an OpenAPI document needs the API's base URL".to_owned())?;
         let content: Value =
-            parse_yaml(file, Path::new("the tools file")).map_err(|error| error.0)?;
+            parse_yaml(file, Path::new("the tools file")).map_err(|error| error.to_string())?;
 
         let mut listed = Vec::new();
         for (name, entry) in members(&content["operations"]) {
@@ -118,26 +119,36 @@ impl<'a> Importer<'a> {
             });
         }
 
-        let code = file.lines().filter(|line| !line.trim_start().starts_with('#'));
-        let mut indents = code.filter_map(|line| line.find(|c: char| c != ' '));
+        let indent = file
+            .lines()
+            .filter(|line| !line.trim_start().starts_with('#'))
+            .filter_map(|line| line.find(|c: char| c != ' '))
+            .find(|indent| *indent > 0)
+            .unwrap_or(2);
+
         Ok(Self {
             document,
             upstream_name,
             url,
             headers: HeaderPolicy::new(upstream)?,
             listed,
-            indent: indents.find(|indent| *indent > 0).unwrap_or(2),
+            indent,
             text: file.to_owned(),
             notes: Vec::new(),
         })
     }
 
     /// Adds a chosen operation. An error is a clause about it.
-    fn add(&mut self, definition: &Definition<'_>, all: &[Definition<'_>]) -> Result<(), String> {
+    fn add(
+        &mut self,
+        definition: &Definition<'_>,
+        definitions: &[Definition<'_>],
+    ) -> Result<(), String> {
         let name = &definition.name;
         if definition.path.contains(['?', '#']) {
             return Err("its path has a query or fragment. Write the operation by hand".to_owned());
         }
+
         let base = base_path(self.document, definition, &self.url)?;
         let route = Route::new(&definition.method, &format!("{base}{}", definition.path));
 
@@ -160,7 +171,7 @@ impl<'a> Importer<'a> {
         self.append(name, definition, route, request.keys)?;
 
         for variable in request.multi_segment {
-            self.notes.push(slash_note(definition, variable, all));
+            self.notes.push(slash_note(definition, variable, definitions));
         }
         self.notes.extend(request.notes.iter().map(|note| format!("{name}: {note}")));
 
@@ -230,7 +241,7 @@ impl<'a> Importer<'a> {
             write_member(&mut yaml, self.indent + 2, key, value);
         }
         let yaml = escape_invisible(&yaml);
-        let entry = parse_yaml(&yaml, Path::new("its entry")).map_err(|error| error.0)?;
+        let entry = parse_yaml(&yaml, Path::new("its entry")).map_err(|error| error.to_string())?;
         Operation::new(name, entry, self.headers.clone())?;
 
         if !self.text.ends_with('\n') {
@@ -302,14 +313,18 @@ impl Listed {
 
 /// Notes that a path variable rejects slashes. Recommends `{*variable}` only if that would admit no
 /// other operation, as `/branches/{*branch}` admits `/branches/{branch}/protection`.
-fn slash_note(definition: &Definition<'_>, variable: &str, all: &[Definition<'_>]) -> String {
+fn slash_note(
+    definition: &Definition<'_>,
+    variable: &str,
+    definitions: &[Definition<'_>],
+) -> String {
     let note = format!("{}: {{{variable}}} accepts no slashes", definition.name);
     if !definition.path.ends_with(&format!("/{{{variable}}}")) {
         return note;
     }
 
     let route = Route::new(&definition.method, definition.path);
-    let nested = all.iter().find(|other| {
+    let nested = definitions.iter().find(|other| {
         let other = Route::new(&other.method, other.path);
         route.overlaps_start_of(&other) && !route.overlaps(&other)
     });

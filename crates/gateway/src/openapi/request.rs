@@ -114,7 +114,7 @@ impl<'a> Request<'a> {
         }
 
         let is_opaque = is_flat_object || is_delimited(parameter);
-        let schema = parameter.get("schema").filter(|_| !is_opaque);
+        let schema = if is_opaque { None } else { parameter.get("schema") };
         self.query.insert(name, Field { schema, encoding: parameter, is_required });
         Ok(())
     }
@@ -138,7 +138,9 @@ impl<'a> Request<'a> {
         let string = json!({"type": "string"});
         for (name, field) in &self.query {
             properties.insert(name, field.schema.unwrap_or(&string));
-            required.extend(field.is_required.then_some(*name));
+            if field.is_required {
+                required.push(name);
+            }
         }
         let schema = json!({"type": "object", "properties": properties, "required": required});
         let schema = schemas::convert(self.document, &schema, &mut self.notes)?;
@@ -206,6 +208,7 @@ impl<'a> Request<'a> {
                 self.notes.push(format!("left out the content_type {}", quote(name)));
             }
         }
+
         if types.iter().any(|name| *name != JSON) {
             self.keys.push(("content_type", json!(types)));
         }

@@ -37,7 +37,11 @@ impl Route {
     pub fn overlaps_start_of(&self, other: &Self) -> bool {
         self.method == other.method
             && self.segments.len() <= other.segments.len()
-            && self.segments.iter().zip(&other.segments).all(|(own, other)| own.overlaps(other))
+            && self
+                .segments
+                .iter()
+                .zip(&other.segments)
+                .all(|(segment, other)| segment.overlaps(other))
     }
 
     /// Of two overlapping routes, the gateway prefers the one for which this is greater.
@@ -74,8 +78,10 @@ impl Segment {
             return Self::Literal(segment.to_owned());
         };
 
-        let words = inner.split(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c));
-        let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+        let words: Vec<_> = inner
+            .split(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c))
+            .filter(|word| !word.is_empty())
+            .collect();
         Self::Variable {
             prefix: prefix.to_owned(),
             name: words.join("_"),
@@ -122,23 +128,25 @@ pub fn base_path(
     definition: &Definition<'_>,
     url: &Url,
 ) -> Result<String, String> {
-    let usual = server(&document.root, url).unwrap_or_else(|| url.clone());
-    let own = server(definition.operation, url).or_else(|| server(definition.path_item, url));
-    let Some(own) = own.filter(|own| *own != usual) else {
-        return Ok(path_below(&usual, url).unwrap_or_default());
+    let default = server(&document.root, url).unwrap_or_else(|| url.clone());
+    let specific = server(definition.operation, url).or_else(|| server(definition.path_item, url));
+    let Some(specific) = specific.filter(|specific| *specific != default) else {
+        return Ok(path_below(&default, url).unwrap_or_default());
     };
 
-    let is_same_host = own.host() == usual.host() || own.host() == url.host();
-    path_below(&own, url).filter(|_| is_same_host).ok_or_else(|| {
-        format!("it is served by {}. Add that URL as another upstream", quote(own.as_str()))
-    })
+    let is_same_host = specific.host() == default.host() || specific.host() == url.host();
+    if is_same_host && let Some(path) = path_below(&specific, url) {
+        return Ok(path);
+    }
+    Err(format!("it is served by {}. Add that URL as another upstream", quote(specific.as_str())))
 }
 
 /// Returns the server on `url`'s host, or else the first.
 fn server(parent: &Value, url: &Url) -> Option<Url> {
-    let servers = items(&parent["servers"]).iter();
-    let urls = servers.filter_map(|server| url.join(&with_defaults(server)).ok());
-    urls.min_by_key(|server| server.host() != url.host())
+    items(&parent["servers"])
+        .iter()
+        .filter_map(|server| url.join(&with_defaults(server)).ok())
+        .min_by_key(|server| server.host() != url.host())
 }
 
 /// Fills in the variables of a server's URL.

@@ -5,8 +5,8 @@
 //! schema lists properties, other names are therefore rejected unless it explicitly allows more.
 //! Even then, no name may differ from a listed one only by case.
 //!
-//! It is more lenient in one way: models often send `null` for an optional argument, and the server
-//! gets to judge that.
+//! It is more lenient in one way: models often send `null` for an optional argument, so that is
+//! passed on for the server to accept or reject.
 
 mod place;
 
@@ -37,23 +37,18 @@ impl Schema {
     /// Compiles a schema. Only references within it are resolved.
     pub fn new(mut root: Value) -> Result<Self, String> {
         remove_nulls(&mut root);
+
         let text = root.to_string();
-        let has_references = REFERENCES.iter().any(|it| text.contains(&format!(r#""{it}":""#)));
+        let has_references =
+            REFERENCES.iter().any(|keyword| text.contains(&format!(r#""{keyword}":""#)));
         if has_references
             && text.matches(r#""$id":""#).count() > usize::from(root["$id"].is_string())
         {
             return Err("its schema has both references and a nested $id".to_owned());
         }
         check_chains(&root)?;
-        let patterns = PatternOptions::fancy_regex().backtrack_limit(limits::BACKTRACK_MAX);
-        let options = jsonschema::options().with_pattern_options(patterns);
-        let validator = options.build(&root).or_else(|error| {
-            // Many servers write an older draft without saying so.
-            let mut older =
-                [Draft::Draft7, Draft::Draft4].into_iter().filter(|_| root["$schema"].is_null());
-            let built = older.find_map(|draft| options.clone().with_draft(draft).build(&root).ok());
-            built.ok_or_else(|| format!("its schema is invalid: {error}"))
-        })?;
+
+        let validator = compile(&root)?;
         let explained =
             if has_references { limits::EXPLAINED_WITH_REFERENCES } else { limits::EXPLAINED };
         Ok(Self { root, validator, explained })
@@ -87,11 +82,7 @@ impl Schema {
 
     /// Validates `value`, which errors call `name`. They never quote values.
     pub fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
-        let invalid = |why: String| {
-            let why = untrusted::line(&untrusted::shortened(&why, 2 * limits::QUOTE_MAX_CHARS));
-            Rejection::invalid_arguments(format!("{name}{why}."))
-        };
-        check_names(&self.place(), value).map_err(invalid)?;
+        check_names(&self.place(), value).map_err(|why| invalid(name, &why))?;
         if self.validator.is_valid(value) {
             return Ok(());
         }
@@ -101,6 +92,7 @@ impl Schema {
         {
             return Ok(());
         }
+
         // A name that one alternative requires can still be optional in the one that applies.
         let bare = &mut value.clone();
         if omit_nulls(&self.place(), bare, Nulls::All) && self.validator.is_valid(bare) {
@@ -109,12 +101,36 @@ impl Schema {
 
         let is_small = json::fits(value, self.explained)
             && value.to_string().len() <= limits::EXPLAINED_MAX_BYTES;
-        let error = is_small.then(|| self.validator.validate(value).err());
-        Err(invalid(match error.flatten() {
-            Some(error) => format!("{}: {}", error.instance_path(), error.masked()),
-            None => ": the value does not match its schema".to_owned(),
-        }))
+        if is_small && let Err(error) = self.validator.validate(value) {
+            return Err(invalid(name, &format!("{}: {}", error.instance_path(), error.masked())));
+        }
+        Err(invalid(name, ": the value does not match its schema"))
     }
+}
+
+fn compile(root: &Value) -> Result<Validator, String> {
+    let patterns = PatternOptions::fancy_regex().backtrack_limit(limits::BACKTRACK_MAX);
+    let options = jsonschema::options().with_pattern_options(patterns);
+    let error = match options.build(root) {
+        Ok(validator) => return Ok(validator),
+        Err(error) => error,
+    };
+
+    // Many servers write an older draft without saying so.
+    if root["$schema"].is_null() {
+        for draft in [Draft::Draft7, Draft::Draft4] {
+            if let Ok(validator) = options.clone().with_draft(draft).build(root) {
+                return Ok(validator);
+            }
+        }
+    }
+
+    Err(format!("its schema is invalid: {error}"))
+}
+
+fn invalid(name: &str, why: &str) -> Rejection {
+    let why = untrusted::line(&untrusted::shortened(why, 2 * limits::QUOTE_MAX_CHARS));
+    Rejection::invalid_arguments(format!("{name}{why}."))
 }
 
 /// Checks the names in `value`. An error starts with a JSON Pointer.
@@ -185,20 +201,21 @@ fn omit_nulls(place: &Place<'_>, value: &mut Value, nulls: Nulls) -> bool {
 /// value are short and few. Validation walks each of them recursively.
 fn check_chains(root: &Value) -> Result<(), String> {
     let mut level = vec![root];
-    let mut at = 0;
-    while let Some(&value) = level.get(at) {
+    let mut index = 0;
+    while let Some(&value) = level.get(index) {
         level.extend(value.as_object().into_iter().flat_map(Map::values));
         level.extend(value.as_array().into_iter().flatten());
-        at += 1;
+        index += 1;
     }
+
     for _ in 0..limits::SUBSCHEMA_DEPTH_MAX {
         let tests = subschemas(&level, &["not", "if"]);
-        let next = level.iter().flat_map(|it| in_place(root, it)).chain(tests);
+        let next = level.iter().flat_map(|schema| in_place(root, schema)).chain(tests);
         level = next.take(limits::SUBSCHEMA_CHAINS_MAX).collect();
         match level.len() {
             0 => return Ok(()),
             limits::SUBSCHEMA_CHAINS_MAX => break,
-            _ if level.iter().any(|it| it.is_null()) => {
+            _ if level.iter().any(|schema| schema.is_null()) => {
                 return Err("its schema has a reference that is not a JSON Pointer into it".into());
             }
             _ => {}
@@ -212,11 +229,17 @@ fn remove_nulls(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
             members.retain(|name, value| !value.is_null() || name == "const");
-            let inner =
-                members.iter_mut().filter(|(name, _)| !["const", "enum"].contains(&name.as_str()));
-            inner.for_each(|(_, value)| remove_nulls(value));
+            for (name, value) in members {
+                if !["const", "enum"].contains(&name.as_str()) {
+                    remove_nulls(value);
+                }
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
+        Value::Array(items) => {
+            for item in items {
+                remove_nulls(item);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

@@ -17,7 +17,7 @@ pub struct Place<'a> {
     root: &'a Value,
     /// The subschemas that the value's parent gives it.
     direct: Vec<&'a Value>,
-    /// Those, and all that they refer to or combine.
+    /// The direct subschemas, plus everything that they reference or combine.
     all: Vec<&'a Value>,
     is_root: bool,
 }
@@ -38,7 +38,7 @@ impl<'a> Place<'a> {
         let mut all: Vec<&Value> = Vec::new();
         let mut pending = direct.clone();
         while let Some(schema) = pending.pop() {
-            if !all.iter().any(|known| std::ptr::eq(*known, schema)) {
+            if !all.iter().any(|visited| std::ptr::eq(*visited, schema)) {
                 all.push(schema);
                 pending.extend(in_place(root, schema));
             }
@@ -63,9 +63,9 @@ impl<'a> Place<'a> {
     /// Returns whether the caller may choose a member's value. A schema that fixes or forbids it is
     /// a restriction, which `null` must not evade.
     pub fn is_choice(&self, name: &str) -> bool {
-        let mut own = self.maps("properties").filter_map(|properties| properties.get(name));
+        let mut schemas = self.maps("properties").filter_map(|properties| properties.get(name));
         self.lists(name)
-            && !own.any(|schema| self.is_fixed(schema))
+            && !schemas.any(|schema| self.is_fixed(schema))
             && subschemas(&self.all, &["not"]).next().is_none()
     }
 
@@ -91,7 +91,7 @@ impl<'a> Place<'a> {
             "array" => &["items"],
             _ => &[],
         };
-        subschemas(&self.all, &["type"]).any(|own| own == name)
+        subschemas(&self.all, &["type"]).any(|declared| declared == name)
             || subschemas(&self.all, implying).next().is_some()
             || subschemas(&self.all, &["enum", "const"]).any(|value| {
                 (name == "number" && value.is_number()) || (name == "boolean" && value.is_boolean())
@@ -155,7 +155,7 @@ impl<'a> Place<'a> {
         let admits_container = *schema != false
             && subschemas(&alone, &["enum", "const"]).next().is_none()
             && (schema["type"].is_null()
-                || subschemas(&alone, &["type"]).any(|own| own == container));
+                || subschemas(&alone, &["type"]).any(|declared| declared == container));
         let mut parts = subschemas(&alone, keywords).peekable();
         admits_container
             && (parts.peek().is_some() || !self.has_list(schema))
@@ -186,7 +186,7 @@ pub fn in_place<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
     all
 }
 
-/// Returns those that are not alternatives.
+/// Like [`in_place`], but without the `anyOf` and `oneOf` alternatives.
 fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
     let mut all = Vec::new();
     for (keyword, value) in schema.as_object().into_iter().flatten() {
@@ -209,7 +209,8 @@ fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
 
 /// Returns the subschemas under `keywords`, each of which holds one or a list.
 pub fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator<Item = &'a Value> {
-    let found =
-        schemas.iter().flat_map(|schema| keywords.iter().filter_map(|keyword| schema.get(keyword)));
-    found.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
+    schemas
+        .iter()
+        .flat_map(|schema| keywords.iter().filter_map(|keyword| schema.get(keyword)))
+        .flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
 }
