@@ -64,42 +64,42 @@ struct References {
 impl Client {
     /// Returns the process for a request with these headers, if it has one that is ready.
     pub fn running(&self, headers: &HeaderMap) -> Result<Option<InUse>, Rejection> {
-        let found = self.pool.find(&self.owner, &Session::of(headers))?;
-        Ok(found.filter(|in_use| in_use.0.started.initialized()))
+        let in_use = self.pool.find(&self.owner, &Session::of(headers))?;
+        Ok(in_use.filter(|in_use| in_use.process.started.initialized()))
     }
 
     /// Like [`Client::running`], but starts the process if necessary, and waits for it.
     pub async fn start(&self, headers: &HeaderMap) -> Result<InUse, Rejection> {
         let in_use = self.pool.acquire(&self.owner, &Session::of(headers))?;
-        in_use.0.started.wait().await.as_ref().map_err(|error| self.not_started(error))?;
+        in_use.process.started.wait().await.as_ref().map_err(|error| self.not_started(error))?;
         Ok(in_use)
     }
 
-    /// Sends a request at most once. `patience` starts when the process is ready.
+    /// Sends a request at most once. The timeout starts when the process is ready.
     pub async fn send(
         &self,
         method: &Method,
         headers: &HeaderMap,
         body: &str,
-        patience: Duration,
+        response_timeout: Duration,
     ) -> Result<Response, SendError> {
         if method == Method::DELETE {
             self.pool.close(&self.owner, Session::of(headers))?;
             return Ok(empty(StatusCode::OK));
         }
+
         let running = self.running(headers)?;
         if method == Method::GET {
             return Ok(self.listen(Session::of(headers)));
         }
 
-        let invalid = |_| Rejection::bad_request("A stdio server cannot take this message.");
-        let message: Message<'_> = serde_json::from_str(body).map_err(invalid)?;
-        let references: References = serde_json::from_str(message.params.get()).map_err(invalid)?;
+        let message: Message<'_> = parse(body)?;
+        let references: References = parse(message.params.get())?;
 
         let in_use = match (message.method, running) {
             ("initialize", _) => return Ok(self.initialize(message.params.get()).await?),
             ("notifications/cancelled", Some(in_use)) => {
-                cancel(&in_use.0, &references);
+                cancel(&in_use.process, &references);
                 return Ok(empty(StatusCode::ACCEPTED));
             }
             // The only other notification ends the handshake, which the supervisor has done.
@@ -118,7 +118,8 @@ impl Client {
             (_, None) => self.start(headers).await?,
         };
 
-        let response = timeout(patience, self.request(&in_use.0, message, &references)).await;
+        let response =
+            timeout(response_timeout, self.request(&in_use.process, message, &references)).await;
         Ok(response.map_err(|_| SendError::Silent)??)
     }
 
@@ -129,13 +130,15 @@ impl Client {
 
         let id = Session::new_id(params);
         let in_use = self.pool.acquire(&self.owner, &Session::Id(id.clone()))?;
-        match in_use.0.started.wait().await {
+        match in_use.process.started.wait().await {
             Ok(result) => {
                 let mut response = whole(result.clone());
-                response.headers_mut().extend(HeaderValue::try_from(id).map(|id| (SESSION, id)));
+                if let Ok(id) = HeaderValue::try_from(id) {
+                    response.headers_mut().insert(SESSION, id);
+                }
                 Ok(response)
             }
-            Err(StartError::Refused(error)) => Ok(whole(error.clone())),
+            Err(StartError::Rejected(error)) => Ok(whole(error.clone())),
             Err(error) => Err(self.not_started(error)),
         }
     }
@@ -150,9 +153,11 @@ impl Client {
         let progress_token = references.meta["progressToken"].clone();
         let labels = Labels { id: message.id, progress_token, is_subscription };
 
-        let events = process.request(message.method, message.params.get(), labels).await;
-        let mut events =
-            events.ok_or_else(|| self.unreachable("its process has just ended. Try again"))?;
+        let mut events = process
+            .request(message.method, message.params.get(), labels)
+            .await
+            .ok_or_else(|| self.unreachable("its process has just ended. Try again"))?;
+
         let messages = match events.next().await {
             Event::Response(response) => return Ok(whole(response)),
             Event::Notification(first) => stream::iter([first]).chain(remaining(events)),
@@ -175,11 +180,11 @@ impl Client {
 
     fn not_started(&self, error: &StartError) -> Rejection {
         match error {
-            StartError::Refused(response) => {
+            StartError::Rejected(response) => {
                 let response: Value = serde_json::from_slice(response).unwrap_or_default();
-                let said = response["error"]["message"].as_str().unwrap_or_default();
-                let said = quote(&self.pool.program.secrets.redact(said));
-                self.unreachable(&format!("it rejected the handshake with {said}"))
+                let message = response["error"]["message"].as_str().unwrap_or_default();
+                let message = quote(&self.pool.program.secrets.redact(message));
+                self.unreachable(&format!("it rejected the handshake with {message}"))
             }
             StartError::Failed { cause, last_lines } => {
                 let rejection = self.unreachable(cause);
@@ -202,10 +207,15 @@ impl Client {
     }
 }
 
+fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, Rejection> {
+    serde_json::from_str(json)
+        .map_err(|_| Rejection::bad_request("A stdio server cannot take this message."))
+}
+
 fn cancel(process: &Process, references: &References) {
     let state = process.state();
-    let found = state.pending.iter().find(|(_, call)| call.labels.id == references.request_id);
-    let Some((&id, _)) = found else { return };
+    let request = state.pending.iter().find(|(_, call)| call.labels.id == references.request_id);
+    let Some((&id, _)) = request else { return };
     drop(state);
 
     process.cancel(id, &untrusted::shortened(&references.reason, limits::QUOTE_MAX_CHARS));

@@ -34,7 +34,7 @@ impl Diagnostics {
         while let Some(line) = lines.next().await {
             match line {
                 Line::Complete(bytes) => self.record("stderr", &bytes),
-                // Its start could end in the middle of a secret.
+                // Truncating the line could split a secret, which would then escape redaction.
                 Line::TooLong => self.record("stderr", b"[a line that is too long to log]"),
             }
         }

@@ -54,7 +54,8 @@ impl<R: AsyncRead + Unpin> Lines<R> {
             line.pop_if(|last| *last == b'\n');
 
             let is_too_long = line.len() > self.max_bytes;
-            if !std::mem::replace(&mut self.is_skipping, is_too_long) {
+            let was_skipping = std::mem::replace(&mut self.is_skipping, is_too_long);
+            if !was_skipping {
                 return Some(if is_too_long { Line::TooLong } else { Line::Complete(line) });
             }
         }

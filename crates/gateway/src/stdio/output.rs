@@ -60,7 +60,7 @@ impl Output<'_> {
             if line.starts_with(BYTE_ORDER_MARK) {
                 line.drain(..BYTE_ORDER_MARK.len());
             }
-            // It would end a line of the event stream.
+            // A carriage return would end a line in the event stream.
             line.retain(|byte| *byte != b'\r');
             line.shrink_to_fit();
 
@@ -76,7 +76,10 @@ impl Output<'_> {
     /// Returns `None` if the line is not a JSON-RPC message that can be used.
     fn dispatch(&self, line: &Bytes, permit: OwnedSemaphorePermit) -> Option<()> {
         // serde would also read an array as a struct.
-        line.trim_ascii_start().strip_prefix(b"{")?;
+        if !line.trim_ascii_start().starts_with(b"{") {
+            return None;
+        }
+
         let Head { id, method, .. } = serde_json::from_slice(line).ok()?;
         let Some(method) = method else {
             let id: u64 = id?.get().trim_matches('"').trim_end_matches(".0").parse().ok()?;
@@ -93,6 +96,7 @@ impl Output<'_> {
         if line.len() >= limits::MESSAGE_MAX_BYTES {
             return None;
         }
+
         let message: Value = serde_json::from_slice(line).ok()?;
         match id {
             Some(id) if id.get().len() > limits::IDENTIFIER_MAX_BYTES => return None,
@@ -136,7 +140,9 @@ impl Output<'_> {
 
         let notification = self.unread(line, permit);
         match request {
-            Some(pending) => drop(pending.events.send(Event::Notification(notification))),
+            Some(pending) => {
+                let _ = pending.events.send(Event::Notification(notification));
+            }
             None => self.listeners.send(&self.process.session, &notification),
         }
     }

@@ -52,12 +52,12 @@ impl Pacing {
 
     /// Waits until the caller may start a process.
     pub async fn wait(&self, starter: &Starter) {
-        let at = self.update(starter, |history, now| {
-            let at = history.next_start.max(now);
-            history.next_start = at + limits::CALLER_START_INTERVAL;
-            at
+        let start_at = self.update(starter, |history, now| {
+            let start_at = history.next_start.max(now);
+            history.next_start = start_at + limits::CALLER_START_INTERVAL;
+            start_at
         });
-        sleep_until(at).await;
+        sleep_until(start_at).await;
 
         let _turn = self.turn.lock().await;
         sleep(limits::START_INTERVAL).await;

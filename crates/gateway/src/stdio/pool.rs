@@ -36,7 +36,7 @@ pub struct Pool {
 
 #[derive(Default)]
 struct Table {
-    /// A process keeps its place until it has exited, or has a successor that waits for that.
+    /// A process stays listed until it has exited, or until a successor is waiting for it to exit.
     processes: Vec<Arc<Process>>,
     /// The sessions that were closed most recently.
     closed: VecDeque<Session>,
@@ -80,9 +80,9 @@ impl Pool {
         };
 
         let (in_use, queue) = Process::create(owner.clone(), session.clone());
-        table.processes.push(Arc::clone(&in_use.0));
+        table.processes.push(Arc::clone(&in_use.process));
         let supervisor = Supervisor {
-            process: Arc::clone(&in_use.0),
+            process: Arc::clone(&in_use.process),
             handshake,
             evicted,
             program: Arc::clone(&self.program),
@@ -99,7 +99,7 @@ impl Pool {
     pub fn close(&self, owner: &Owner, session: Session) -> Result<(), Rejection> {
         let mut table = self.table();
         if let Some(in_use) = table.find(owner, &session)? {
-            in_use.0.stopping.cancel();
+            in_use.process.stopping.cancel();
         }
         self.listeners.close(&session);
 
@@ -158,23 +158,24 @@ impl Drop for Pool {
 
 impl Table {
     fn find(&self, owner: &Owner, session: &Session) -> Result<Option<InUse>, Rejection> {
-        let found = self
+        let in_use = self
             .processes
             .iter()
             .filter(|process| process.session == *session && process.owner == *owner)
             .find_map(Process::try_use);
 
-        if found.is_none() && self.closed.contains(session) {
+        if in_use.is_none() && self.closed.contains(session) {
             return Err(session_ended());
         }
-        Ok(found)
+        Ok(in_use)
     }
 
     /// Removes the session's stopped process, which may hold a lock or a port until it has exited.
     fn take_predecessor(&mut self, owner: &Owner, session: &Session) -> Option<Arc<Process>> {
-        let mut processes = self.processes.iter();
-        let index =
-            processes.position(|process| process.session == *session && process.owner == *owner)?;
+        let index = self
+            .processes
+            .iter()
+            .position(|process| process.session == *session && process.owner == *owner)?;
         Some(self.processes.swap_remove(index))
     }
 
@@ -182,16 +183,17 @@ impl Table {
         self.processes.iter().filter(|process| process.share == *share).count()
     }
 
-    /// Stops and returns the longest-idle process if a limit is reached. It is the caller's own,
-    /// or, when the upstream is full, that of a caller who keeps at least as many.
+    /// Evicts the longest-idle process if a limit is reached. A caller at its own limit evicts only
+    /// its own. If the upstream is full, it can also evict from a caller who would still have at
+    /// least as many processes.
     fn make_room(
         &mut self,
         program: &Program,
         share: &Share,
     ) -> Result<Option<Arc<Process>>, Rejection> {
         self.processes.retain(|process| !process.exited.is_cancelled());
-        let own = self.count(share);
-        let is_at_cap = own >= program.processes_per_caller;
+        let caller_count = self.count(share);
+        let is_at_cap = caller_count >= program.processes_per_caller;
         if !is_at_cap && self.processes.len() < program.max_processes {
             return Ok(None);
         }
@@ -200,7 +202,7 @@ impl Table {
             let is_stopping = process.stopping.is_cancelled();
             let idle = if is_stopping { Duration::MAX } else { process.idle_time()? };
             let can_yield = process.share == *share
-                || (!is_at_cap && (is_stopping || self.count(&process.share) > own + 1));
+                || (!is_at_cap && (is_stopping || self.count(&process.share) > caller_count + 1));
             can_yield.then_some((idle, index))
         });
         let (_, index) = candidates.max().ok_or_else(|| too_many(is_at_cap))?;

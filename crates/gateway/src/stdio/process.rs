@@ -27,7 +27,7 @@ use crate::limits;
 #[derive(Debug, Clone)]
 pub enum StartError {
     /// It responded to the handshake with this error message.
-    Refused(Bytes),
+    Rejected(Bytes),
     /// `cause` is a clause, followed by the fix. Only the operator may see `last_lines`.
     Failed { cause: String, last_lines: Vec<String> },
 }
@@ -36,7 +36,7 @@ pub enum StartError {
 pub enum Event {
     Notification(Bytes),
     Response(Bytes),
-    /// No response will come, because of this clause.
+    /// No response will arrive. Holds the cause as a clause.
     Lost(String),
 }
 
@@ -86,7 +86,9 @@ pub struct Process {
 }
 
 /// Keeps a process from being stopped for idleness, or to make room.
-pub struct InUse(pub Arc<Process>);
+pub struct InUse {
+    pub process: Arc<Process>,
+}
 
 /// The events of one request. Dropping it cancels the request.
 pub struct Events {
@@ -112,7 +114,7 @@ impl Process {
             input,
             state: Mutex::new(state),
         };
-        (InUse(Arc::new(process)), queue)
+        (InUse { process: Arc::new(process) }, queue)
     }
 
     /// Returns `None` if it is stopping.
@@ -123,7 +125,7 @@ impl Process {
         }
 
         state.users += 1;
-        Some(InUse(Arc::clone(self)))
+        Some(InUse { process: Arc::clone(self) })
     }
 
     /// Returns for how long it has been idle, or `None` if it is in use.
@@ -147,7 +149,7 @@ impl Process {
         labels: Labels,
     ) -> Option<Events> {
         let in_use = self.try_use()?;
-        let place = self.input.reserve().await.ok()?;
+        let permit = self.input.reserve().await.ok()?;
         let (events, receiver) = mpsc::unbounded_channel();
 
         let mut state = self.state();
@@ -160,7 +162,7 @@ impl Process {
         let json =
             format!(r#"{{"jsonrpc":"2.0","id":{id},"method":"{method}","params":{params}}}"#);
         state.pending.insert(id, Pending { labels, events, unwritten: Some(json) });
-        place.send(Input::Request(id));
+        permit.send(Input::Request(id));
         Some(Events { receiver, id, in_use })
     }
 
@@ -221,12 +223,12 @@ impl Events {
 
 impl Drop for Events {
     fn drop(&mut self) {
-        self.in_use.0.cancel(self.id, "the caller can no longer receive the result");
+        self.in_use.process.cancel(self.id, "the caller can no longer receive the result");
     }
 }
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        self.0.state().users -= 1;
+        self.process.state().users -= 1;
     }
 }

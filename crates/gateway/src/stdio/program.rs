@@ -53,37 +53,40 @@ impl Program {
     pub fn new(
         name: &str,
         command: &str,
-        own: &UpstreamConfig,
+        config: &UpstreamConfig,
         folder: &Path,
     ) -> Result<Self, ConfigError> {
         let mut secrets = Secrets::default();
         let mut args = Vec::new();
-        for (index, setting) in own.args.iter().enumerate() {
-            let value = secrets.resolve(folder, setting);
-            args.push(value.map_err(|why| ConfigError::at(format!("args[{index}]"), why))?);
+        for (index, setting) in config.args.iter().enumerate() {
+            let value = secrets
+                .resolve(folder, setting)
+                .map_err(|why| ConfigError::at(format!("args[{index}]"), why))?;
+            args.push(value);
         }
 
         let mut env: BTreeMap<_, _> = INHERITED
             .into_iter()
             .filter_map(|variable| Some((variable.to_owned(), std::env::var_os(variable)?)))
             .collect();
-        for (variable, setting) in &own.env {
+        for (variable, setting) in &config.env {
             if variable.is_empty() || variable.contains('=') {
                 return Err(ConfigError::at("env", "write each variable as `NAME: value`"));
             }
-            let value = secrets.resolve(folder, setting);
-            let value = value.map_err(|why| ConfigError::at(format!("env.{variable}"), why))?;
+            let value = secrets
+                .resolve(folder, setting)
+                .map_err(|why| ConfigError::at(format!("env.{variable}"), why))?;
             env.insert(variable.clone(), value.into());
         }
 
-        let cwd = folder.join(own.cwd.as_deref().unwrap_or(Path::new(".")));
-        let idle_s = own.idle_seconds.map_or(limits::PROCESS_IDLE_S, u32::from);
-        let start_s = own.start_seconds.map_or(limits::PROCESS_START_S, u32::from);
+        let cwd = folder.join(config.cwd.as_deref().unwrap_or(Path::new(".")));
+        let idle_s = config.idle_seconds.map_or(limits::PROCESS_IDLE_S, u32::from);
+        let start_s = config.start_seconds.map_or(limits::PROCESS_START_S, u32::from);
         Ok(Self {
             name: name.to_owned(),
             secrets,
-            max_processes: own.max_processes.map_or(limits::PROCESSES_MAX, usize::from),
-            processes_per_caller: own
+            max_processes: config.max_processes.map_or(limits::PROCESSES_MAX, usize::from),
+            processes_per_caller: config
                 .processes_per_caller
                 .map_or(limits::PROCESSES_PER_CALLER, usize::from),
             idle_timeout: Duration::from_secs(idle_s.into()),
@@ -108,12 +111,13 @@ impl Program {
 
     /// Explains why the command could not be run, and the fix.
     pub fn explain(&self, error: &io::Error) -> String {
+        if !self.cwd.is_dir() {
+            return "its cwd is not a directory. Create it, or correct cwd".into();
+        }
+
         // The rest of a whole command line may contain a secret.
         let command = quote(self.command.split(' ').next().unwrap_or_default());
         match error.kind() {
-            _ if !self.cwd.is_dir() => {
-                "its cwd is not a directory. Create it, or correct cwd".into()
-            }
             ErrorKind::NotFound if self.command.contains(' ') => format!(
                 "its command was not found. No shell splits it, so pass what follows {command} as \
                  separate args"

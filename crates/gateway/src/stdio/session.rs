@@ -12,7 +12,7 @@ use crate::mcp_names::{
     CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
 };
 
-/// A request's session, or else the kind of its version.
+/// The session that a request belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Session {
     Id(String),

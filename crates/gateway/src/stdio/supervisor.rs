@@ -35,7 +35,7 @@ enum Ending {
     Crashed,
     /// It did not respond to the handshake.
     Silent,
-    Refused(Bytes),
+    Rejected(Bytes),
 }
 
 /// Runs one process.
@@ -83,7 +83,7 @@ impl Supervisor {
         let mut stdout = pin!(maybe_done(output.read(pipes.stdout)));
         let mut stderr = pin!(maybe_done(diagnostics.read_stderr(pipes.stderr)));
 
-        // Leaving this closes standard input.
+        // Standard input closes when this `select!` drops the writer.
         let ending = tokio::select! {
             biased;
             () = process.stopping.cancelled() => Ending::Requested,
@@ -98,8 +98,8 @@ impl Supervisor {
         }
         process.stopping.cancel();
 
-        let last_words = async { tokio::join!(group.leader.wait(), stdout, stderr) };
-        let _ = timeout(limits::PROCESS_EXIT_GRACE, last_words).await;
+        let exit = async { tokio::join!(group.leader.wait(), stdout, stderr) };
+        let _ = timeout(limits::PROCESS_EXIT_GRACE, exit).await;
 
         let cause = match group.leader.try_wait() {
             _ if !matches!(ending, Ending::Crashed) => STOPPED.to_owned(),
@@ -113,8 +113,12 @@ impl Supervisor {
     fn conclude(&self, ending: Ending, cause: String, last_lines: Vec<String>) {
         let started = &self.process.started;
         match ending {
-            Ending::Requested => drop(started.set(Err(StartError::Failed { cause, last_lines }))),
-            Ending::Refused(response) => drop(started.set(Err(StartError::Refused(response)))),
+            Ending::Requested => {
+                let _ = started.set(Err(StartError::Failed { cause, last_lines }));
+            }
+            Ending::Rejected(response) => {
+                let _ = started.set(Err(StartError::Rejected(response)));
+            }
             Ending::Crashed if started.initialized() => self.report(cause, last_lines),
             Ending::Crashed => {
                 let cause = format!(
@@ -155,7 +159,7 @@ impl Supervisor {
             Bytes::copy_from_slice(&response[..response.len().min(limits::MESSAGE_MAX_BYTES)]);
         let message: Value = serde_json::from_slice(&response).unwrap_or_default();
         if !message["result"].is_object() {
-            return Ending::Refused(response);
+            return Ending::Rejected(response);
         }
 
         if self.process.session != Session::Modern {
@@ -174,17 +178,17 @@ impl Supervisor {
     async fn greet(&self) -> Bytes {
         let params = self.handshake.to_string();
         if self.process.session != Session::Modern {
-            return self.ask("initialize", &params).await;
+            return self.request("initialize", &params).await;
         }
 
         // Some legacy servers ignore unknown methods. A ping tells them from those that start slowly.
         let ignored = async {
             sleep(limits::DISCOVER_PATIENCE).await;
-            self.ask("ping", "{}").await;
+            self.request("ping", "{}").await;
             sleep(limits::DISCOVER_PATIENCE).await;
         };
         tokio::select! {
-            response = self.ask("server/discover", &params) => response,
+            response = self.request("server/discover", &params) => response,
             () = ignored => {
                 let error = json!({"code": METHOD_NOT_FOUND, "message": "it ignored server/discover"});
                 json!({"error": error}).to_string().into()
@@ -193,7 +197,7 @@ impl Supervisor {
     }
 
     /// Returns the response to a request. If none can come, this waits until it is dropped.
-    async fn ask(&self, method: &str, params: &str) -> Bytes {
+    async fn request(&self, method: &str, params: &str) -> Bytes {
         if let Some(mut events) = self.process.request(method, params, Labels::default()).await {
             loop {
                 match events.next().await {
