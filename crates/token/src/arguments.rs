@@ -148,21 +148,31 @@ fn check(value: &Verbatim<'_>, depth: usize) -> Result<(), CallError> {
 
 /// Rejects a number that a server with decimal arithmetic would read differently from the rules.
 fn check_number(literal: &str) -> Result<(), CallError> {
-    let most = if is_integer_literal(literal) { INTEGER_MAX_BYTES } else { FRACTION_MAX_BYTES };
-    let rule = if literal.len() > most {
-        format!("must have at most {most} characters")
-    } else if is_integer_literal(literal) {
+    let max_bytes =
+        if is_integer_literal(literal) { INTEGER_MAX_BYTES } else { FRACTION_MAX_BYTES };
+    if literal.len() > max_bytes {
+        return Err(invalid_number(&format!("must have at most {max_bytes} characters")));
+    }
+    if is_integer_literal(literal) {
         return Ok(());
-    } else if significant_digits(literal).len() > DIGITS_MAX {
-        format!("must have at most {DIGITS_MAX} significant digits, unless it is a plain integer")
-    } else if let Some(whole) = in_exact_range(literal).filter(|number| number.fract() == 0.0)
+    }
+
+    if significant_digits(literal).len() > DIGITS_MAX {
+        return Err(invalid_number(&format!(
+            "must have at most {DIGITS_MAX} significant digits, unless it is a plain integer"
+        )));
+    }
+    if let Some(whole) = in_exact_range(literal).filter(|number| number.fract() == 0.0)
         && significant_digits(&whole.to_string()) != significant_digits(literal)
     {
-        "is a fraction that some parsers read as an integer".to_owned()
-    } else {
-        return Ok(());
-    };
-    Err(CallError::new("", format!("{rule}; round it, or send it as a string")))
+        return Err(invalid_number("is a fraction that some parsers read as an integer"));
+    }
+
+    Ok(())
+}
+
+fn invalid_number(rule: &str) -> CallError {
+    CallError::new("", format!("{rule}; round it, or send it as a string"))
 }
 
 fn is_integer_literal(literal: &str) -> bool {
@@ -192,7 +202,11 @@ pub fn canonical_number(literal: &str) -> Cow<'_, str> {
 
 fn canonicalize(value: &mut Verbatim<'_>) {
     match value {
-        Verbatim::Array(items) => items.iter_mut().for_each(canonicalize),
+        Verbatim::Array(items) => {
+            for item in items {
+                canonicalize(item);
+            }
+        }
         Verbatim::Object(members) => {
             if members.iter().all(|(name, _)| name.is_ascii()) {
                 members.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
@@ -222,11 +236,11 @@ fn count_values(value: &Verbatim<'_>) -> usize {
 
 /// Whether two names are equal under Unicode case folding. Some decoders, such as Go's, treat them
 /// as one.
-pub fn folds_to(one: &str, other: &str) -> bool {
-    UniCase::new(one) == UniCase::new(other)
+pub fn folds_to(left: &str, right: &str) -> bool {
+    UniCase::new(left) == UniCase::new(right)
 }
 
-/// Returns the form that all names share which [`folds_to`] considers equal.
+/// Returns the case-folded form of a name, which [`folds_to`] compares.
 pub fn folded(name: &str) -> String {
     UniCase::new(name).to_folded_case()
 }

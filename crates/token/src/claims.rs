@@ -124,7 +124,8 @@ impl Claims<'_> {
     /// Serializes the token's payload.
     pub(super) fn to_json(&self) -> Vec<u8> {
         let mut payload = json(self);
-        if let Some(context) = self.context.as_deref().filter(|it| **it != ContextClaims::default())
+        if let Some(context) = self.context.as_deref()
+            && *context != ContextClaims::default()
         {
             // Both are non-empty objects.
             payload.pop();

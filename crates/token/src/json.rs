@@ -19,7 +19,7 @@ use serde_path_to_error::{Path, Segment, Track};
 pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 
 /// Whether the magnitude of `number` is at most [`JSON_INTEGER_MAX`]. It only compares, so every
-/// machine gives the same answer.
+/// machine gives the same result.
 pub fn is_in_exact_range(number: &serde_json::Number) -> bool {
     number.as_f64().is_some_and(|value| value.abs() <= JSON_INTEGER_MAX as f64)
 }
@@ -70,14 +70,17 @@ pub fn parse(text: &[u8], limits: Limits) -> Result<Value, JsonError> {
         Ok(value) => return Ok(value),
         Err(error) => error.to_string(),
     };
-    Err(if error.starts_with(OUT_OF_RANGE) {
+
+    if error.starts_with(OUT_OF_RANGE) {
         let path = path_of_error(text, limits);
-        JsonError::NumberTooLarge(path.iter().next().map(|_| path.to_string()).unwrap_or_default())
+        let is_top_level = path.iter().next().is_none();
+        let path = if is_top_level { String::new() } else { path.to_string() };
+        Err(JsonError::NumberTooLarge(path))
     } else if error.starts_with(TOO_MANY) {
-        JsonError::TooManyValues(member_with_error(text, limits).unwrap_or_default())
+        Err(JsonError::TooManyValues(member_with_error(text, limits).unwrap_or_default()))
     } else {
-        JsonError::Malformed(why_not_json(text, &error))
-    })
+        Err(JsonError::Malformed(why_not_json(text, &error)))
+    }
 }
 
 /// Returns whether `value` is within `limits`.
@@ -87,7 +90,7 @@ pub fn fits(value: &Value, limits: Limits) -> bool {
 
 /// Returns an upper bound on the number of values in `text`, much faster than parsing it.
 pub fn values_at_most(text: &[u8]) -> usize {
-    let count = |wanted: u8| text.iter().filter(|byte| **byte == wanted).count();
+    let count = |needle: u8| text.iter().filter(|byte| **byte == needle).count();
     1 + count(b',') + count(b'[') + count(b'{') * OBJECT_VALUES
 }
 
@@ -122,7 +125,8 @@ pub fn member_with_error(text: &[u8], limits: Limits) -> Option<String> {
 
 /// Reparses `text` to find the path of the failing value.
 fn path_of_error(text: &[u8], limits: Limits) -> Path {
-    let (mut source, mut track) = (serde_json::Deserializer::from_slice(text), Track::new());
+    let mut source = serde_json::Deserializer::from_slice(text);
+    let mut track = Track::new();
     let _ = read(serde_path_to_error::Deserializer::new(&mut source, &mut track), limits);
     track.path()
 }
@@ -160,10 +164,10 @@ impl Reader<'_> {
 
     /// Returns a parser for the elements of an array or object.
     fn inside<E: Error>(self) -> Result<Self, E> {
-        match self.depth < self.limits.depth {
-            true => Ok(Self { depth: self.depth + 1, ..self }),
-            false => Err(E::custom(format!("it is nested more than {} levels deep", self.depth))),
+        if self.depth >= self.limits.depth {
+            return Err(E::custom(format!("it is nested more than {} levels deep", self.depth)));
         }
+        Ok(Self { depth: self.depth + 1, ..self })
     }
 }
 
@@ -219,6 +223,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let inside = self.inside::<A::Error>()?;
         self.count::<A::Error>(OBJECT_VALUES - 1)?;
+
         let mut object = Map::new();
         while let Some(name) = members.next_key::<String>()? {
             // serde_json reserves these keys, and would misread such an object if it parsed the
@@ -231,6 +236,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
             };
             member.insert(members.next_value_seed(inside)?);
         }
+
         Ok(object.into())
     }
 }

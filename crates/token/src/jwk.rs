@@ -34,17 +34,19 @@ pub struct SkippedKey {
 }
 
 impl KeySet {
-    /// Parses a JWK Set's `keys`. Keeps at most `most` usable keys, and as many skipped ones.
-    pub fn read(jwks: &[Value], most: usize) -> Self {
+    /// Parses a JWK Set's `keys`. Keeps at most `max_keys` usable keys, and as many skipped ones.
+    pub fn read(jwks: &[Value], max_keys: usize) -> Self {
         let mut set = Self::default();
         for jwk in jwks {
-            let read = match set.keys.len() < most {
-                true => read_jwk(jwk),
-                false => Err(format!("must be among the first {most} usable keys")),
+            let parsed = if set.keys.len() < max_keys {
+                read_jwk(jwk)
+            } else {
+                Err(format!("must be among the first {max_keys} usable keys"))
             };
-            match read {
+
+            match parsed {
                 Ok(key) => set.keys.push(key),
-                Err(reason) if set.skipped.len() < most => {
+                Err(reason) if set.skipped.len() < max_keys => {
                     let id = jwk["kid"].as_str().filter(|id| id.len() <= JWK_ID_MAX_BYTES);
                     set.skipped.push(SkippedKey { id: id.map(str::to_owned), reason });
                 }
@@ -57,11 +59,6 @@ impl KeySet {
     /// Explains why no key verifies a token with this `kid`, as sentences without a final period.
     pub fn explain(&self, key_id: Option<&str>) -> Vec<String> {
         let is_named = |id: &Option<String>| key_id.is_none() || id.as_deref() == key_id;
-        let skipped = self.skipped.iter().filter(|key| is_named(&key.id) || self.is_empty());
-        let skipped = skipped.map(|SkippedKey { id, reason }| match id {
-            Some(id) => format!("the issuer's key {id:?} was skipped: it {reason}"),
-            None => format!("one of the issuer's keys was skipped: it {reason}"),
-        });
         let summary = match key_id {
             _ if self.is_empty() => "the issuer publishes no usable signing key".to_owned(),
             Some(id) if !self.iter().any(|key| is_named(&key.id)) => {
@@ -69,7 +66,17 @@ impl KeySet {
             }
             Some(_) | None => "it is not signed by any of the issuer's keys".to_owned(),
         };
-        [summary].into_iter().chain(skipped).collect()
+
+        let mut sentences = vec![summary];
+        for SkippedKey { id, reason } in &self.skipped {
+            if is_named(id) || self.is_empty() {
+                sentences.push(match id {
+                    Some(id) => format!("the issuer's key {id:?} was skipped: it {reason}"),
+                    None => format!("one of the issuer's keys was skipped: it {reason}"),
+                });
+            }
+        }
+        sentences
     }
 }
 
@@ -87,34 +94,37 @@ impl Deref for KeySet {
 ///
 /// The violated rule, phrased to complete a sentence whose subject is the key.
 pub fn check_public(jwk: &Value) -> Result<(), String> {
-    match PRIVATE.iter().any(|member| jwk.get(member).is_some()) {
-        true => Err("must not contain the private key: send only the public members".into()),
-        false => Ok(()),
+    if PRIVATE.iter().any(|member| jwk.get(member).is_some()) {
+        return Err("must not contain the private key: send only the public members".into());
     }
+    Ok(())
 }
 
 /// Parses a public signing key. Errors are phrased as in [`check_public`].
 fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
     check_public(jwk)?;
     check_purpose(jwk)?;
+
     let key = match (jwk["kty"].as_str(), jwk["crv"].as_str()) {
         (Some("OKP"), Some("Ed25519")) => PublicKey::Ed25519(strong_ed25519(fixed(jwk, "x")?)?),
         (Some("EC"), Some("P-256")) => {
             PublicKey::P256(Point { x: fixed(jwk, "x")?, y: fixed(jwk, "y")? })
         }
         (Some("EC"), Some("P-384")) => {
-            let coordinate = |name| fixed::<P384_BYTES>(jwk, name).map(Vec::from);
-            PublicKey::P384(Point { x: coordinate("x")?, y: coordinate("y")? })
+            let x = fixed::<P384_BYTES>(jwk, "x")?.to_vec();
+            let y = fixed::<P384_BYTES>(jwk, "y")?.to_vec();
+            PublicKey::P384(Point { x, y })
         }
         (Some("RSA"), _) => read_rsa(jwk)?,
         (kind, _) => {
             let name = if matches!(kind, Some("OKP" | "EC")) { "crv" } else { "kty" };
-            let found = shown(&jwk[name]);
+            let actual = shown(&jwk[name]);
             return Err(format!(
-                "must be an Ed25519, P-256, P-384 or RSA key; its {name} is {found}"
+                "must be an Ed25519, P-256, P-384 or RSA key; its {name} is {actual}"
             ));
         }
     };
+
     match jwk["kid"].as_str() {
         Some(id) if id.len() > JWK_ID_MAX_BYTES => {
             Err(format!("must have a kid of at most {JWK_ID_MAX_BYTES} bytes"))
@@ -126,17 +136,25 @@ fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
 /// Rejects a key not meant for verifying JWTs (RFC 7517, sections 4.2 to 4.4; SPIFFE JWT-SVID,
 /// section 6.1). A JWK Set may also contain encryption or certificate keys.
 fn check_purpose(jwk: &Value) -> Result<(), String> {
-    let (purpose, operations) = (&jwk["use"], jwk["key_ops"].as_array());
-    let encrypts = |name: &str| name.starts_with("RSA") || name.starts_with("ECDH");
+    let purpose = &jwk["use"];
     if !(purpose.is_null() || purpose == "sig" || purpose == "jwt-svid") {
-        Err(format!("must have the use sig; its use is {}", shown(purpose)))
-    } else if operations.is_some_and(|all| !all.is_empty() && !all.contains(&"verify".into())) {
-        Err("must have verify in its key_ops".into())
-    } else if jwk["alg"].as_str().is_some_and(encrypts) {
-        Err(format!("must be for signatures; its alg is {}", shown(&jwk["alg"])))
-    } else {
-        Ok(())
+        return Err(format!("must have the use sig; its use is {}", shown(purpose)));
     }
+
+    if let Some(operations) = jwk["key_ops"].as_array()
+        && !operations.is_empty()
+        && !operations.contains(&"verify".into())
+    {
+        return Err("must have verify in its key_ops".into());
+    }
+
+    if let Some(algorithm) = jwk["alg"].as_str()
+        && (algorithm.starts_with("RSA") || algorithm.starts_with("ECDH"))
+    {
+        return Err(format!("must be for signatures; its alg is {}", shown(&jwk["alg"])));
+    }
+
+    Ok(())
 }
 
 /// Returns `key` if it is safe for verification, i.e. a large-order point on the curve (RFC 8032,
@@ -146,41 +164,47 @@ fn check_purpose(jwk: &Value) -> Result<(), String> {
 ///
 /// See [`check_public`].
 pub fn strong_ed25519(key: [u8; 32]) -> Result<[u8; 32], &'static str> {
-    match VerifyingKey::from_bytes(&key).map(|point| point.is_weak()) {
-        Ok(false) => Ok(key),
-        Ok(true) => Err("is a weak key, for which anyone can forge signatures"),
-        Err(_) => Err("is not a point on Ed25519"),
+    let point = VerifyingKey::from_bytes(&key).map_err(|_| "is not a point on Ed25519")?;
+    if point.is_weak() {
+        return Err("is a weak key, for which anyone can forge signatures");
     }
+    Ok(key)
 }
 
 fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
-    let number = |name| {
-        let bytes = bytes(jwk, name)?;
-        Ok::<_, String>(bytes.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
-    };
-    let (n, e) = (number("n")?, number("e")?);
+    let n = big_integer(jwk, "n")?;
+    let e = big_integer(jwk, "e")?;
+
     let bits = n.len() * 8 - n.first().map_or(0, |first| first.leading_zeros() as usize);
     if bits < RSA_BYTES.start() * 8 || bits > RSA_BYTES.end() * 8 {
         return Err(format!("must be an RSA key of 2048 to 4096 bits; it has {bits}"));
     }
+
     // `ring` rejects any other exponent.
     let exponent = e.iter().fold(0u64, |sum, byte| sum.saturating_mul(256) | u64::from(*byte));
     if exponent % 2 == 0 || !(3..1 << 33).contains(&exponent) {
         return Err("must have an odd exponent e from 3 to 2^33".into());
     }
+
     Ok(PublicKey::Rsa(RsaKey { n, e }))
+}
+
+/// Decodes a big-endian integer and strips its leading zeros.
+fn big_integer(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
+    Ok(bytes(jwk, name)?.into_iter().skip_while(|byte| *byte == 0).collect())
 }
 
 /// Decodes a base64url member, tolerating the padding some platforms add.
 fn bytes(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
     let text = jwk[name].as_str().ok_or_else(|| format!("must have the member {name}"))?;
-    let decoded = URL_SAFE_NO_PAD.decode(text.trim_end_matches('='));
-    decoded.map_err(|_| format!("must have {name} in base64url"))
+    URL_SAFE_NO_PAD
+        .decode(text.trim_end_matches('='))
+        .map_err(|_| format!("must have {name} in base64url"))
 }
 
 fn fixed<const N: usize>(jwk: &Value, name: &str) -> Result<[u8; N], String> {
-    let wrong = |found: Vec<u8>| format!("must have {N} bytes in {name}; it has {}", found.len());
-    bytes(jwk, name)?.try_into().map_err(wrong)
+    <[u8; N]>::try_from(bytes(jwk, name)?)
+        .map_err(|bytes| format!("must have {N} bytes in {name}; it has {}", bytes.len()))
 }
 
 /// Truncates a member's value for an error message.

@@ -61,44 +61,33 @@ pub struct Jws<'a> {
 }
 
 impl<'a> Jws<'a> {
-    /// Parses a third-party JWT of at most `most` bytes. Returns `None` if it is invalid.
-    pub fn read(text: &'a str, most: usize) -> Option<Self> {
-        if text.len() > most { None } else { Self::parse(text, FOREIGN_PART).ok() }
+    /// Parses a third-party JWT of at most `max_bytes`. Returns `None` if it is invalid.
+    pub fn read(text: &'a str, max_bytes: usize) -> Option<Self> {
+        if text.len() > max_bytes { None } else { Self::parse(text, FOREIGN_PART).ok() }
     }
 
     /// Parses a JWT whose header and claims are each within `limits`.
     pub(super) fn parse(compact: &'a str, limits: json::Limits) -> Result<Self, Malformed> {
         let (signed, signature) = compact.rsplit_once('.').ok_or(Malformed::Parts)?;
-        let parts = signed.split_once('.').filter(|(_, claims)| !claims.contains('.'));
-        let (header, claims) = parts.ok_or(Malformed::Parts)?;
-        let decode = |part, name| URL_SAFE_NO_PAD.decode(part).map_err(|_| Malformed::Base64(name));
-        let object = |part, name, error| match json::parse(&decode(part, name)?, limits) {
-            Ok(Value::Object(members)) => Ok(members),
-            _ => Err(error),
-        };
-        let mut header = object(header, "header", Malformed::Header)?;
+        let (header, claims) = signed.split_once('.').ok_or(Malformed::Parts)?;
+        if claims.contains('.') {
+            return Err(Malformed::Parts);
+        }
+
+        let mut header =
+            parse_object(&decode(header, "header")?, limits).ok_or(Malformed::Header)?;
         // Unknown members are ignored (RFC 7515, section 4), but `crit` lists extensions that must
         // be understood, and we support none.
         if header.contains_key("crit") {
             return Err(Malformed::Header);
         }
-        let mut text = |name: &str| match header.remove(name) {
-            Some(Value::String(text)) => Ok(Some(text)),
-            Some(Value::Null) | None => Ok(None),
-            Some(_) => Err(Malformed::Header),
-        };
-        Ok(Self {
-            algorithm: text("alg")?.ok_or(Malformed::Header)?,
-            typ: text("typ")?.map(|typ| {
-                let typ = typ.to_ascii_lowercase();
-                typ.strip_prefix("application/").unwrap_or(&typ).to_owned()
-            }),
-            key_id: text("kid")?,
-            claims: object(claims, "claims", Malformed::Claims)?,
-            compact,
-            signed,
-            signature: decode(signature, "signature")?,
-        })
+        let algorithm = take_string(&mut header, "alg")?.ok_or(Malformed::Header)?;
+        let typ = take_string(&mut header, "typ")?.as_deref().map(normalize_typ);
+        let key_id = take_string(&mut header, "kid")?;
+
+        let claims = parse_object(&decode(claims, "claims")?, limits).ok_or(Malformed::Claims)?;
+        let signature = decode(signature, "signature")?;
+        Ok(Self { algorithm, typ, key_id, claims, compact, signed, signature })
     }
 
     /// Whether the signature's size indicates a cheap check (about 0.1 ms): Ed25519, P-256 or
@@ -121,17 +110,19 @@ impl<'a> Jws<'a> {
     /// Returns the name of an optional time claim that is present but malformed. Ignoring it would
     /// remove a restriction.
     pub fn unreadable_time(&self) -> Option<&'static str> {
-        let is_given = |name| self.claims.get(name).is_some_and(|value| !value.is_null());
-        ["iat", "nbf"].into_iter().find(|name| is_given(*name) && self.time(name).is_none())
+        ["iat", "nbf"].into_iter().find(|&name| {
+            let is_present = self.claims.get(name).is_some_and(|value| !value.is_null());
+            is_present && self.time(name).is_none()
+        })
     }
 
     /// Returns the values of `aud`, which is a string or an array of strings. Any other value
     /// becomes an empty string.
     pub fn audiences(&self) -> Vec<&str> {
         match self.claims.get("aud") {
-            Some(Value::String(one)) => vec![one],
-            Some(Value::Array(all)) => {
-                all.iter().map(|one| one.as_str().unwrap_or_default()).collect()
+            Some(Value::String(audience)) => vec![audience],
+            Some(Value::Array(audiences)) => {
+                audiences.iter().map(|audience| audience.as_str().unwrap_or_default()).collect()
             }
             _ => Vec::new(),
         }
@@ -147,7 +138,7 @@ impl<'a> Jws<'a> {
     /// Returns the `alg` algorithm, if supported. `Ed25519` is an alias for `EdDSA` (RFC 9864).
     pub fn known_algorithm(&self) -> Option<Algorithm> {
         let name = if self.algorithm == "Ed25519" { "EdDSA" } else { &self.algorithm };
-        Algorithm::ALL.into_iter().find(|known| known.as_str() == name)
+        Algorithm::ALL.into_iter().find(|algorithm| algorithm.as_str() == name)
     }
 
     /// Checks that a supported key type could have signed the token. The result depends only on the
@@ -158,13 +149,15 @@ impl<'a> Jws<'a> {
     /// Why no key could ever verify the token, as a sentence without a final period.
     pub fn check_verifiable(&self) -> Result<(), String> {
         use Algorithm::{EdDsa, Es256, Es384, Ps256, Ps384, Ps512, Rs256, Rs384, Rs512};
+
         let Some(algorithm) = self.known_algorithm() else {
-            let known = Algorithm::ALL.map(Algorithm::as_str).join(", ");
+            let supported = Algorithm::ALL.map(Algorithm::as_str).join(", ");
             return Err(format!(
-                "alg is {:.16}, but only these are supported: {known}",
+                "alg is {:.16}, but only these are supported: {supported}",
                 self.algorithm
             ));
         };
+
         let bytes = self.signature.len();
         match (algorithm, bytes) {
             (EdDsa | Es256, 64) | (Es384, 96) => Ok(()),
@@ -174,9 +167,10 @@ impl<'a> Jws<'a> {
                 self.algorithm
             )),
             (Rs256 | Rs384 | Rs512 | Ps256 | Ps384 | Ps512, _) => {
-                let bits = bytes * 8;
-                let wrong = || format!("its RSA key has {bits} bits, but must have 2048 to 4096");
-                RSA_BYTES.contains(&bytes).then_some(()).ok_or_else(wrong)
+                if RSA_BYTES.contains(&bytes) {
+                    return Ok(());
+                }
+                Err(format!("its RSA key has {} bits, but must have 2048 to 4096", bytes * 8))
             }
         }
     }
@@ -184,33 +178,72 @@ impl<'a> Jws<'a> {
     /// Verifies the signature with `key`, which must suit the token's algorithm. Rejects
     /// non-canonical Ed25519 signatures and small-order points in the key or signature.
     pub fn is_signed_by(&self, key: &PublicKey) -> bool {
-        let (message, given) = (self.signed.as_bytes(), self.signature.as_slice());
-        let rsa = |parameters: &signature::RsaParameters| {
-            let PublicKey::Rsa(RsaKey { n, e }) = key else { return false };
-            RsaPublicKeyComponents { n, e }.verify(parameters, message, given).is_ok()
-        };
-        let ecdsa = |curve: &'static signature::EcdsaVerificationAlgorithm, x: &[u8], y: &[u8]| {
-            // An uncompressed point (SEC 1, section 2.3.3).
-            UnparsedPublicKey::new(curve, [&[4], x, y].concat()).verify(message, given).is_ok()
-        };
-        match (self.known_algorithm(), key) {
-            (Some(Algorithm::EdDsa), PublicKey::Ed25519(key)) => {
-                let (key, given) = (VerifyingKey::from_bytes(key), Signature::from_slice(given));
-                key.is_ok_and(|key| given.is_ok_and(|it| key.verify_strict(message, &it).is_ok()))
+        let Some(algorithm) = self.known_algorithm() else { return false };
+
+        match (algorithm, key) {
+            (Algorithm::EdDsa, PublicKey::Ed25519(key)) => self.verify_ed25519(key),
+            (Algorithm::Es256, PublicKey::P256(Point { x, y })) => {
+                self.verify_ecdsa(&signature::ECDSA_P256_SHA256_FIXED, x, y)
             }
-            (Some(Algorithm::Es256), PublicKey::P256(Point { x, y })) => {
-                ecdsa(&signature::ECDSA_P256_SHA256_FIXED, x, y)
+            (Algorithm::Es384, PublicKey::P384(Point { x, y })) => {
+                self.verify_ecdsa(&signature::ECDSA_P384_SHA384_FIXED, x, y)
             }
-            (Some(Algorithm::Es384), PublicKey::P384(Point { x, y })) => {
-                ecdsa(&signature::ECDSA_P384_SHA384_FIXED, x, y)
-            }
-            (Some(Algorithm::Rs256), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            (Some(Algorithm::Rs384), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            (Some(Algorithm::Rs512), _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            (Some(Algorithm::Ps256), _) => rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            (Some(Algorithm::Ps384), _) => rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            (Some(Algorithm::Ps512), _) => rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            (Some(Algorithm::EdDsa | Algorithm::Es256 | Algorithm::Es384) | None, _) => false,
+            (Algorithm::Rs256, _) => self.verify_rsa(&signature::RSA_PKCS1_2048_8192_SHA256, key),
+            (Algorithm::Rs384, _) => self.verify_rsa(&signature::RSA_PKCS1_2048_8192_SHA384, key),
+            (Algorithm::Rs512, _) => self.verify_rsa(&signature::RSA_PKCS1_2048_8192_SHA512, key),
+            (Algorithm::Ps256, _) => self.verify_rsa(&signature::RSA_PSS_2048_8192_SHA256, key),
+            (Algorithm::Ps384, _) => self.verify_rsa(&signature::RSA_PSS_2048_8192_SHA384, key),
+            (Algorithm::Ps512, _) => self.verify_rsa(&signature::RSA_PSS_2048_8192_SHA512, key),
+            (Algorithm::EdDsa | Algorithm::Es256 | Algorithm::Es384, _) => false,
         }
     }
+
+    fn verify_ed25519(&self, key: &[u8; 32]) -> bool {
+        let Ok(key) = VerifyingKey::from_bytes(key) else { return false };
+        let Ok(signature) = Signature::from_slice(&self.signature) else { return false };
+        key.verify_strict(self.signed.as_bytes(), &signature).is_ok()
+    }
+
+    fn verify_ecdsa(
+        &self,
+        curve: &'static signature::EcdsaVerificationAlgorithm,
+        x: &[u8],
+        y: &[u8],
+    ) -> bool {
+        // An uncompressed point (SEC 1, section 2.3.3).
+        let key = UnparsedPublicKey::new(curve, [&[4], x, y].concat());
+        key.verify(self.signed.as_bytes(), &self.signature).is_ok()
+    }
+
+    fn verify_rsa(&self, parameters: &signature::RsaParameters, key: &PublicKey) -> bool {
+        let PublicKey::Rsa(RsaKey { n, e }) = key else { return false };
+        RsaPublicKeyComponents { n, e }
+            .verify(parameters, self.signed.as_bytes(), &self.signature)
+            .is_ok()
+    }
+}
+
+fn decode(part: &str, name: &'static str) -> Result<Vec<u8>, Malformed> {
+    URL_SAFE_NO_PAD.decode(part).map_err(|_| Malformed::Base64(name))
+}
+
+fn parse_object(text: &[u8], limits: json::Limits) -> Option<Map<String, Value>> {
+    match json::parse(text, limits) {
+        Ok(Value::Object(members)) => Some(members),
+        _ => None,
+    }
+}
+
+/// Removes an optional string from the header.
+fn take_string(header: &mut Map<String, Value>, name: &str) -> Result<Option<String>, Malformed> {
+    match header.remove(name) {
+        Some(Value::String(text)) => Ok(Some(text)),
+        Some(Value::Null) | None => Ok(None),
+        Some(_) => Err(Malformed::Header),
+    }
+}
+
+fn normalize_typ(typ: &str) -> String {
+    let typ = typ.to_ascii_lowercase();
+    typ.strip_prefix("application/").unwrap_or(&typ).to_owned()
 }

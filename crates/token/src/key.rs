@@ -53,12 +53,10 @@ pub const RSA_BYTES: RangeInclusive<usize> = 256..=512;
 impl PublicKey {
     /// Returns the required JWK members in lexicographic order (RFC 7638, section 3.2).
     pub fn to_jwk(&self) -> Value {
-        let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        let point = |curve: &str, x: &[u8], y: &[u8]| json!({"crv": curve, "kty": "EC", "x": encode(x), "y": encode(y)});
         match self {
             Self::Ed25519(key) => json!({"crv": "Ed25519", "kty": "OKP", "x": encode(key)}),
-            Self::P256(Point { x, y }) => point("P-256", x, y),
-            Self::P384(Point { x, y }) => point("P-384", x, y),
+            Self::P256(Point { x, y }) => ec_jwk("P-256", x, y),
+            Self::P384(Point { x, y }) => ec_jwk("P-384", x, y),
             Self::Rsa(RsaKey { n, e }) => json!({"e": encode(e), "kty": "RSA", "n": encode(n)}),
         }
     }
@@ -67,6 +65,14 @@ impl PublicKey {
     pub fn thumbprint(&self) -> String {
         URL_SAFE_NO_PAD.encode(Sha256::digest(self.to_jwk().to_string()))
     }
+}
+
+fn ec_jwk(curve: &str, x: &[u8], y: &[u8]) -> Value {
+    json!({"crv": curve, "kty": "EC", "x": encode(x), "y": encode(y)})
+}
+
+fn encode(bytes: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode(bytes)
 }
 
 /// The coordinates of a point, big-endian.

@@ -34,15 +34,25 @@ pub struct OpaqueToken<'a> {
 impl<'a> OpaqueToken<'a> {
     /// Parses an opaque token. Returns `None` for anything else.
     pub fn parse(token: &'a str) -> Option<Self> {
-        let (_, rest) = Prefix::split(token).filter(|_| token.len() <= TOKEN_MAX_BYTES)?;
+        if token.len() > TOKEN_MAX_BYTES {
+            return None;
+        }
+
+        let (_, rest) = Prefix::split(token)?;
         let mut parts = rest.split('.');
         let id = parts.next().filter(|id| id.starts_with(ID_START))?;
-        let (kid, exp, signature) = (parts.next()?, parts.next()?.parse().ok()?, parts.next()?);
+        let kid = parts.next()?;
+        let exp = parts.next()?.parse().ok()?;
+        let signature = parts.next()?;
+        if parts.next().is_some() {
+            return None;
+        }
+
         let signed = token.strip_suffix(signature)?.strip_suffix('.')?;
         let decoded = URL_SAFE_NO_PAD.decode(signature).ok()?;
         let (&entropy, signature) = decoded.split_first_chunk()?;
         let signature = Signature::from_slice(signature).ok()?;
-        parts.next().is_none().then_some(Self { id, kid, exp, signed, entropy, signature })
+        Some(Self { id, kid, exp, signed, entropy, signature })
     }
 
     /// Verifies the signature with `public_key`.

@@ -40,21 +40,26 @@ pub fn parse(token: &str) -> Result<ParsedToken<'_>, Malformed> {
     if token.len() > TOKEN_MAX_BYTES {
         return Err(Malformed::TooLong);
     }
+
     let (prefix, jws) = match Prefix::split(token) {
         Some((prefix, jws)) => (Some(prefix), jws),
         None if token.starts_with(BARE) => (None, token),
         None => return Err(Malformed::Prefix),
     };
     let mut jws = Jws::parse(jws, PART)?;
-    let is_ours =
-        jws.known_algorithm() == Some(Algorithm::EdDsa) && jws.typ.as_deref() == Some(TYP);
-    let kid = jws.key_id.take().filter(|kid| is_ours && is_kid(kid)).ok_or(Malformed::Header)?;
+
+    if jws.known_algorithm() != Some(Algorithm::EdDsa) || jws.typ.as_deref() != Some(TYP) {
+        return Err(Malformed::Header);
+    }
+    let kid = jws.key_id.take().filter(|kid| is_kid(kid)).ok_or(Malformed::Header)?;
+
     let claims = Value::Object(mem::take(&mut jws.claims));
     let claims = Claims::deserialize(claims).map_err(|_| Malformed::Claims)?;
     let prefix = read_environment(prefix, &claims)?;
     if jws.signature.len() != Signature::BYTE_SIZE {
         return Err(Malformed::Signature);
     }
+
     Ok(ParsedToken { prefix, kid, claims, jws })
 }
 
@@ -84,6 +89,7 @@ pub fn read_claims<'a, T: Deserialize<'a>>(
 ) -> Result<T, Malformed> {
     let (_, jws) = Prefix::split(token).ok_or(Malformed::Prefix)?;
     let encoded = jws.split('.').nth(1).ok_or(Malformed::Parts)?;
+
     payload.clear();
     URL_SAFE_NO_PAD.decode_vec(encoded, payload).map_err(|_| Malformed::Base64("claims"))?;
     serde_json::from_slice(payload).map_err(|_| Malformed::Claims)
@@ -105,6 +111,7 @@ pub fn peek_id(token: &str) -> Option<[u8; ID_BYTES]> {
     if head.len() == Prefix::Live.as_str().len() + ID_BYTES {
         return head.as_bytes().last_chunk().copied();
     }
+
     let encoded = claims.as_bytes().get(..start.len() / 3 * 4)?;
     URL_SAFE_NO_PAD.decode_slice(encoded, &mut start).ok()?;
     start.strip_prefix(BEFORE_ID)?.first_chunk().copied()

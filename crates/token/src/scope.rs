@@ -19,10 +19,10 @@ pub fn is_valid(scope: &str) -> bool {
 
 /// Quotes a scope, valid or not, for an error message. Hides what may be a pasted credential.
 pub fn shown(scope: &str) -> String {
-    match scope.len() > SCOPE_MAX_BYTES || ["rai_", "whsec_"].iter().any(|it| scope.contains(it)) {
-        true => "(hidden)".into(),
-        false => format!("'{}'", scope.escape_default()),
+    if scope.len() > SCOPE_MAX_BYTES || scope.contains("rai_") || scope.contains("whsec_") {
+        return "(hidden)".into();
     }
+    format!("'{}'", scope.escape_default())
 }
 
 fn is_name(segment: &str) -> bool {

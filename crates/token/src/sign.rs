@@ -50,10 +50,12 @@ impl Signer {
         let encoded = (payload.len() + Signature::BYTE_SIZE) * 4 / 3;
         // The extra bytes cover the prefix, dots and rounding.
         let mut token = String::with_capacity(self.header.len() + encoded + 16);
+
         token.push_str(prefix.as_str());
         token.push_str(&self.header);
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(payload, &mut token);
+
         let signature = self.key.sign(&token.as_bytes()[prefix.as_str().len()..]);
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);
@@ -69,9 +71,11 @@ impl Signer {
 /// Returns the length of the token [`Signer::sign`] would create from these claims and `kid`.
 pub fn signed_len(prefix: Prefix, kid: &str, claims: &Claims<'_>) -> usize {
     let parts = [json(&Header::new(kid)).len(), claims.to_json().len(), Signature::BYTE_SIZE];
-    let encoded = |bytes| base64::encoded_len(bytes, false).unwrap_or(usize::MAX);
     let dots = parts.len() - 1;
-    parts.map(encoded).into_iter().fold(prefix.as_str().len() + dots, usize::saturating_add)
+    parts
+        .into_iter()
+        .map(|bytes| base64::encoded_len(bytes, false).unwrap_or(usize::MAX))
+        .fold(prefix.as_str().len() + dots, usize::saturating_add)
 }
 
 impl fmt::Debug for Signer {

@@ -26,20 +26,22 @@ pub fn normalized(target: &str) -> Cow<'_, str> {
 fn is_plain_url(target: &str) -> bool {
     let Some(rest) = target.strip_prefix("https://") else { return false };
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let is_label = |label: &str| {
-        // A leading digit may start an IP address, and `--` an international name.
-        label.starts_with(|c: char| c.is_ascii_lowercase())
-            && label.bytes().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
-            && !label.contains("--")
-    };
-    host.split('.').all(is_label)
+
+    host.split('.').all(is_plain_label)
         && path != "/"
         && path.bytes().all(|c| c.is_ascii_alphanumeric() || b"/_-".contains(&c))
 }
 
+fn is_plain_label(label: &str) -> bool {
+    // A leading digit may start an IP address, and `--` an international name.
+    label.starts_with(|c: char| c.is_ascii_lowercase())
+        && label.bytes().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        && !label.contains("--")
+}
+
 /// Whether two targets refer to the same resource.
-pub fn is_same(one: &str, other: &str) -> bool {
-    one == other || normalized(one) == normalized(other)
+pub fn is_same(left: &str, right: &str) -> bool {
+    left == right || normalized(left) == normalized(right)
 }
 
 /// Normalizes a target pattern, in which `*` matches anything, so that it matches normalized
@@ -48,9 +50,12 @@ pub fn normalized_pattern(pattern: &str) -> Cow<'_, str> {
     match Parts::of(pattern) {
         // A star in the scheme or port means the pattern does not parse as a URL.
         Some(Parts { scheme, host, port, path }) if Url::parse(pattern).is_err() => {
-            let host =
-                Host::parse(host).map_or_else(|_| host.to_ascii_lowercase(), |it| it.to_string());
-            let (scheme, host) = (scheme.to_ascii_lowercase(), host.trim_end_matches('.'));
+            let scheme = scheme.to_ascii_lowercase();
+            let host = match Host::parse(host) {
+                Ok(host) => host.to_string(),
+                Err(_) => host.to_ascii_lowercase(),
+            };
+            let host = host.trim_end_matches('.');
             format!("{scheme}://{host}{port}{}", with_normal_escapes(path)).into()
         }
         Some(_) | None => normalized(pattern),
@@ -85,11 +90,13 @@ fn normal_form(url: &Url) -> String {
     let mut form = format!("{}:", url.scheme());
     if url.has_authority() {
         form += "//";
-        let user = url.authority().rsplit_once('@').filter(|_| !url.is_special());
-        if let Some((user, _)) = user {
+        if !url.is_special()
+            && let Some((user, _)) = url.authority().rsplit_once('@')
+        {
             form += &with_normal_escapes(user);
             form.push('@');
         }
+
         // The parser only decodes and lowercases the host for web schemes.
         let host = with_normal_escapes(url.host_str().unwrap_or_default()).to_ascii_lowercase();
         form += host.trim_end_matches('.');
@@ -97,6 +104,7 @@ fn normal_form(url: &Url) -> String {
             let _ = write!(form, ":{port}");
         }
     }
+
     let mut rest = url.path().to_owned();
     if url.scheme() == "urn" {
         // RFC 8141, section 3.1.
@@ -109,6 +117,7 @@ fn normal_form(url: &Url) -> String {
             rest += part;
         }
     }
+
     if rest != "/" || !url.has_host() {
         form += &with_normal_escapes(&rest);
     }
@@ -121,11 +130,13 @@ fn with_normal_escapes(text: &str) -> String {
     let mut pieces = text.split('%');
     let mut normal = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let digits = piece.get(..2).filter(|it| it.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let digits =
+            piece.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
         let (byte, rest) = match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
             Some(byte) => (byte, &piece[2..]),
             None => (b'%', piece),
         };
+
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
             normal.push(byte.into());
         } else {

@@ -36,7 +36,11 @@ impl<'a> Verbatim<'a> {
     }
 
     fn read(tokens: &mut Peekable<Tokens<'a>>, depth: usize) -> Option<Self> {
-        Some(match tokens.next().filter(|_| depth <= DEPTH_MAX)? {
+        if depth > DEPTH_MAX {
+            return None;
+        }
+
+        Some(match tokens.next()? {
             "null" => Self::Null,
             "true" => Self::Bool(true),
             "false" => Self::Bool(false),
@@ -70,7 +74,7 @@ impl<'a> Verbatim<'a> {
 
     /// Returns an object's member. Takes linear time.
     pub fn get(&self, name: &str) -> Option<&Self> {
-        self.members().iter().find(|(own, _)| own == name).map(|(_, value)| value)
+        self.members().iter().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 }
 

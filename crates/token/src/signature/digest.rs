@@ -13,7 +13,8 @@ pub fn check(header: &str, body: &[u8]) -> Result<(), Error> {
     let digests: Dictionary = Parser::new(header).parse().map_err(|_| {
         Error::Malformed(HEADER, "it is not a structured field dictionary (RFC 9651)")
     })?;
-    let mut known = 0;
+
+    let mut verified = 0;
     for (algorithm, stated) in &digests {
         let actual = match algorithm.as_str() {
             "sha-256" => Sha256::digest(body).to_vec(),
@@ -27,12 +28,14 @@ pub fn check(header: &str, body: &[u8]) -> Result<(), Error> {
             .bare_item
             .as_byte_sequence()
             .ok_or(Error::Malformed(HEADER, "a digest is not base64 between colons"))?;
+
         if stated != actual {
             return Err(Error::WrongDigest);
         }
-        known += 1;
+        verified += 1;
     }
-    if known == 0 {
+
+    if verified == 0 {
         return Err(Error::Malformed(HEADER, "it has neither sha-256 nor sha-512"));
     }
     Ok(())

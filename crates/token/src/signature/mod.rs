@@ -85,31 +85,23 @@ pub struct RequestSignature {
 impl RequestSignature {
     /// Parses the signature of `message`. Returns `None` if the request is not signed.
     pub fn read(message: &Message<'_>) -> Result<Option<Self>, Error> {
-        let headers = [
-            ("Signature-Input", message.signature_input),
-            ("Signature", message.signature),
-            ("Content-Digest", message.content_digest),
-        ];
         // A request with only a digest is not signed.
         if message.signature_input.is_none() && message.signature.is_none() {
             return Ok(None);
         }
-        let [input, signature, digest] = headers.map(|(name, value)| match value {
-            None => Err(Error::Missing(name)),
-            Some(long) if long.len() > SIGNATURE_HEADER_MAX_BYTES => {
-                Err(Error::Malformed(name, "it is too long"))
-            }
-            Some(value) => Ok(value.trim()),
-        });
-        let digest = digest?;
-        let (label, covered) = only_member("Signature-Input", input?)?;
+
+        let digest = required_header("Content-Digest", message.content_digest)?;
+        let input = required_header("Signature-Input", message.signature_input)?;
+        let (label, covered) = only_member("Signature-Input", input)?;
         let ListEntry::InnerList(covered) = covered else {
-            return Err(Error::Malformed("Signature-Input", "it lists no components"));
+            return Err(invalid_input("it lists no components"));
         };
         digest::check(digest, message.body)?;
-        let (key_id, created_s, expires_s, nonce) = read_parameters(&covered.params)?;
+
+        let SignatureParams { key_id, created_s, expires_s, nonce } =
+            read_parameters(&covered.params)?;
         let base = base(&covered, |name| component(message, digest, name))?;
-        let signature = signature_bytes(signature?, &label)?;
+        let signature = signature_bytes(required_header("Signature", message.signature)?, &label)?;
         Ok(Some(Self { key_id, created_s, expires_s, nonce, base, signature }))
     }
 
@@ -121,11 +113,24 @@ impl RequestSignature {
     }
 }
 
+fn required_header<'a>(name: &'static str, value: Option<&'a str>) -> Result<&'a str, Error> {
+    let value = value.ok_or(Error::Missing(name))?;
+    if value.len() > SIGNATURE_HEADER_MAX_BYTES {
+        return Err(Error::Malformed(name, "it is too long"));
+    }
+    Ok(value.trim())
+}
+
+fn invalid_input(why: &'static str) -> Error {
+    Error::Malformed("Signature-Input", why)
+}
+
 /// Returns a dictionary's only member. Multiple signatures would be ambiguous.
 fn only_member(header: &'static str, value: &str) -> Result<(String, ListEntry), Error> {
     let members: Dictionary = Parser::new(value).parse().map_err(|_| {
         Error::Malformed(header, "it is not a structured field dictionary (RFC 9651)")
     })?;
+
     let mut members = members.into_iter();
     match (members.next(), members.next()) {
         (Some((label, member)), None) => Ok((label.as_str().to_owned(), member)),
@@ -135,13 +140,14 @@ fn only_member(header: &'static str, value: &str) -> Result<(String, ListEntry),
 
 fn signature_bytes(value: &str, label: &str) -> Result<[u8; 64], Error> {
     let header = "Signature";
-    let (own_label, member) = only_member(header, value)?;
-    if own_label != label {
+    let (actual_label, member) = only_member(header, value)?;
+    if actual_label != label {
         return Err(Error::Malformed(
             header,
             "its label does not match the one in Signature-Input",
         ));
     }
+
     let ListEntry::Item(item) = member else {
         return Err(Error::Malformed(header, "it is a list"));
     };
@@ -151,30 +157,46 @@ fn signature_bytes(value: &str, label: &str) -> Result<[u8; 64], Error> {
         .ok_or(Error::Malformed(header, "it is not 64 bytes between colons, in base64"))
 }
 
-/// Extracts the `keyid`, `created`, `expires` and `nonce` parameters.
-fn read_parameters(parameters: &Parameters) -> Result<(String, u64, Option<u64>, String), Error> {
-    let bad = |why| Error::Malformed("Signature-Input", why);
-    let (mut key_id, mut created_s, mut expires_s, mut nonce) = (None, None, None, None);
+/// The `keyid`, `created`, `expires` and `nonce` parameters (RFC 9421, section 2.3).
+struct SignatureParams {
+    key_id: String,
+    created_s: u64,
+    expires_s: Option<u64>,
+    nonce: String,
+}
+
+fn read_parameters(parameters: &Parameters) -> Result<SignatureParams, Error> {
+    let mut key_id = None;
+    let mut created_s = None;
+    let mut expires_s = None;
+    let mut nonce = None;
+
     for (name, value) in parameters {
         match name.as_str() {
-            "created" => created_s = Some(seconds(value).ok_or(bad("created is not a time"))?),
-            "expires" => expires_s = Some(seconds(value).ok_or(bad("expires is not a time"))?),
-            "nonce" => nonce = Some(text(value).ok_or(bad("nonce is not a string"))?),
-            "keyid" => key_id = Some(text(value).ok_or(bad("keyid is not a string"))?),
+            "created" => {
+                created_s = Some(seconds(value).ok_or(invalid_input("created is not a time"))?);
+            }
+            "expires" => {
+                expires_s = Some(seconds(value).ok_or(invalid_input("expires is not a time"))?);
+            }
+            "nonce" => nonce = Some(text(value).ok_or(invalid_input("nonce is not a string"))?),
+            "keyid" => key_id = Some(text(value).ok_or(invalid_input("keyid is not a string"))?),
             "alg" if text(value).as_deref() == Some("ed25519") => {}
-            "alg" => return Err(bad("alg must be \"ed25519\"")),
+            "alg" => return Err(invalid_input("alg must be \"ed25519\"")),
             // The tag is signed, but only means something to the signer.
             "tag" if text(value).is_some() => {}
-            "tag" => return Err(bad("tag is not a string")),
-            _ => return Err(bad("it has an unknown parameter")),
+            "tag" => return Err(invalid_input("tag is not a string")),
+            _ => return Err(invalid_input("it has an unknown parameter")),
         }
     }
-    let nonce = nonce.ok_or(bad("nonce is missing"))?;
+
+    let nonce = nonce.ok_or(invalid_input("nonce is missing"))?;
     if !(NONCE_MIN_BYTES..=NONCE_MAX_BYTES).contains(&nonce.len()) {
-        return Err(bad("nonce must be 8 to 128 characters long"));
+        return Err(invalid_input("nonce must be 8 to 128 characters long"));
     }
-    let key_id = key_id.ok_or(bad("keyid is missing"))?;
-    Ok((key_id, created_s.ok_or(bad("created is missing"))?, expires_s, nonce))
+    let key_id = key_id.ok_or(invalid_input("keyid is missing"))?;
+    let created_s = created_s.ok_or(invalid_input("created is missing"))?;
+    Ok(SignatureParams { key_id, created_s, expires_s, nonce })
 }
 
 fn seconds(value: &BareItem) -> Option<u64> {
@@ -187,20 +209,21 @@ fn text(value: &BareItem) -> Option<String> {
 
 /// Returns the value of a component (RFC 9421, section 2), or `None` if the request has none.
 fn component<'a>(message: &Message<'a>, digest: &'a str, name: &str) -> Option<Cow<'a, str>> {
-    let field = |name| {
-        let mut fields = message.fields.iter();
-        fields.find(|(known, _)| *known == name).map(|(_, value)| value.trim())
-    };
-    let question = message.query.map(|query| format!("?{query}"));
+    let query = message.query.map(|query| format!("?{query}"));
     Some(match name {
         "@method" => message.method.into(),
         "@path" => message.path.into(),
         "content-digest" => digest.into(),
-        "@query" => question.unwrap_or_else(|| "?".to_owned()).into(),
-        "@request-target" => format!("{}{}", message.path, question.unwrap_or_default()).into(),
-        "@authority" => field("host")?.to_ascii_lowercase().into(),
-        _ => field(name)?.into(),
+        "@query" => query.unwrap_or_else(|| "?".to_owned()).into(),
+        "@request-target" => format!("{}{}", message.path, query.unwrap_or_default()).into(),
+        "@authority" => field(message, "host")?.to_ascii_lowercase().into(),
+        _ => field(message, name)?.into(),
     })
+}
+
+fn field<'a>(message: &Message<'a>, name: &str) -> Option<&'a str> {
+    let (_, value) = message.fields.iter().find(|(field, _)| *field == name)?;
+    Some(value.trim())
 }
 
 /// The components every signature must cover.
@@ -212,17 +235,22 @@ fn base<'a>(
     covered: &InnerList,
     value: impl Fn(&str) -> Option<Cow<'a, str>>,
 ) -> Result<String, Error> {
-    let bad = |why| Error::Malformed("Signature-Input", why);
     let mut names: Vec<&str> = Vec::new();
     for item in &covered.items {
-        let name = item.bare_item.as_string().map(sfv::StringRef::as_str);
-        let name = name.filter(|name| item.params.is_empty() && !names.contains(name));
-        names.push(name.ok_or(bad("a component has parameters, is repeated or is not a string"))?);
+        let name = item
+            .bare_item
+            .as_string()
+            .map(sfv::StringRef::as_str)
+            .filter(|name| item.params.is_empty() && !names.contains(name))
+            .ok_or(invalid_input("a component has parameters, is repeated or is not a string"))?;
+        names.push(name);
     }
+
     if !REQUIRED.iter().all(|required| names.contains(required)) {
-        return Err(bad("it must cover \"@method\", \"@path\" and \"content-digest\""));
+        return Err(invalid_input("it must cover \"@method\", \"@path\" and \"content-digest\""));
     }
-    base_of(covered, &names, value).ok_or(bad(
+
+    base_of(covered, &names, value).ok_or(invalid_input(
         "it covers a component that is missing from the request or unsupported; the supported \
          optional components are lowercase header names, \"@query\", \"@request-target\" and \
          \"@authority\"",
@@ -239,6 +267,7 @@ fn base_of<'a>(
     for name in names {
         base.push_str(&format!("\"{name}\": {}\n", value(name)?));
     }
+
     let parameters = vec![ListEntry::InnerList(covered.clone())].serialize()?;
     base.push_str("\"@signature-params\": ");
     base.push_str(&parameters);

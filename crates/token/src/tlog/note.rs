@@ -37,10 +37,9 @@ impl VerifierKey {
     }
 
     fn verifies(&self, text: &str, signature: &[u8]) -> bool {
-        let verify = |key: VerifyingKey| {
-            key.verify_strict(text.as_bytes(), &Signature::from_slice(signature)?)
-        };
-        VerifyingKey::from_bytes(&self.public).and_then(verify).is_ok()
+        let Ok(key) = VerifyingKey::from_bytes(&self.public) else { return false };
+        let Ok(signature) = Signature::from_slice(signature) else { return false };
+        key.verify_strict(text.as_bytes(), &signature).is_ok()
     }
 }
 
@@ -59,10 +58,13 @@ impl FromStr for VerifierKey {
             [name, id, material] if is_name(name) => (name, id, material),
             _ => return Err(Malformed("it does not have the form NAME+ID+KEY")),
         };
-        let public = (STANDARD.decode(material).ok())
+        let public = STANDARD
+            .decode(material)
+            .ok()
             .and_then(|bytes| bytes.strip_prefix(&[ED25519])?.try_into().ok())
             .and_then(|public| strong_ed25519(public).ok())
             .ok_or(Malformed("its last part is not a valid base64 Ed25519 key"))?;
+
         let key = Self::new(name, public);
         if hex::encode(key.id) != id {
             return Err(Malformed("its id does not match its name and key"));
@@ -89,12 +91,13 @@ fn is_name(text: &str) -> bool {
 
 /// Signs `text`, which must end with a newline, with each key.
 pub fn sign(text: &str, name: &str, keys: &[SigningKey]) -> String {
-    let line = |key: &SigningKey| {
+    let mut note = format!("{text}\n");
+    for key in keys {
         let id = VerifierKey::new(name, key.verifying_key().to_bytes()).id;
         let signature = [&id[..], &key.sign(text.as_bytes()).to_bytes()].concat();
-        format!("{SIGNATURE_PREFIX}{name} {}\n", STANDARD.encode(signature))
-    };
-    format!("{text}\n{}", keys.iter().map(line).collect::<String>())
+        note += &format!("{SIGNATURE_PREFIX}{name} {}\n", STANDARD.encode(signature));
+    }
+    note
 }
 
 /// A well-formed note whose signatures have not been verified.
@@ -113,14 +116,20 @@ impl<'a> Note<'a> {
         if note.contains(|c| c < ' ' && c != '\n') {
             return Err(Malformed("it contains a control character, such as a carriage return"));
         }
+
         let end = note.rfind("\n\n").ok_or(Malformed("it has no empty line before a signature"))?;
-        let lines = note[end + 2..].strip_suffix('\n');
-        let lines = lines.ok_or(Malformed("it does not end with a signature and one newline"))?;
-        let signatures: Option<Vec<_>> = lines.split('\n').map(SignatureLine::parse).collect();
-        let signatures = signatures.ok_or(Malformed("one of its signature lines is malformed"))?;
+        let lines = note[end + 2..]
+            .strip_suffix('\n')
+            .ok_or(Malformed("it does not end with a signature and one newline"))?;
+        let signatures = lines
+            .split('\n')
+            .map(SignatureLine::parse)
+            .collect::<Option<Vec<_>>>()
+            .ok_or(Malformed("one of its signature lines is malformed"))?;
         if signatures.len() > NOTE_MAX_SIGNATURES {
             return Err(Malformed("it has too many signatures"));
         }
+
         Ok(Self { text: &note[..=end], signatures })
     }
 
@@ -150,7 +159,9 @@ impl<'a> SignatureLine<'a> {
         let (name, encoded) = line.strip_prefix(SIGNATURE_PREFIX)?.split_once(' ')?;
         let bytes = STANDARD.decode(encoded).ok()?;
         let (&id, signature) = bytes.split_first_chunk()?;
-        let valid = is_name(name) && !signature.is_empty();
-        valid.then(|| Self { name, id, signature: signature.to_vec() })
+        if !is_name(name) || signature.is_empty() {
+            return None;
+        }
+        Some(Self { name, id, signature: signature.to_vec() })
     }
 }

@@ -48,24 +48,36 @@ impl FromStr for Receipt {
         if text.len() > RECEIPT_MAX_BYTES {
             return Err(Malformed("it is too long for a receipt"));
         }
+
         let (proof, checkpoint) = text.split_once("\n\n").unwrap_or((text, ""));
         let mut lines = proof.split('\n').peekable();
         if lines.next() != Some(Self::FIRST_LINE) {
             return Err(Malformed("its first line is not c2sp.org/tlog-proof@v1"));
         }
+
         let extra = match lines.next_if(|line| line.starts_with("extra ")) {
-            Some(line) => (STANDARD.decode(&line["extra ".len()..]).ok())
+            Some(line) => STANDARD
+                .decode(&line["extra ".len()..])
+                .ok()
                 .filter(|extra| !extra.is_empty())
                 .ok_or(Malformed("its extra data is not base64"))?,
             None => Vec::new(),
         };
-        let index = (lines.next().and_then(|line| decimal(line.strip_prefix("index ")?)))
+        let index = lines
+            .next()
+            .and_then(|line| decimal(line.strip_prefix("index ")?))
             .ok_or(Malformed("its index is missing or not a plain number"))?;
-        let path: Option<_> = lines.by_ref().take(PATH_MAX_HASHES).map(hash_from_base64).collect();
-        let path = path.ok_or(Malformed("a line of its proof is not a base64 hash"))?;
+
+        let path = lines
+            .by_ref()
+            .take(PATH_MAX_HASHES)
+            .map(hash_from_base64)
+            .collect::<Option<_>>()
+            .ok_or(Malformed("a line of its proof is not a base64 hash"))?;
         if lines.next().is_some() {
             return Err(Malformed("its proof is longer than the maximum tree height"));
         }
+
         Checkpoint::unverified(checkpoint)?;
         Ok(Self { extra, index, path, checkpoint: checkpoint.to_owned() })
     }
