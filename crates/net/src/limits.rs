@@ -23,12 +23,12 @@ pub const HEADER_READ_TIMEOUT_S: u64 = 10;
 /// headers.
 pub const FIRST_REQUEST_TIMEOUT_S: u64 = 10;
 /// How often the TLS certificate files are checked for changes.
-pub const TLS_FILES_LOOK_EVERY_S: u64 = 2;
+pub const TLS_FILES_CHECK_INTERVAL_S: u64 = 2;
 /// Idle timeout between requests. It exceeds load balancers' idle timeouts (60 s on AWS, 600 s on
 /// Google Cloud), because they return a 502 if a node closes a connection just as they reuse it.
 pub const CONNECTION_IDLE_MAX_S: u64 = 620;
 /// How often a connection is checked for a client that has stopped reading.
-pub const CONNECTION_LOOK_EVERY_S: u64 = 5;
+pub const CONNECTION_CHECK_INTERVAL_S: u64 = 5;
 /// How long a client may go without reading any of a response.
 pub const READ_PROGRESS_TIMEOUT_S: u64 = 30;
 /// How long a client may stall while reading or writing before its connection counts as waiting on
@@ -38,7 +38,7 @@ pub const CLIENT_PAUSE_MAX_MS: u64 = 1_000;
 /// connections.
 pub const STOP_FOR_CLIENTS_MS: u64 = 1_500;
 /// How long requests canceled by a cluster shutdown have to send their responses.
-pub const ABORTED_ANSWERS_MS: u64 = 500;
+pub const ABORTED_RESPONSES_MS: u64 = 500;
 /// The listen backlog. Linux also caps it at `net.core.somaxconn`.
 pub const LISTEN_BACKLOG_CONNECTIONS: i32 = 4_096;
 /// The socket send buffer size. The operating system may use twice as much.
@@ -79,7 +79,7 @@ pub const HTTP2_STREAM_WINDOW_BYTES: u32 = 64 * 1024;
 /// The HTTP/2 flow control window per connection.
 pub const HTTP2_CONNECTION_WINDOW_BYTES: u32 = 128 * 1024;
 /// Maximum size of a response chunk passed to a connection.
-pub const PIECE_MAX_BYTES: usize = 16 * 1024;
+pub const CHUNK_MAX_BYTES: usize = 16 * 1024;
 
 /// Timeout for fetching a remote document.
 pub const FETCH_TIMEOUT_S: u64 = 5;

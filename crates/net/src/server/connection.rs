@@ -45,7 +45,8 @@ use super::{
 use crate::{limits, server::shed::ShedReason};
 
 const CLIENT_PAUSE: Duration = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
-const FOR_CLIENTS: Duration = Duration::from_millis(limits::STOP_FOR_CLIENTS_MS);
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(limits::STOP_FOR_CLIENTS_MS);
+const EVICTION_GRACE: Duration = Duration::from_millis(limits::EVICTION_MS);
 
 /// Marks a request with ambiguous framing: both `Content-Length` and `Transfer-Encoding`, or
 /// malformed chunks or trailers.
@@ -106,6 +107,93 @@ async fn signal_of(token: CancellationToken, signal: Signal) -> Signal {
     signal
 }
 
+/// What to do with a connection after a signal or a periodic check.
+enum Action {
+    Continue,
+    /// Finish the in-flight requests, and then close.
+    ShutDown,
+    Abort,
+}
+
+/// Decides when a connection closes.
+struct Watchdog<'a> {
+    state: &'a ConnectionState,
+    check_at: Instant,
+    /// The deadline for closing an idle or evicted connection.
+    close_by: Option<Instant>,
+    is_closing: bool,
+}
+
+impl<'a> Watchdog<'a> {
+    fn new(state: &'a ConnectionState) -> Self {
+        Self { state, check_at: Instant::now(), close_by: None, is_closing: false }
+    }
+
+    fn on_signal(&mut self, signal: Signal) -> Action {
+        match signal {
+            Signal::Cut => Action::Abort,
+            Signal::Evicted if self.state.is_new() => Action::Abort,
+            Signal::Evicted => self.evict(Instant::now()),
+            // An HTTP/1.1 connection closes with its next response.
+            Signal::Draining if !self.state.is_http2() => Action::Continue,
+            Signal::Draining => Action::ShutDown,
+            Signal::Closing => {
+                self.is_closing = true;
+                self.check_at = Instant::now() + SHUTDOWN_GRACE;
+                self.shut_down_unless_new()
+            }
+        }
+    }
+
+    fn check(&mut self) -> Action {
+        let now = Instant::now();
+        if self.close_by.is_some_and(|deadline| now >= deadline) {
+            return Action::Abort;
+        }
+        // During shutdown, the node finishes its own work but does not wait for slow clients.
+        if self.is_closing && self.state.is_waiting_long() {
+            return Action::Abort;
+        }
+
+        match self.state.liveness() {
+            Liveness::Open(delay) if self.is_closing => {
+                self.check_at = now + delay.min(CLIENT_PAUSE);
+                self.shut_down_unless_new()
+            }
+            Liveness::Open(delay) => {
+                self.check_at = now + delay;
+                Action::Continue
+            }
+            Liveness::Idle => self.evict(now),
+            Liveness::Silent => {
+                connection_shed(ShedReason::Silent);
+                Action::Abort
+            }
+            // A proxy may multiplex several clients over one connection, so let the other requests
+            // finish first.
+            Liveness::Stalled if self.state.is_http2() && !self.state.is_waiting_long() => {
+                self.check_at = now + CLIENT_PAUSE;
+                Action::ShutDown
+            }
+            Liveness::Stalled => {
+                connection_shed(ShedReason::Stalled);
+                Action::Abort
+            }
+        }
+    }
+
+    fn evict(&mut self, now: Instant) -> Action {
+        self.check_at = now + EVICTION_GRACE;
+        self.close_by = Some(self.check_at);
+        Action::ShutDown
+    }
+
+    /// A new connection's first request may be in transit, and would be lost.
+    fn shut_down_unless_new(&self) -> Action {
+        if self.state.is_new() { Action::Continue } else { Action::ShutDown }
+    }
+}
+
 /// Serves a listener's connections.
 pub struct ConnectionHandler {
     /// Set once the node has started.
@@ -126,6 +214,7 @@ impl ConnectionHandler {
         // `ConnectionState::liveness` enforces the header timeout, which avoids a timer per
         // request.
         http.http1().header_read_timeout(None).max_buf_size(limits::HTTP1_BUFFER_MAX_BYTES);
+
         let probe = Duration::from_secs(limits::HTTP2_PROBE_S);
         http.http2()
             .timer(TokioTimer::new())
@@ -136,9 +225,15 @@ impl ConnectionHandler {
             .max_send_buf_size(limits::HTTP2_SEND_BUFFER_MAX_BYTES)
             .initial_stream_window_size(limits::HTTP2_STREAM_WINDOW_BYTES)
             .initial_connection_window_size(limits::HTTP2_CONNECTION_WINDOW_BYTES);
-        let (service, is_draining) = (OnceLock::new(), AtomicBool::new(false));
-        let limiter = transport.limiter.request_limiter();
-        Self { service, limiter, transport, stages: Stages::default(), http, is_draining }
+
+        Self {
+            service: OnceLock::new(),
+            limiter: transport.limiter.request_limiter(),
+            transport,
+            stages: Stages::default(),
+            http,
+            is_draining: AtomicBool::new(false),
+        }
     }
 
     /// Starts serving requests. Later calls have no effect.
@@ -166,14 +261,14 @@ impl ConnectionHandler {
                 None => return,
             },
         };
-        let (handler, state) = (Arc::clone(&self), Arc::clone(&permit.state));
-        let requests = Arc::new(Connection { handler, state, peer });
-        let service = service_fn(move |request| Arc::clone(&requests).handle(request));
-        let io = TokioIo::new(Socket::new(stream, Arc::clone(&permit.state)));
-        let connection = self.http.serve_connection(io, service);
-        let mut connection = pin!(connection);
+
         let state = &permit.state;
-        let end_max = Duration::from_millis(limits::EVICTION_MS);
+        let requests =
+            Arc::new(Connection { handler: Arc::clone(&self), state: Arc::clone(state), peer });
+        let service = service_fn(move |request| Arc::clone(&requests).handle(request));
+        let io = TokioIo::new(Socket::new(stream, Arc::clone(state)));
+        let mut connection = pin!(self.http.serve_connection(io, service));
+
         // Every request wakes this task, so poll only the signals that have fired.
         let mut signals: FuturesUnordered<_> = [
             (&self.stages.draining, Signal::Draining),
@@ -184,12 +279,10 @@ impl ConnectionHandler {
         .into_iter()
         .map(|(token, signal)| signal_of(token.clone(), signal))
         .collect();
-        let mut check_at = Instant::now();
-        // The deadline for closing an idle or evicted connection.
-        let mut ends_by = None;
-        let mut is_closing = false;
+
+        let mut watchdog = Watchdog::new(state);
         loop {
-            tokio::select! {
+            let action = tokio::select! {
                 biased;
                 ended = connection.as_mut() => {
                     if let Err(error) = ended {
@@ -197,57 +290,14 @@ impl ConnectionHandler {
                     }
                     return;
                 }
-                Some(signal) = signals.next() => match signal {
-                    Signal::Cut => return,
-                    Signal::Evicted if state.is_new() => return,
-                    Signal::Evicted => {
-                        check_at = Instant::now() + end_max;
-                        ends_by = Some(check_at);
-                        connection.as_mut().graceful_shutdown();
-                    }
-                    // An HTTP/1.1 connection closes with its next response.
-                    Signal::Draining if !state.is_http2() => {}
-                    Signal::Draining => connection.as_mut().graceful_shutdown(),
-                    Signal::Closing => {
-                        is_closing = true;
-                        check_at = Instant::now() + FOR_CLIENTS;
-                        // A new connection's first request may be in transit, and would be lost.
-                        if !state.is_new() {
-                            connection.as_mut().graceful_shutdown();
-                        }
-                    }
-                },
-                () = sleep_until(check_at) => {
-                    let now = Instant::now();
-                    // During shutdown, the node finishes its own work but does not wait for slow
-                    // clients.
-                    if ends_by.is_some_and(|by| now >= by)
-                        || (is_closing && state.is_waiting_long())
-                    {
-                        return;
-                    }
-                    if is_closing && !state.is_new() {
-                        connection.as_mut().graceful_shutdown();
-                    }
-                    let after = match state.liveness() {
-                        Liveness::Open(after) if is_closing => after.min(CLIENT_PAUSE),
-                        Liveness::Open(after) => after,
-                        Liveness::Idle => {
-                            ends_by = Some(now + end_max);
-                            connection.as_mut().graceful_shutdown();
-                            end_max
-                        }
-                        Liveness::Silent => return connection_shed(ShedReason::Silent),
-                        // A proxy may multiplex several clients over one connection, so let the
-                        // other requests finish first.
-                        Liveness::Stalled if state.is_http2() && !state.is_waiting_long() => {
-                            connection.as_mut().graceful_shutdown();
-                            CLIENT_PAUSE
-                        }
-                        Liveness::Stalled => return connection_shed(ShedReason::Stalled),
-                    };
-                    check_at = now + after;
-                }
+                Some(signal) = signals.next() => watchdog.on_signal(signal),
+                () = sleep_until(watchdog.check_at) => watchdog.check(),
+            };
+
+            match action {
+                Action::Continue => {}
+                Action::ShutDown => connection.as_mut().graceful_shutdown(),
+                Action::Abort => return,
             }
         }
     }
@@ -263,9 +313,10 @@ impl ConnectionHandler {
     ) -> Option<Box<TlsStream<TcpStream>>> {
         let stopping = async {
             self.stages.closing.cancelled().await;
-            sleep(FOR_CLIENTS).await;
+            sleep(SHUTDOWN_GRACE).await;
         };
         let time_max = Duration::from_secs(limits::FIRST_REQUEST_TIMEOUT_S);
+
         tokio::select! {
             biased;
             () = self.stages.cut.cancelled() => None,
@@ -303,36 +354,40 @@ impl Connection {
         let is_http2 = request.version() == Version::HTTP_2;
         let is_http10 = request.version() == Version::HTTP_10;
         let active = ActiveRequest::new(state, is_http2, &handler.limiter)?;
+
         let mut request = request.map(|body| Body::new(RequestBody::new(body, state)));
         let client = handler.transport.proxies.client(*peer, request.headers());
         request.extensions_mut().insert(ConnectInfo(client));
         if !is_http2 && state.is_ambiguous() {
             request.extensions_mut().insert(AmbiguousLength);
         }
-        let mut response = self.answer(request, active.refused()).await;
+
+        let mut response = self.respond(request, active.overload()).await;
         if !is_http2 && (state.must_close() || handler.is_draining.load(Ordering::Relaxed)) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         if is_http10 && response.body().size_hint().exact().is_none() {
             state.note_close_delimited();
         }
+
         Ok(response.map(|body| active.respond(body)))
     }
 
     /// Produces the response. Takes the request by value, so that its body is dropped and records
     /// whether it was fully read.
-    async fn answer(&self, request: Request<Body>, rejected: Option<Full>) -> Response<Body> {
+    async fn respond(&self, request: Request<Body>, overload: Option<Full>) -> Response<Body> {
         let reject = self.handler.transport.reject;
-        match (rejected, self.handler.service.get()) {
-            (Some(full), _) => reject(&request, Unserved::Overloaded(full)),
-            _ if request.headers().len() > limits::HEADER_FIELDS_MAX => {
-                reject(&request, Unserved::TooManyFields)
-            }
-            (None, None) => reject(&request, Unserved::Starting),
-            (None, Some(service)) => {
-                let Ok(response) = service.clone().oneshot(request).await;
-                response
-            }
+        if let Some(full) = overload {
+            return reject(&request, Unserved::Overloaded(full));
         }
+        if request.headers().len() > limits::HEADER_FIELDS_MAX {
+            return reject(&request, Unserved::TooManyFields);
+        }
+        let Some(service) = self.handler.service.get() else {
+            return reject(&request, Unserved::Starting);
+        };
+
+        let Ok(response) = service.clone().oneshot(request).await;
+        response
     }
 }

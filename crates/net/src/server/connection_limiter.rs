@@ -44,13 +44,14 @@ pub struct ConnectionPermit {
 impl ConnectionLimiter {
     /// Creates a limiter, lowering the limits to fit the available file descriptors.
     pub fn within_descriptors(total_max: u64, address_max: u64) -> Arc<Self> {
-        let to_usize = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
-        let possible = descriptors::for_connections();
-        let total = to_usize(total_max).min(possible);
+        let available = descriptors::for_connections();
+        let total = usize::try_from(total_max).unwrap_or(usize::MAX).min(available);
+        let mut per_address = usize::try_from(address_max).unwrap_or(usize::MAX);
+
         // If the open file limit applies, cap each address at half the connections.
-        let per_address = to_usize(address_max);
-        let per_address =
-            if total < possible { per_address } else { per_address.min(total.div_ceil(2)) };
+        if total == available {
+            per_address = per_address.min(total.div_ceil(2));
+        }
         Self::new(total, per_address)
     }
 
@@ -76,19 +77,24 @@ impl ConnectionLimiter {
     ) -> Result<(ConnectionPermit, Option<ShedReason>), ShedReason> {
         let network = network(address);
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let of_address = open.by_address.get(&network).map_or(0, BTreeMap::len);
-        let (reached, from) = if of_address >= self.address_max {
-            (Some(ShedReason::Address), Some(network))
+        let address_count = open.by_address.get(&network).map_or(0, BTreeMap::len);
+
+        let reached = if address_count >= self.address_max {
+            if !open.evict_from(network) {
+                return Err(ShedReason::Address);
+            }
+            Some(ShedReason::Address)
+        } else if open.total >= self.total_max {
+            if !open.evict() && !open.evict_busy(2 * (address_count + 1)) {
+                return Err(ShedReason::Total);
+            }
+            Some(ShedReason::Total)
         } else {
-            ((open.total >= self.total_max).then_some(ShedReason::Total), None)
+            None
         };
-        if let Some(limit) = reached
-            && !open.evict(from)
-            && !(limit == ShedReason::Total && open.evict_busy(2 * (of_address + 1)))
-        {
-            return Err(limit);
-        }
-        let (number, state) = (open.next, Arc::new(ConnectionState::new(network)));
+
+        let number = open.next;
+        let state = Arc::new(ConnectionState::new(network));
         open.next += 1;
         open.total += 1;
         open.by_address.entry(network).or_default().insert(number, Arc::clone(&state));
@@ -98,46 +104,59 @@ impl ConnectionLimiter {
     /// Evicts the connection that has been waiting on its client the longest. Returns whether there
     /// was one.
     pub fn evict(&self) -> bool {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).evict(None)
+        self.open.lock().unwrap_or_else(PoisonError::into_inner).evict()
     }
 }
 
 impl Connections {
-    /// Evicts a connection from this address, or from any address if `None`.
-    fn evict(&mut self, from: Option<IpAddr>) -> bool {
-        if let Some(from) = from {
-            return self.evict_from(from);
-        }
+    /// Evicts a waiting connection, trying the addresses with the most connections first.
+    fn evict(&mut self) -> bool {
         // Break ties in favor of evicting from the address with the oldest connection.
-        let order = |(address, states): (&IpAddr, &BTreeMap<u64, _>)| {
-            (states.len(), Reverse(states.keys().next().copied()), *address)
-        };
-        let mut by_size: BinaryHeap<_> = self.by_address.iter().map(order).collect();
-        std::iter::from_fn(|| by_size.pop()).any(|(.., address)| self.evict_from(address))
+        let mut by_size: BinaryHeap<_> = self
+            .by_address
+            .iter()
+            .map(|(address, states)| {
+                (states.len(), Reverse(states.keys().next().copied()), *address)
+            })
+            .collect();
+
+        while let Some((.., address)) = by_size.pop() {
+            if self.evict_from(address) {
+                return true;
+            }
+        }
+        false
     }
 
     fn evict_from(&mut self, address: IpAddr) -> bool {
-        let waiting = |(number, state): (&u64, &Arc<ConnectionState>)| {
-            Some((state.waiting_since()?, *number))
-        };
-        let states = self.by_address.get(&address);
-        let longest = states.and_then(|states| states.iter().filter_map(waiting).min());
-        longest.is_some_and(|(_, number)| self.close(address, number))
+        let Some(states) = self.by_address.get(&address) else { return false };
+        let longest_waiting = states
+            .iter()
+            .filter_map(|(number, state)| Some((state.waiting_since()?, *number)))
+            .min();
+
+        let Some((_, number)) = longest_waiting else { return false };
+        self.close(address, number)
     }
 
     /// Finds the address with the most connections, and evicts its newest one if it has more than
     /// `allowed`.
     fn evict_busy(&mut self, allowed: usize) -> bool {
         let largest = self.by_address.iter().max_by_key(|(_, states)| states.len());
-        let newest = largest
-            .filter(|(_, states)| states.len() > allowed)
-            .and_then(|(address, states)| Some((*address, *states.keys().next_back()?)));
-        newest.is_some_and(|(address, number)| self.close(address, number))
+        let Some((&address, states)) = largest else { return false };
+        if states.len() <= allowed {
+            return false;
+        }
+
+        let Some(&newest) = states.keys().next_back() else { return false };
+        self.close(address, newest)
     }
 
     /// Tells a connection to close once its requests finish. Returns whether it exists.
     fn close(&mut self, address: IpAddr, number: u64) -> bool {
-        self.remove(address, number).inspect(|state| state.evicted.cancel()).is_some()
+        let Some(state) = self.remove(address, number) else { return false };
+        state.evicted.cancel();
+        true
     }
 
     fn remove(&mut self, address: IpAddr, number: u64) -> Option<Arc<ConnectionState>> {

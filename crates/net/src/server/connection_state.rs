@@ -22,7 +22,7 @@ use crate::limits;
 const FIRST_REQUEST: Duration = Duration::from_secs(limits::FIRST_REQUEST_TIMEOUT_S);
 const NEXT_HEADERS: Duration = Duration::from_secs(limits::HEADER_READ_TIMEOUT_S);
 const IDLE: Duration = Duration::from_secs(limits::CONNECTION_IDLE_MAX_S);
-const LOOK: Duration = Duration::from_secs(limits::CONNECTION_LOOK_EVERY_S);
+const CHECK_INTERVAL: Duration = Duration::from_secs(limits::CONNECTION_CHECK_INTERVAL_S);
 const PAUSE: Duration = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
 
 /// The limit that a request counts toward.
@@ -148,10 +148,8 @@ impl ConnectionState {
         if self.requests.fetch_add(1, Ordering::Relaxed) == 0 {
             self.is_http2.store(is_http2, Ordering::Relaxed);
         }
-        match others < limits::REQUESTS_OF_A_CONNECTION {
-            true => Quota::Connection,
-            false => Quota::Address,
-        }
+
+        if others < limits::REQUESTS_OF_A_CONNECTION { Quota::Connection } else { Quota::Address }
     }
 
     /// Records the end of a request, once its response is complete.
@@ -201,11 +199,13 @@ impl ConnectionState {
     /// reading.
     pub fn waiting_since(&self) -> Option<Instant> {
         let now = Instant::now();
-        let (mut since, mut unread) = (self.at(&self.changed_ms), 0);
+        let mut since = self.at(&self.changed_ms);
+        let mut unread = 0;
         for progress in self.watched().iter().filter_map(Weak::upgrade) {
             since = since.max(progress.moved());
             unread += usize::from(progress.waits_for_client(now));
         }
+
         let waiting = self.arriving.load(Ordering::Relaxed) + unread;
         if self.in_flight.load(Ordering::Relaxed) <= waiting {
             return Some(since);
@@ -229,7 +229,7 @@ impl ConnectionState {
     /// Returns the responses currently being sent.
     fn watched(&self) -> MutexGuard<'_, Vec<Weak<Progress>>> {
         let mut responses = self.responses.lock().unwrap_or_else(PoisonError::into_inner);
-        responses.retain(|known| known.strong_count() > 0);
+        responses.retain(|progress| progress.strong_count() > 0);
         responses
     }
 
@@ -243,26 +243,29 @@ impl ConnectionState {
 
     pub fn liveness(&self) -> Liveness {
         let now = Instant::now();
-        if self.watched().iter().filter_map(Weak::upgrade).any(|sent| sent.is_stalled(now)) {
+        if self.watched().iter().filter_map(Weak::upgrade).any(|progress| progress.is_stalled(now))
+        {
             return Liveness::Stalled;
         }
         if !self.is_idle() {
-            return Liveness::Open(LOOK);
+            return Liveness::Open(CHECK_INTERVAL);
         }
+
         let mut since = self.at(&self.changed_ms);
-        let (most, over) = match self.is_new() {
-            true => (FIRST_REQUEST, Liveness::Silent),
-            false if self.head_ms.load(Ordering::Relaxed) == 0 => (IDLE, Liveness::Idle),
-            false => {
-                since = since.max(self.at(&self.head_ms));
-                (NEXT_HEADERS, Liveness::Idle)
-            }
+        let (timeout, on_timeout) = if self.is_new() {
+            (FIRST_REQUEST, Liveness::Silent)
+        } else if self.head_ms.load(Ordering::Relaxed) == 0 {
+            (IDLE, Liveness::Idle)
+        } else {
+            since = since.max(self.at(&self.head_ms));
+            (NEXT_HEADERS, Liveness::Idle)
         };
-        match most.checked_sub(now.saturating_duration_since(since)) {
+
+        match timeout.checked_sub(now.saturating_duration_since(since)) {
             // Check again early: a new request could start and miss its header timeout long before
             // the idle timeout.
             Some(left) if !left.is_zero() => Liveness::Open(left.min(NEXT_HEADERS)),
-            _ => over,
+            _ => on_timeout,
         }
     }
 }
@@ -280,10 +283,14 @@ mod tests {
         let silent = state();
         let used = state();
         used.begin(false);
-        assert_eq!(used.liveness(), Liveness::Open(LOOK));
+        assert_eq!(used.liveness(), Liveness::Open(CHECK_INTERVAL));
         tokio::time::advance(FIRST_REQUEST).await;
         assert_eq!(silent.liveness(), Liveness::Silent);
-        assert_eq!(used.liveness(), Liveness::Open(LOOK), "while its request is in progress");
+        assert_eq!(
+            used.liveness(),
+            Liveness::Open(CHECK_INTERVAL),
+            "while its request is in progress"
+        );
         assert_eq!(used.waiting_since(), None);
         used.end();
         assert_eq!(used.liveness(), Liveness::Open(NEXT_HEADERS));

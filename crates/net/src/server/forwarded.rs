@@ -44,12 +44,14 @@ impl TrustedProxies {
         if !self.trusts(peer.ip()) {
             return peer;
         }
+
         type ReadHop = fn(&[u8]) -> Option<IpAddr>;
         let (values, read): (_, ReadHop) = match self.header {
             ForwardedHeader::XForwardedFor => (headers.get_all("x-forwarded-for"), address),
             ForwardedHeader::Forwarded => (headers.get_all(header::FORWARDED), node),
         };
         let hops = values.iter().rev().flat_map(|value| from_the_end(value.as_bytes(), b','));
+
         let mut client = peer.ip();
         for hop in hops.map_while(read) {
             client = hop;
@@ -73,8 +75,7 @@ fn from_the_end(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
         let text = rest.take()?;
         let mut is_quoted = false;
         for (at, byte) in text.iter().enumerate().rev() {
-            let backslashes = || text[..at].iter().rev().take_while(|it| **it == b'\\').count();
-            if *byte == b'"' && backslashes().is_multiple_of(2) {
+            if *byte == b'"' && !is_escaped(text, at) {
                 is_quoted = !is_quoted;
             } else if *byte == separator && !is_quoted {
                 rest = Some(&text[..at]);
@@ -85,23 +86,37 @@ fn from_the_end(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
     })
 }
 
+fn is_escaped(text: &[u8], position: usize) -> bool {
+    let backslashes = text[..position].iter().rev().take_while(|byte| **byte == b'\\').count();
+    !backslashes.is_multiple_of(2)
+}
+
 /// Returns the address in a forwarded element's `for` parameter (RFC 7239, section 4).
 fn node(element: &[u8]) -> Option<IpAddr> {
-    from_the_end(element, b';').find_map(|pair| {
-        let (name, value) = pair.split_at_checked("for=".len())?;
-        name.eq_ignore_ascii_case(b"for=").then(|| address(value))
-    })?
+    for pair in from_the_end(element, b';') {
+        if let Some((name, value)) = pair.split_at_checked("for=".len())
+            && name.eq_ignore_ascii_case(b"for=")
+        {
+            return address(value);
+        }
+    }
+    None
 }
 
 /// Parses an address with an optional port. IPv6 addresses with a port are in brackets.
 fn address(bytes: &[u8]) -> Option<IpAddr> {
     let text = str::from_utf8(bytes).ok()?.trim_matches('"');
-    let bare = text.strip_prefix('[').and_then(|rest| rest.split_once(']')).map(|(ip, _)| ip);
-    let address = match bare {
-        Some(ip) => ip.parse().ok(),
-        None => text.parse().ok().or_else(|| text.parse::<SocketAddr>().ok().map(|it| it.ip())),
+    let address: IpAddr = if let Some(rest) = text.strip_prefix('[')
+        && let Some((ip, _)) = rest.split_once(']')
+    {
+        ip.parse().ok()?
+    } else if let Ok(ip) = text.parse() {
+        ip
+    } else {
+        text.parse::<SocketAddr>().ok()?.ip()
     };
-    address.map(|address: IpAddr| address.to_canonical())
+
+    Some(address.to_canonical())
 }
 
 #[cfg(test)]

@@ -75,9 +75,11 @@ impl Framing {
                     };
                 }
                 _ => {
+                    let unread = bytes;
                     // `skip_until` is fast, and cannot fail on a slice.
-                    let (all, length) = (bytes, bytes.skip_until(b'\n').unwrap_or_default());
-                    let line = &all[..length];
+                    let length = bytes.skip_until(b'\n').unwrap_or_default();
+                    let line = &unread[..length];
+
                     self.keep(line);
                     if line.ends_with(b"\n") && self.line_ends() {
                         return Some(self.heads);
@@ -109,6 +111,7 @@ impl Framing {
         let line = kept.trim_ascii();
         let is_empty = line.is_empty() && !is_cut;
         let is_strict = std::mem::take(&mut self.line_end) == *b"\r\n";
+
         self.state = match self.state {
             State::ChunkLength | State::Trailers if !is_strict => return self.stop(),
             State::Between if is_empty => State::Between,
@@ -130,6 +133,7 @@ impl Framing {
             State::Trailers => State::Trailers,
             state @ (State::Skipping(..) | State::Ignored) => state,
         };
+
         // Reuses the buffer for the next line.
         self.line = kept;
         self.line.clear();
@@ -144,30 +148,34 @@ impl Framing {
     fn head_ends(&mut self) -> bool {
         self.heads += 1;
         let head = std::mem::take(&mut self.head);
-        let is_ambiguous = head.has_length && head.has_coding;
+        if head.has_length && head.has_coding {
+            return self.stop();
+        }
+
         self.state = match (head.is_chunked, head.length) {
-            _ if is_ambiguous => State::Ignored,
             (true, _) => State::ChunkLength,
             (false, Some(length @ 1..)) => State::Skipping(length, After::Body),
             (false, _) => State::Between,
         };
-        is_ambiguous
+        false
     }
 }
 
 impl Head {
     fn read(&mut self, line: &[u8], is_cut: bool) {
         let Some(colon) = line.iter().position(|byte| *byte == b':') else { return };
-        let (name, value) = (&line[..colon], line[colon + 1..].trim_ascii());
-        let text = || str::from_utf8(value).unwrap_or_default();
+        let name = &line[..colon];
+        let value = line[colon + 1..].trim_ascii();
+
         if name.eq_ignore_ascii_case(b"content-length") {
             self.has_length = true;
-            self.length = text().parse().ok();
+            self.length = str::from_utf8(value).unwrap_or_default().parse().ok();
             // A truncated line hides the real length, so treat the request as ambiguous.
             self.has_coding |= is_cut;
         } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
             self.has_coding = true;
-            let last = text().rsplit(',').next().unwrap_or_default();
+            let codings = str::from_utf8(value).unwrap_or_default();
+            let last = codings.rsplit(',').next().unwrap_or_default();
             self.is_chunked = last.trim().eq_ignore_ascii_case("chunked");
             self.has_length |= is_cut;
         }
@@ -177,9 +185,10 @@ impl Head {
 /// Parses a chunk size. Returns `None` if it is invalid or longer than the kept part of the line.
 fn chunk_length(line: &[u8]) -> Option<u64> {
     let digits = line.split(|byte| matches!(byte, b';' | b' ' | b'\t' | b'\r')).next()?;
-    let is_whole = digits.len() < line.len() && digits.iter().all(u8::is_ascii_hexdigit);
-    let digits = std::str::from_utf8(digits).ok().filter(|_| is_whole)?;
-    u64::from_str_radix(digits, 16).ok()
+    if digits.len() == line.len() || !digits.iter().all(u8::is_ascii_hexdigit) {
+        return None;
+    }
+    u64::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
 }
 
 #[cfg(test)]

@@ -47,9 +47,13 @@ impl Listener {
         bound_buffers(&listener)?;
         lengthen_backlog(&listener)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
+
         let handler = Arc::new(ConnectionHandler::new(transport));
-        let (connections, spare) = (TaskTracker::new(), descriptors::spare());
-        let acceptor = Acceptor { handler: Arc::clone(&handler), connections, spare };
+        let acceptor = Acceptor {
+            handler: Arc::clone(&handler),
+            connections: TaskTracker::new(),
+            spare: descriptors::spare(),
+        };
         Ok(Self { handler, serving: tokio::spawn(acceptor.serve(listener)) })
     }
 
@@ -77,7 +81,7 @@ impl Listener {
     pub async fn closed(mut self, grace: Duration, aborting: CancellationToken) {
         let aborted = async {
             aborting.cancelled().await;
-            sleep(Duration::from_millis(limits::ABORTED_ANSWERS_MS)).await;
+            sleep(Duration::from_millis(limits::ABORTED_RESPONSES_MS)).await;
         };
         tokio::select! {
             biased;
@@ -85,6 +89,7 @@ impl Listener {
             () = sleep(grace) => {}
             () = aborted => {}
         }
+
         tracing::warn!("aborting requests that are still in flight");
         self.handler.stages.cut.cancel();
         let _ = (&mut self.serving).await;
@@ -114,9 +119,10 @@ impl Acceptor {
             };
             match accepted {
                 Ok((stream, peer)) => self.take(stream, peer),
-                Err(error) => self.refused(&listener, error).await,
+                Err(error) => self.recover(&listener, error).await,
             }
         }
+
         // The kernel may already have accepted more connections with requests. Serve those too.
         if let Err(error) = platform::drop_new_connections(&SockRef::from(&listener)) {
             tracing::debug!(%error, "cannot make the operating system drop new connections");
@@ -125,6 +131,7 @@ impl Acceptor {
         while let Ok(Ok((stream, peer))) = timeout_at(until, listener.accept()).await {
             self.take(stream, peer);
         }
+
         drop(listener);
         self.connections.close();
         self.connections.wait().await;
@@ -136,6 +143,7 @@ impl Acceptor {
             shed(ShedReason::Descriptors, peer);
             return;
         }
+
         let permit = match self.handler.transport.limiter.enter(peer.ip()) {
             Ok((permit, None)) => permit,
             Ok((permit, Some(reached))) => {
@@ -149,26 +157,29 @@ impl Acceptor {
 
     /// Handles a failed accept. If file descriptors have run out, rejects pending connections and
     /// evicts idle ones.
-    async fn refused(&mut self, listener: &tokio::net::TcpListener, error: io::Error) {
-        let is_of_a_client = matches!(
+    async fn recover(&mut self, listener: &tokio::net::TcpListener, error: io::Error) {
+        let is_client_error = matches!(
             error.kind(),
             io::ErrorKind::ConnectionAborted
                 | io::ErrorKind::ConnectionReset
                 | io::ErrorKind::ConnectionRefused
                 | io::ErrorKind::Interrupted
         );
-        if is_of_a_client {
+        if is_client_error {
             return;
         }
+
         log_limited!(warn, &error, "cannot accept a connection", %error);
         for _ in 0..limits::EVICTED_AT_ONCE {
             self.handler.transport.limiter.evict();
         }
+
         self.spare = None;
         while let Ok(Ok((_, peer))) = timeout(Duration::ZERO, listener.accept()).await {
             shed(ShedReason::Descriptors, peer);
         }
         self.spare = descriptors::spare();
+
         let pause = Duration::from_millis(limits::ACCEPT_PAUSE_MS);
         let _ = timeout(pause, self.handler.stages.closing.cancelled()).await;
     }

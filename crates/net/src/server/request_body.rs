@@ -65,10 +65,12 @@ impl HttpBody for RequestBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        match matches!(frame, None | Some(Err(_))) || self.body.is_end_stream() {
-            true => self.settle(),
-            false => self.state.note_body_data(),
+        if matches!(frame, None | Some(Err(_))) || self.body.is_end_stream() {
+            self.settle();
+        } else {
+            self.state.note_body_data();
         }
+
         // The bytes that make the framing ambiguous may arrive after the request has started.
         if !self.state.is_http2() && self.state.is_ambiguous() {
             return Poll::Ready(Some(Err(AmbiguousFraming.into())));

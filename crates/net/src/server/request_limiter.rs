@@ -23,15 +23,15 @@ pub struct RequestLimiter {
 pub struct RequestPermit {
     _permit: Option<Permit<IpAddr>>,
     /// Set if the request must be rejected.
-    pub refused: Option<Full>,
+    pub overload: Option<Full>,
 }
 
 impl RequestLimiter {
     /// Creates a limiter sized for this many connections, in total and per address.
-    pub fn new(connections_max: usize, of_address_max: usize) -> Self {
-        let of_address = of_address_max.max(limits::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX);
+    pub fn new(connections_max: usize, address_max: usize) -> Self {
+        let per_address = address_max.max(limits::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX);
         Self {
-            in_progress: Limiter::new(Capacity::new(connections_max + of_address, of_address)),
+            in_progress: Limiter::new(Capacity::new(connections_max + per_address, per_address)),
             rejections: Limiter::new(limits::UNREAD_REJECTIONS),
         }
     }
@@ -43,13 +43,14 @@ impl RequestLimiter {
     /// Fails if not even a rejection permit is available.
     pub fn enter(&self, address: IpAddr, quota: Quota) -> Result<RequestPermit, Full> {
         if quota == Quota::Connection {
-            return Ok(RequestPermit { _permit: None, refused: None });
+            return Ok(RequestPermit { _permit: None, overload: None });
         }
-        let (permit, rejected) = match self.in_progress.enter(address) {
+
+        let (permit, overload) = match self.in_progress.enter(address) {
             Ok(permit) => (permit, None),
             Err(full) => (self.rejections.enter(address)?, Some(full)),
         };
-        Ok(RequestPermit { _permit: Some(permit), refused: rejected })
+        Ok(RequestPermit { _permit: Some(permit), overload })
     }
 }
 
@@ -68,13 +69,13 @@ mod tests {
         let mut permits = Vec::new();
         for last in 1..100 {
             let taken = std::iter::from_fn(|| limiter.enter(address(last), Quota::Address).ok());
-            permits.extend(taken.take_while(|permit| permit.refused.is_none()));
+            permits.extend(taken.take_while(|permit| permit.overload.is_none()));
         }
         let other =
             limiter.enter(address(200), Quota::Address).expect("a permit for the rejection");
-        assert_eq!(other.refused, Some(Full::Node), "{} are in progress", permits.len());
+        assert_eq!(other.overload, Some(Full::Node), "{} are in progress", permits.len());
         assert!(
-            limiter.enter(address(200), Quota::Connection).expect("a permit").refused.is_none()
+            limiter.enter(address(200), Quota::Connection).expect("a permit").overload.is_none()
         );
     }
 
@@ -83,11 +84,11 @@ mod tests {
         let limiter = RequestLimiter::new(1, 1);
         let permits: Vec<_> =
             std::iter::from_fn(|| limiter.enter(address(1), Quota::Address).ok()).collect();
-        let rejected = permits.iter().filter(|permit| permit.refused.is_some()).count();
+        let rejected = permits.iter().filter(|permit| permit.overload.is_some()).count();
         // A limiter gives one key at most half of its permits.
         assert_eq!(rejected, limits::UNREAD_REJECTIONS.total / 2);
-        assert!(limiter.enter(address(2), Quota::Address).expect("a permit").refused.is_none());
+        assert!(limiter.enter(address(2), Quota::Address).expect("a permit").overload.is_none());
         drop(permits);
-        assert!(limiter.enter(address(1), Quota::Address).expect("a permit").refused.is_none());
+        assert!(limiter.enter(address(1), Quota::Address).expect("a permit").overload.is_none());
     }
 }

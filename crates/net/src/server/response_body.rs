@@ -70,26 +70,26 @@ impl ActiveRequest {
     }
 
     /// Returns the reason if the request must be rejected.
-    pub fn refused(&self) -> Option<Full> {
-        self.permit.as_ref().and_then(|permit| permit.refused)
+    pub fn overload(&self) -> Option<Full> {
+        self.permit.as_ref().and_then(|permit| permit.overload)
     }
 
     /// Wraps the response body. The request ends with its last byte.
     pub fn respond(self, body: Body) -> ResponseBody {
         // In HTTP/1.1, a single-chunk body goes to the socket immediately. In HTTP/2, a client can
         // stall any body.
-        let one_piece = limits::PIECE_MAX_BYTES as u64;
-        let is_gone = match self.state.is_http2() {
-            true => body.is_end_stream(),
-            false => body.size_hint().upper().is_some_and(|most| most <= one_piece),
+        let is_sent_at_once = if self.state.is_http2() {
+            body.is_end_stream()
+        } else {
+            body.size_hint().upper().is_some_and(|bytes| bytes <= limits::CHUNK_MAX_BYTES as u64)
         };
-        let request = match is_gone {
-            true => RequestEnd::BodyTaken { _in_progress: self },
-            false => {
-                let progress = Arc::new(Progress::new());
-                self.state.watch(Arc::downgrade(&progress));
-                RequestEnd::Sent(Arc::new(Sending { progress, _in_progress: self }))
-            }
+
+        let request = if is_sent_at_once {
+            RequestEnd::BodyTaken { _in_progress: self }
+        } else {
+            let progress = Arc::new(Progress::new());
+            self.state.watch(Arc::downgrade(&progress));
+            RequestEnd::Sent(Arc::new(Sending { progress, _in_progress: self }))
         };
         ResponseBody { body, left: Bytes::new(), request }
     }
@@ -128,22 +128,24 @@ impl HttpBody for ResponseBody {
             RequestEnd::BodyTaken { .. } => return Pin::new(&mut self.body).poll_frame(cx),
             RequestEnd::Sent(sending) => Arc::clone(sending),
         };
+
         if self.left.is_empty() {
             sending.progress.set_producing(true);
             let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
             sending.progress.set_producing(false);
-            match frame.map(|frame| frame.map(Frame::into_data)) {
-                None => return Poll::Ready(None),
-                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                Some(Ok(Err(other))) => return Poll::Ready(Some(Ok(other))),
-                Some(Ok(Ok(data))) => self.left = data,
+
+            let Some(Ok(frame)) = frame else { return Poll::Ready(frame) };
+            match frame.into_data() {
+                Ok(data) => self.left = data,
+                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let bytes = self.left.len().min(limits::PIECE_MAX_BYTES);
-        let bytes = self.left.split_to(bytes);
+
+        let length = self.left.len().min(limits::CHUNK_MAX_BYTES);
+        let bytes = self.left.split_to(length);
         sending.progress.add(bytes.len());
-        let piece = Bytes::from_owner(Chunk { bytes, sending });
-        Poll::Ready(Some(Ok(Frame::data(piece))))
+        let chunk = Bytes::from_owner(Chunk { bytes, sending });
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -151,7 +153,9 @@ impl HttpBody for ResponseBody {
     }
 
     fn size_hint(&self) -> SizeHint {
-        let (left, rest) = (self.left.len() as u64, self.body.size_hint());
+        let left = self.left.len() as u64;
+        let rest = self.body.size_hint();
+
         let mut hint = SizeHint::new();
         hint.set_lower(left + rest.lower());
         if let Some(upper) = rest.upper() {
@@ -191,13 +195,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_body_arrives_complete_and_then_its_request_ends() {
         let state = state();
-        let length = 5 * limits::PIECE_MAX_BYTES / 2;
+        let length = 5 * limits::CHUNK_MAX_BYTES / 2;
         let mut body = body_of(&state, length);
         assert_eq!(body.size_hint().exact(), Some(length as u64));
         let mut whole = 0;
         while let Some(frame) = body.frame().await {
             let data = frame.expect("fine").into_data().expect("data");
-            assert!(data.len() <= limits::PIECE_MAX_BYTES && data.iter().all(|byte| *byte == 7));
+            assert!(data.len() <= limits::CHUNK_MAX_BYTES && data.iter().all(|byte| *byte == 7));
             whole += data.len();
         }
         assert_eq!(whole, length);
@@ -209,7 +213,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_nothing_is_stalled_and_a_slow_one_is_not() {
         let state = state();
-        let mut body = body_of(&state, 4 * limits::PIECE_MAX_BYTES);
+        let mut body = body_of(&state, 4 * limits::CHUNK_MAX_BYTES);
         for _ in 0..3 {
             let taken = piece(&mut body).await;
             tokio::time::advance(MOST / 2).await;
@@ -224,7 +228,7 @@ mod tests {
     /// In HTTP/2, a client can stall even the smallest response by giving its stream a zero window.
     #[tokio::test(start_paused = true)]
     async fn a_response_that_the_client_holds_back_does_not_protect_its_connection() {
-        for bytes in [1, 4 * limits::PIECE_MAX_BYTES] {
+        for bytes in [1, 4 * limits::CHUNK_MAX_BYTES] {
             let state = state();
             let mut body = body_of(&state, bytes);
             let held = piece(&mut body).await;
@@ -242,7 +246,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_can_pause_for_a_moment() {
         let state = state();
-        let mut body = body_of(&state, 4 * limits::PIECE_MAX_BYTES);
+        let mut body = body_of(&state, 4 * limits::CHUNK_MAX_BYTES);
         drop(piece(&mut body).await);
         let _held = piece(&mut body).await;
         assert_eq!(state.waiting_since(), None);
@@ -255,7 +259,7 @@ mod tests {
         let state = state();
         let limiter = RequestLimiter::new(1, 1);
         let active = ActiveRequest::new(&state, true, &limiter).expect("a permit");
-        let mut body = active.respond(Body::from(vec![7; 2 * limits::PIECE_MAX_BYTES]));
+        let mut body = active.respond(Body::from(vec![7; 2 * limits::CHUNK_MAX_BYTES]));
         let held = [piece(&mut body).await, piece(&mut body).await];
         assert!(body.frame().await.is_none());
         drop(body);

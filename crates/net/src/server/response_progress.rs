@@ -80,14 +80,14 @@ impl Progress {
     pub fn waits_for_client(&self, now: Instant) -> bool {
         let inner = self.inner();
         let pause = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
-        let pauses = inner.is_taken && now.saturating_duration_since(inner.moved) < pause;
-        inner.waits() && !pauses
+        let is_pausing = inner.is_taken && now.saturating_duration_since(inner.moved) < pause;
+        inner.waits() && !is_pausing
     }
 
     /// Returns whether the client has left pending data unread for too long.
     pub fn is_stalled(&self, now: Instant) -> bool {
         let inner = self.inner();
-        let most = Duration::from_secs(limits::READ_PROGRESS_TIMEOUT_S);
-        inner.waits() && now.saturating_duration_since(inner.moved) >= most
+        let timeout = Duration::from_secs(limits::READ_PROGRESS_TIMEOUT_S);
+        inner.waits() && now.saturating_duration_since(inner.moved) >= timeout
     }
 }

@@ -98,6 +98,7 @@ impl AsyncRead for Socket {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+
         let read = buffer.filled().get(before..).unwrap_or_default();
         if let Some(number) = self.framing.read(read) {
             self.state.note_ambiguous(number);
@@ -140,6 +141,7 @@ impl AsyncWrite for Socket {
             self.has_ended = true;
             self.timer = None;
         }
+
         let mut discarded = [0; 4096];
         loop {
             let mut buffer = ReadBuf::new(&mut discarded);

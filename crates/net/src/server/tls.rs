@@ -16,7 +16,7 @@ use arc_swap::ArcSwap;
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::WebPkiClientVerifier,
+    server::{WebPkiClientVerifier, danger::ClientCertVerifier},
 };
 use sha2::{Digest, Sha256};
 use tokio::{
@@ -66,8 +66,6 @@ impl Tls {
     ///
     /// Fails if a file is missing or unusable. The error names its configuration key.
     pub fn start(files: &TlsFiles) -> Result<Option<Self>, TlsError> {
-        let missing =
-            |key: &str, other: &str| TlsError(format!("{key}: it is required with {other}"));
         match (&files.certificate_file, &files.key_file, &files.client_ca_file) {
             (None, None, None) => return Ok(None),
             (None, _, _) => {
@@ -76,10 +74,11 @@ impl Tls {
             (Some(_), None, _) => return Err(missing("tls.key_file", "tls.certificate_file")),
             (Some(_), Some(_), _) => {}
         }
+
         // Take the digest before reading the files, so that no change is missed.
-        let known = digest(files);
+        let last_digest = digest(files);
         let current = Arc::new(ArcSwap::from_pointee(read(files)?));
-        let watcher = tokio::spawn(watch(files.clone(), known, Arc::clone(&current)));
+        let watcher = tokio::spawn(watch(files.clone(), last_digest, Arc::clone(&current)));
         Ok(Some(Self { current, _watcher: Arc::new(AbortOnDropHandle::new(watcher)) }))
     }
 
@@ -97,18 +96,19 @@ impl Tls {
             stream.shutdown().await?;
             return Err(io::Error::other("the client does not use TLS"));
         }
+
         TlsAcceptor::from(self.current.load_full()).accept(stream).await.map(Box::new)
     }
 }
 
 /// Reloads the configuration whenever the files change.
-async fn watch(files: TlsFiles, mut known: [u8; 32], current: Arc<ArcSwap<ServerConfig>>) {
+async fn watch(files: TlsFiles, mut last_digest: [u8; 32], current: Arc<ArcSwap<ServerConfig>>) {
     loop {
-        sleep(Duration::from_secs(limits::TLS_FILES_LOOK_EVERY_S)).await;
-        let found = digest(&files);
-        if found != known {
+        sleep(Duration::from_secs(limits::TLS_FILES_CHECK_INTERVAL_S)).await;
+        let new_digest = digest(&files);
+        if new_digest != last_digest {
             reload(&files, &current);
-            known = found;
+            last_digest = new_digest;
         }
     }
 }
@@ -138,29 +138,23 @@ fn digest(files: &TlsFiles) -> [u8; 32] {
 }
 
 fn read(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
-    let unusable = |key: &str, path: &Path, error: &dyn std::fmt::Display| {
-        TlsError(format!("{key}: {} cannot be used: {error}", path.display()))
-    };
     let certificate = files.certificate_file.as_deref().unwrap_or(Path::new(""));
     let chain = certificates(certificate)
         .map_err(|error| unusable("tls.certificate_file", certificate, &error))?;
     let key_file = files.key_file.as_deref().unwrap_or(Path::new(""));
     let key = PrivateKeyDer::from_pem_file(key_file)
         .map_err(|error| unusable("tls.key_file", key_file, &error))?;
+
     let builder = ServerConfig::builder();
     let builder = match &files.client_ca_file {
         None => builder.with_no_client_auth(),
         Some(path) => {
-            let unusable =
-                |error: &dyn std::fmt::Display| unusable("tls.client_ca_file", path, error);
-            let mut roots = RootCertStore::empty();
-            for certificate in certificates(path).map_err(|error| unusable(&error))? {
-                roots.add(certificate).map_err(|error| unusable(&error))?;
-            }
-            let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build();
-            builder.with_client_cert_verifier(verifier.map_err(|error| unusable(&error))?)
+            let verifier = client_verifier(path)
+                .map_err(|error| unusable("tls.client_ca_file", path, &error))?;
+            builder.with_client_cert_verifier(verifier)
         }
     };
+
     let mut config = builder
         .with_single_cert(chain, key)
         .map_err(|error| unusable("tls.key_file", key_file, &error))?;
@@ -168,10 +162,27 @@ fn read(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
     Ok(config)
 }
 
+fn client_verifier(ca_file: &Path) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates(ca_file)? {
+        roots.add(certificate).map_err(|error| error.to_string())?;
+    }
+    WebPkiClientVerifier::builder(Arc::new(roots)).build().map_err(|error| error.to_string())
+}
+
+fn missing(key: &str, other: &str) -> TlsError {
+    TlsError(format!("{key}: it is required with {other}"))
+}
+
+fn unusable(key: &str, path: &Path, error: &dyn std::fmt::Display) -> TlsError {
+    TlsError(format!("{key}: {} cannot be used: {error}", path.display()))
+}
+
 /// Reads the certificates in a file, which must contain at least one.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-    let certificates: Vec<_> = read.map_err(|error| error.to_string())?;
+    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
+        .and_then(Iterator::collect)
+        .map_err(|error| error.to_string())?;
     if certificates.is_empty() {
         Err("it contains no certificate".into())
     } else {
