@@ -46,11 +46,13 @@ impl HostLookup {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
         }
+
         // Parse leniently, because the hosts file may contain names that DNS does not allow.
         let mut name = Name::from_str_relaxed(host).map_err(|_| ResolveError::Unknown)?;
         if matches!(self, Self::Absolute) {
             name.set_fqdn(true);
         }
+
         let resolver = system_resolver().map_err(|error| {
             log_limited!(
                 warn, &error,
@@ -59,7 +61,7 @@ impl HostLookup {
             );
             ResolveError::DnsFailed
         })?;
-        let found = resolver.lookup_ip(name).await.map_err(|error| {
+        let lookup = resolver.lookup_ip(name).await.map_err(|error| {
             tracing::debug!(%error, host, "host not found");
             if error.is_no_records_found() {
                 ResolveError::Unknown
@@ -67,7 +69,8 @@ impl HostLookup {
                 ResolveError::DnsFailed
             }
         })?;
-        let addresses: Vec<IpAddr> = found.iter().collect();
+
+        let addresses: Vec<IpAddr> = lookup.iter().collect();
         if addresses.is_empty() { Err(ResolveError::Unknown) } else { Ok(addresses) }
     }
 }
@@ -75,8 +78,10 @@ impl HostLookup {
 /// Reads the current system configuration, which may list no DNS servers.
 pub(super) fn system_config() -> (ResolverConfig, ResolverOpts) {
     read_system_conf().unwrap_or_else(|_| {
-        let servers = platform::fallback_dns_servers().into_iter();
-        let servers = servers.map(NameServerConfig::udp_and_tcp).collect();
+        let servers = platform::fallback_dns_servers()
+            .into_iter()
+            .map(NameServerConfig::udp_and_tcp)
+            .collect();
         (ResolverConfig::from_parts(None, Vec::new(), servers), ResolverOpts::default())
     })
 }
@@ -87,6 +92,7 @@ fn system_resolver() -> Result<TokioResolver, hickory_resolver::net::NetError> {
     let (config, options) = system_config();
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     *builder.options_mut() = options;
+
     let options = builder.options_mut();
     options.cache_size = 0;
     options.use_hosts_file = ResolveHosts::Always;

@@ -60,16 +60,17 @@ impl Resolver {
         let mut name = Name::from_ascii(name)
             .map_err(|error| NoResponse(format!("the name cannot be looked up: {error}")))?;
         name.set_fqdn(true);
-        let whole = Duration::from_millis(limits::DNS_CHECK_MAX_MS);
-        let response = tokio::time::timeout(whole, self.try_servers(&name));
-        response.await.unwrap_or_else(|_| Err(NoResponse("the DNS lookup timed out".to_owned())))
+
+        let timeout = Duration::from_millis(limits::DNS_CHECK_MAX_MS);
+        tokio::time::timeout(timeout, self.try_servers(&name))
+            .await
+            .unwrap_or_else(|_| Err(NoResponse("the DNS lookup timed out".to_owned())))
     }
 
     async fn try_servers(&self, name: &Name) -> Result<TxtResponse, NoResponse> {
-        let servers = match self.servers.is_empty() {
-            true => system_servers()?,
-            false => self.servers.clone(),
-        };
+        let servers =
+            if self.servers.is_empty() { system_servers()? } else { self.servers.clone() };
+
         let mut failures = Vec::new();
         for server in servers {
             let response = tokio::time::timeout(self.timeout, self.query(&server, name));
@@ -85,19 +86,20 @@ impl Resolver {
             );
             failures.push(why.public);
         }
+
+        if failures.is_empty() {
+            return Err(NoResponse("no DNS server is configured".to_owned()));
+        }
         failures.dedup();
-        Err(NoResponse(match failures.is_empty() {
-            true => "no DNS server is configured".to_owned(),
-            false => format!("the server {}", failures.join("; the next one ")),
-        }))
+        Err(NoResponse(format!("the server {}", failures.join("; the next one "))))
     }
 
     async fn query(&self, server: &DnsServer, name: &Name) -> Result<TxtResponse, ServerError> {
-        let found = HostLookup::WithSearchDomains.find(&server.host).await;
-        let address = found.ok().and_then(|found| found.first().copied());
-        let address = address.ok_or_else(|| ServerError::new("has no address"))?;
+        let addresses = HostLookup::WithSearchDomains.find(&server.host).await.unwrap_or_default();
+        let &address = addresses.first().ok_or_else(|| ServerError::new("has no address"))?;
         let resolver = stub_resolver(SocketAddr::new(address, server.port), self.timeout)
             .map_err(|error| server_error(&error))?;
+
         match resolver.lookup(name.clone(), RecordType::TXT).await {
             Ok(lookup) => {
                 let records = lookup.answers().iter().filter_map(|record| match &record.data {
@@ -127,12 +129,13 @@ fn system_servers() -> Result<Vec<DnsServer>, NoResponse> {
     if config.name_servers().is_empty() {
         return Err(NoResponse("the system configuration lists no DNS server".to_owned()));
     }
-    let servers = config.name_servers().iter().take(limits::DNS_SERVERS_MAX);
-    let address = |server: &NameServerConfig| {
+
+    let mut servers = Vec::new();
+    for server in config.name_servers().iter().take(limits::DNS_SERVERS_MAX) {
         let port = server.connections.first().map_or(53, |connection| connection.port);
-        SocketAddr::new(server.ip, port).into()
-    };
-    Ok(servers.map(address).collect())
+        servers.push(SocketAddr::new(server.ip, port).into());
+    }
+    Ok(servers)
 }
 
 fn stub_resolver(server: SocketAddr, timeout: Duration) -> Result<TokioResolver, NetError> {
@@ -142,6 +145,7 @@ fn stub_resolver(server: SocketAddr, timeout: Duration) -> Result<TokioResolver,
     });
     let server = NameServerConfig::new(server.ip(), true, connections.into());
     let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
+
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     let options: &mut ResolverOpts = builder.options_mut();
     options.timeout = timeout;

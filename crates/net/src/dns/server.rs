@@ -24,13 +24,13 @@ impl DnsServer {
         if let Ok(ip) = text.trim_matches(['[', ']']).parse() {
             return Some(SocketAddr::new(ip, DNS_PORT).into());
         }
+
         let (host, port) = match text.split_once(':') {
             Some((host, port)) => (host, port.parse().ok()?),
             None => (text, DNS_PORT),
         };
-        let is_host = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
         let is_valid = (1..=limits::DOMAIN_NAME_MAX_BYTES).contains(&host.len())
-            && host.chars().all(is_host)
+            && host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
             && port != 0;
         is_valid.then(|| Self { host: host.to_owned(), port })
     }
@@ -44,9 +44,10 @@ impl From<SocketAddr> for DnsServer {
 
 impl fmt::Display for DnsServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
         }
     }
 }

@@ -9,7 +9,7 @@
 use std::{sync::Arc, time::Duration};
 
 use reqwest::{
-    Method, Proxy, RequestBuilder, Response,
+    Method, RequestBuilder, Response,
     dns::{Name, Resolve, Resolving},
     header::{self, HeaderMap, HeaderValue},
     redirect,
@@ -47,13 +47,10 @@ impl Client {
     ) -> Self {
         let lookup = Lookup { guard: Arc::clone(guard), limit: limit * 4 / 5 };
         let builder = || builder(network, kept_for).connect_timeout(limit * 9 / 10);
-        let build = |builder: reqwest::ClientBuilder| {
-            builder.build().expect("the TLS settings are for the rustls that reqwest uses")
-        };
-        let through = |proxy: Proxy| build(builder().proxy(proxy));
+
         Self {
             direct: build(builder().dns_resolver(lookup.clone())),
-            proxied: network.proxy.clone().map(through),
+            proxied: network.proxy.clone().map(|proxy| build(builder().proxy(proxy))),
             lookup,
             network: network.clone(),
             limit,
@@ -72,23 +69,19 @@ impl Client {
         url: &Url,
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, TransportError> {
-        let send = async |client: &reqwest::Client| {
-            fill(client.request(method, url.clone())).send().await.map_err(|error| {
-                // The URL's query may contain a secret.
-                let error = error.without_url();
-                tracing::debug!(?error, host = url.host_str(), "an outbound request failed");
-                fault::of(&error)
-            })
-        };
         let routed = async {
-            match self.proxied.as_ref().filter(|_| self.network.is_behind_proxy(url)) {
-                None => send(&self.direct).await,
-                Some(proxied) => {
-                    self.lookup.check(url).await?;
-                    send(proxied).await.map_err(behind_proxy)
-                }
+            if let Some(proxied) = &self.proxied
+                && self.network.is_behind_proxy(url)
+            {
+                self.lookup.check(url).await?;
+                let request = fill(proxied.request(method, url.clone()));
+                execute(request, url).await.map_err(behind_proxy)
+            } else {
+                let request = fill(self.direct.request(method, url.clone()));
+                execute(request, url).await
             }
         };
+
         timeout(self.limit, routed).await.map_err(|_| TransportError::Timeout)?
     }
 }
@@ -97,10 +90,25 @@ impl Network {
     /// Returns a client with no SSRF guard, for operator-supplied URLs. Plain http bypasses the
     /// proxy, because cloud metadata services must be reached directly.
     pub fn unguarded_client(&self, connect_within: Duration) -> reqwest::Client {
-        let builder = builder(self, Some(connect_within)).connect_timeout(connect_within);
-        let builder = self.https_proxy.iter().cloned().fold(builder, reqwest::ClientBuilder::proxy);
-        builder.build().expect("the TLS settings are for the rustls that reqwest uses")
+        let mut builder = builder(self, Some(connect_within)).connect_timeout(connect_within);
+        if let Some(proxy) = &self.https_proxy {
+            builder = builder.proxy(proxy.clone());
+        }
+        build(builder)
     }
+}
+
+async fn execute(request: RequestBuilder, url: &Url) -> Result<Response, TransportError> {
+    request.send().await.map_err(|error| {
+        // The URL's query may contain a secret.
+        let error = error.without_url();
+        tracing::debug!(?error, host = url.host_str(), "an outbound request failed");
+        fault::of(&error)
+    })
+}
+
+fn build(builder: reqwest::ClientBuilder) -> reqwest::Client {
+    builder.build().expect("the TLS settings are for the rustls that reqwest uses")
 }
 
 fn builder(network: &Network, kept_for: Option<Duration>) -> reqwest::ClientBuilder {
@@ -115,6 +123,7 @@ fn builder(network: &Network, kept_for: Option<Duration>) -> reqwest::ClientBuil
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true);
+
     match kept_for {
         None => builder.pool_max_idle_per_host(0),
         Some(time) => builder.pool_max_idle_per_host(1).pool_idle_timeout(time),
@@ -122,12 +131,12 @@ fn builder(network: &Network, kept_for: Option<Duration>) -> reqwest::ClientBuil
 }
 
 /// Blames connection failures on the proxy, since it is the only host the node connects to.
-fn behind_proxy(fault: TransportError) -> TransportError {
+fn behind_proxy(error: TransportError) -> TransportError {
     let cannot_connect = matches!(
-        fault,
+        error,
         TransportError::Unresolved | TransportError::Refused | TransportError::Unreachable
     );
-    if cannot_connect { TransportError::ProxyUnreachable } else { fault }
+    if cannot_connect { TransportError::ProxyUnreachable } else { error }
 }
 
 /// Resolves names through the guard, with a timeout.
@@ -140,11 +149,12 @@ struct Lookup {
 impl Lookup {
     /// Checks the host name in `url`. IP literals were already checked by [`super::check_url`].
     async fn check(&self, url: &Url) -> Result<(), TransportError> {
+        let Some(name) = url.domain() else { return Ok(()) };
         // A name that the operator allows may be resolvable only by the proxy.
-        let Some(name) = url.domain().filter(|it| !self.guard.private_hosts().allows_name(it))
-        else {
+        if self.guard.private_hosts().allows_name(name) {
             return Ok(());
-        };
+        }
+
         let name = name.parse().map_err(|_| TransportError::Unresolved)?;
         self.resolve(name).await.map(drop).map_err(|error| fault::of(&*error))
     }
@@ -152,7 +162,7 @@ impl Lookup {
 
 impl Resolve for Lookup {
     fn resolve(&self, name: Name) -> Resolving {
-        let found = timeout(self.limit, self.guard.resolve(name));
-        Box::pin(async { found.await.map_err(|_| ResolveError::DnsFailed)? })
+        let lookup = timeout(self.limit, self.guard.resolve(name));
+        Box::pin(async { lookup.await.map_err(|_| ResolveError::DnsFailed)? })
     }
 }

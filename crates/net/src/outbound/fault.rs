@@ -63,12 +63,12 @@ pub enum TransportError {
 
 /// Classifies an HTTP client error.
 pub fn of(error: &(dyn Error + 'static)) -> TransportError {
-    let find = |cause_of: fn(&(dyn Error + 'static)) -> Option<TransportError>| {
-        chain(error).find_map(cause_of)
-    };
     // The outer reqwest and hyper errors say little beyond which phase failed.
-    let found = find(specific).or_else(|| find(of_reqwest)).or_else(|| find(of_http));
-    found.unwrap_or(TransportError::Unreachable)
+    chain(error)
+        .find_map(specific)
+        .or_else(|| chain(error).find_map(of_reqwest))
+        .or_else(|| chain(error).find_map(of_http))
+        .unwrap_or(TransportError::Unreachable)
 }
 
 /// Returns `error` and its sources, outermost first.
@@ -95,6 +95,7 @@ fn specific(error: &(dyn Error + 'static)) -> Option<TransportError> {
     if let Some(error) = error.downcast_ref() {
         return Some(of_tls(error));
     }
+
     match error.downcast_ref() {
         Some(error) => of_io(error),
         None => of_tunnel(&error.to_string()),
@@ -140,11 +141,16 @@ fn of_io(error: &io::Error) -> Option<TransportError> {
 
 fn of_reqwest(error: &(dyn Error + 'static)) -> Option<TransportError> {
     let error = error.downcast_ref::<reqwest::Error>()?;
-    match error {
-        _ if error.is_builder() => Some(TransportError::InvalidUrl),
-        _ if error.is_dns() => Some(TransportError::Unresolved),
-        _ if error.is_timeout() && error.is_connect() => Some(TransportError::ConnectTimeout),
-        _ => error.is_timeout().then_some(TransportError::Timeout),
+    if error.is_builder() {
+        Some(TransportError::InvalidUrl)
+    } else if error.is_dns() {
+        Some(TransportError::Unresolved)
+    } else if error.is_timeout() && error.is_connect() {
+        Some(TransportError::ConnectTimeout)
+    } else if error.is_timeout() {
+        Some(TransportError::Timeout)
+    } else {
+        None
     }
 }
 
@@ -160,10 +166,11 @@ fn of_tunnel(message: &str) -> Option<TransportError> {
 fn of_http(error: &(dyn Error + 'static)) -> Option<TransportError> {
     let error = error.downcast_ref::<hyper::Error>()?;
     // A malformed chunk is an I/O error inside a hyper error.
-    let is_malformed = |cause: &io::Error| {
-        matches!(cause.kind(), io::ErrorKind::InvalidData | io::ErrorKind::InvalidInput)
-    };
-    let has_bad_chunk = chain(error).filter_map(|cause| cause.downcast_ref()).any(is_malformed);
+    let has_bad_chunk =
+        chain(error).filter_map(|cause| cause.downcast_ref::<io::Error>()).any(|cause| {
+            matches!(cause.kind(), io::ErrorKind::InvalidData | io::ErrorKind::InvalidInput)
+        });
+
     Some(if error.is_parse() || has_bad_chunk {
         TransportError::NotHttp
     } else {
@@ -172,8 +179,8 @@ fn of_http(error: &(dyn Error + 'static)) -> Option<TransportError> {
 }
 
 /// Returns the cause as a clause.
-pub const fn cause(fault: TransportError) -> &'static str {
-    match fault {
+pub const fn cause(error: TransportError) -> &'static str {
+    match error {
         TransportError::Status => "the response status is not 2xx",
         TransportError::Timeout => "the server did not respond in time",
         TransportError::Unreachable => {
@@ -211,8 +218,8 @@ pub const fn cause(fault: TransportError) -> &'static str {
 }
 
 /// Returns the cause of a node's failed request and its fix, as two clauses.
-pub fn explain(fault: TransportError) -> String {
-    let remedy = match fault {
+pub fn explain(error: TransportError) -> String {
+    let remedy = match error {
         TransportError::Status => "redirects are not followed",
         TransportError::Timeout | TransportError::Closed => "check that server's log",
         TransportError::Unreachable | TransportError::ConnectTimeout => {
@@ -241,5 +248,5 @@ pub fn explain(fault: TransportError) -> String {
         }
         TransportError::ProxyRefused => "check the proxy's log",
     };
-    format!("{}; {remedy}", cause(fault))
+    format!("{}; {remedy}", cause(error))
 }

@@ -55,21 +55,22 @@ pub enum FetchError {
 impl FetchError {
     /// Builds the error for an unexpected status.
     pub fn of_status(status: StatusCode, headers: &HeaderMap) -> Self {
-        match shown(headers, &header::LOCATION).filter(|_| status.is_redirection()) {
+        if status.is_redirection()
+            && let Some(location) = shown(headers, &header::LOCATION)
+        {
             // The query and userinfo may contain secrets.
-            Some(to) => {
-                let to = without_credentials(to.split(['?', '#']).next().unwrap_or_default());
-                Self::Redirect { status: status.as_u16(), to }
-            }
-            None => Self::Status(status),
+            let to = without_credentials(location.split(['?', '#']).next().unwrap_or_default());
+            return Self::Redirect { status: status.as_u16(), to };
         }
+        Self::Status(status)
     }
 
     /// Builds the error for a body that is not JSON.
     pub fn of_body(headers: &HeaderMap, why: String) -> Self {
-        let encoding = shown(headers, &header::CONTENT_ENCODING);
-        let encoding = encoding.filter(|name| !name.eq_ignore_ascii_case("identity"));
-        encoding.map_or(Self::NotJson(why), Self::Encoded)
+        match shown(headers, &header::CONTENT_ENCODING) {
+            Some(encoding) if !encoding.eq_ignore_ascii_case("identity") => Self::Encoded(encoding),
+            _ => Self::NotJson(why),
+        }
     }
 }
 
@@ -116,20 +117,22 @@ impl Fetcher {
         self.get_at_most(url, limits::FETCHED_MAX_BYTES).await
     }
 
-    /// Like [`Self::get`], with a size limit of `most_bytes`.
+    /// Like [`Self::get`], with a size limit of `max_bytes`.
     ///
     /// # Errors
     ///
     /// See [`Self::get`].
-    pub async fn get_at_most(&self, url: &str, most_bytes: usize) -> Result<Fetched, FetchError> {
+    pub async fn get_at_most(&self, url: &str, max_bytes: usize) -> Result<Fetched, FetchError> {
         let deadline = Instant::now() + TIMEOUT;
         let response = self.send(Method::GET, url, |request| request).await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::of_status(response.status(), response.headers()));
         }
+
         let cache_control = response.headers().get(header::CACHE_CONTROL);
         let max_age_s = cache_control.and_then(|value| max_age_s(value.to_str().ok()?));
-        Ok(Fetched { document: read_json(response, deadline, most_bytes).await?, max_age_s })
+        let document = read_json(response, deadline, max_bytes).await?;
+        Ok(Fetched { document, max_age_s })
     }
 
     /// Sends a request, customized by `fill`, to an endpoint that also reports errors as JSON.
@@ -148,6 +151,7 @@ impl Fetcher {
         let response = self.send(method, url, fill).await?;
         let status = response.status();
         let rejection = FetchError::of_status(status, response.headers());
+
         match read_json(response, deadline, limits::FETCHED_MAX_BYTES).await {
             Ok(document) if !status.is_redirection() => Ok((status, document)),
             Err(error) if status.is_success() => Err(error),
@@ -163,33 +167,36 @@ impl Fetcher {
     ) -> Result<Response, FetchError> {
         // IP literals are never resolved, so the guard would not see them.
         let url = check_url(url, &self.private_hosts).map_err(FetchError::Url)?;
-        let fill =
-            |request: RequestBuilder| fill(request.header(header::ACCEPT, "application/json"));
-        self.client.send(method, &url, fill).await.map_err(FetchError::Request)
+        self.client
+            .send(method, &url, |request| fill(request.header(header::ACCEPT, "application/json")))
+            .await
+            .map_err(FetchError::Request)
     }
 }
 
 async fn read_json(
     mut response: Response,
     deadline: Instant,
-    most_bytes: usize,
+    max_bytes: usize,
 ) -> Result<Value, FetchError> {
-    let body = timeout_at(deadline, read(&mut response, most_bytes)).await;
-    let body = body.map_err(|_| FetchError::Request(TransportError::Timeout))??;
+    let body = timeout_at(deadline, read(&mut response, max_bytes))
+        .await
+        .map_err(|_| FetchError::Request(TransportError::Timeout))??;
     json::parse(&body, limits::FETCHED_JSON)
         .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))
 }
 
-async fn read(response: &mut Response, most_bytes: usize) -> Result<Vec<u8>, FetchError> {
-    let failed = |error: reqwest::Error| FetchError::Request(fault::of(&error));
-    let mut whole = Vec::new();
-    while let Some(chunk) = response.chunk().await.map_err(failed)? {
-        whole.extend_from_slice(&chunk);
-        if whole.len() > most_bytes {
-            return Err(FetchError::TooLarge(most_bytes));
+async fn read(response: &mut Response, max_bytes: usize) -> Result<Vec<u8>, FetchError> {
+    let mut body = Vec::new();
+    while let Some(chunk) =
+        response.chunk().await.map_err(|error| FetchError::Request(fault::of(&error)))?
+    {
+        body.extend_from_slice(&chunk);
+        if body.len() > max_bytes {
+            return Err(FetchError::TooLarge(max_bytes));
         }
     }
-    Ok(whole)
+    Ok(body)
 }
 
 /// Returns the freshness lifetime, in seconds, that a `Cache-Control` header allows.
@@ -206,7 +213,8 @@ fn max_age_s(cache_control: &str) -> Option<u64> {
 fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("//") else { return url.to_owned() };
     let authority = rest.split(['/', '\\']).next().unwrap_or_default();
-    format!("{scheme}//{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
+    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+    format!("{scheme}//{}", &rest[host_start..])
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ const MAPPED: Ipv6Addr = Ipv6Addr::new(0, 0, 0, 0, 0, 0xffff, 0, 0);
 
 /// Blocked networks, each with a description. The first match wins. The last entries cover
 /// everything outside IPv6 global unicast (2000::/3).
-const REFUSED: &[(IpNet, &str)] = &[
+const BLOCKED: &[(IpNet, &str)] = &[
     (v4(0, 0, 0, 8), "an unspecified address"),
     (v4(10, 0, 0, 8), "a private address"),
     (v4(100, 64, 0, 10), "a carrier-grade NAT address"),
@@ -66,9 +66,9 @@ const REFUSED: &[(IpNet, &str)] = &[
 ];
 
 /// Describes the address if it is blocked.
-fn refusal_reason(address: IpAddr, allowed: &PrivateHosts) -> Option<&'static str> {
-    let refused = REFUSED.iter().find(|(net, _)| net.contains(&address));
-    refused.filter(|_| !allowed.allows_address(address)).map(|(_, what)| *what)
+fn block_reason(address: IpAddr, allowed: &PrivateHosts) -> Option<&'static str> {
+    let (_, description) = BLOCKED.iter().find(|(network, _)| network.contains(&address))?;
+    if allowed.allows_address(address) { None } else { Some(description) }
 }
 
 /// A blocked address.
@@ -87,12 +87,13 @@ pub struct Forbidden {
 /// The error completes a sentence that starts with the field's name.
 pub fn check_url(text: &str, allowed: &PrivateHosts) -> Result<Url, String> {
     if text.len() > limits::URL_MAX_BYTES {
-        let most = limits::URL_MAX_BYTES;
-        return Err(format!("must be at most {most} bytes; got {}", text.len()));
+        let max_bytes = limits::URL_MAX_BYTES;
+        return Err(format!("must be at most {max_bytes} bytes; got {}", text.len()));
     }
     if text.chars().any(|c| c.is_control() || c.is_whitespace()) {
         return Err("must not contain spaces or control characters".into());
     }
+
     let url = Url::parse(text)
         .map_err(|error| format!("must be a URL, such as https://example.com/path: {error}"))?;
     match url.scheme() {
@@ -107,12 +108,13 @@ pub fn check_url(text: &str, allowed: &PrivateHosts) -> Result<Url, String> {
     if url.fragment().is_some() {
         return Err("must not contain a fragment (#…): it would not be sent".into());
     }
+
     let forbidden = match url.host() {
         None => return Err("must include a host".into()),
-        Some(Host::Ipv4(address)) => refusal_reason(address.into(), allowed),
-        Some(Host::Ipv6(address)) => refusal_reason(address.into(), allowed),
+        Some(Host::Ipv4(address)) => block_reason(address.into(), allowed),
+        Some(Host::Ipv6(address)) => block_reason(address.into(), allowed),
         Some(Host::Domain(name)) => {
-            (is_local(name) && !allowed.allows_name(name)).then_some("this machine")
+            (is_localhost_name(name) && !allowed.allows_name(name)).then_some("this machine")
         }
     };
     match forbidden {
@@ -125,7 +127,7 @@ pub fn check_url(text: &str, allowed: &PrivateHosts) -> Result<Url, String> {
 }
 
 /// Whether a name refers to this machine (RFC 6761, section 6.3).
-fn is_local(name: &str) -> bool {
+fn is_localhost_name(name: &str) -> bool {
     let name = name.trim_end_matches('.');
     name == "localhost" || name.ends_with(".localhost")
 }
@@ -144,7 +146,7 @@ impl Guard {
 
     /// Creates a guard that uses the system's hosts file and DNS servers.
     pub fn of_system(allowed: PrivateHosts) -> Self {
-        Self::new(Arc::new(SystemResolver(allowed.clone())), allowed)
+        Self::new(Arc::new(SystemResolver { allowed: allowed.clone() }), allowed)
     }
 
     /// Returns the private destinations that are allowed.
@@ -157,30 +159,35 @@ impl Resolve for Guard {
     fn resolve(&self, name: Name) -> Resolving {
         let is_listed = self.allowed.allows_name(name.as_str());
         let allowed = if is_listed { PrivateHosts::All } else { self.allowed.clone() };
-        let found = self.resolver.resolve(name);
+        let lookup = self.resolver.resolve(name);
+
         Box::pin(async move {
-            let addresses: Vec<SocketAddr> = found.await?.collect();
+            let addresses: Vec<SocketAddr> = lookup.await?.collect();
             if addresses.is_empty() {
                 return Err(ResolveError::Unknown.into());
             }
             for address in addresses.iter().map(SocketAddr::ip) {
-                if let Some(what) = refusal_reason(address, &allowed) {
+                if let Some(what) = block_reason(address, &allowed) {
                     return Err(Forbidden { address, what }.into());
                 }
             }
+
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
 }
 
-/// Resolves only the names that the operator allows relative to the operator's own domain.
-struct SystemResolver(PrivateHosts);
+/// Applies the system's search domains only to names that the operator allows.
+struct SystemResolver {
+    allowed: PrivateHosts,
+}
 
 impl Resolve for SystemResolver {
     fn resolve(&self, name: Name) -> Resolving {
-        match self.0.allows_name(name.as_str()) {
-            true => HostLookup::WithSearchDomains.resolve(name),
-            false => HostLookup::Absolute.resolve(name),
+        if self.allowed.allows_name(name.as_str()) {
+            HostLookup::WithSearchDomains.resolve(name)
+        } else {
+            HostLookup::Absolute.resolve(name)
         }
     }
 }
@@ -189,8 +196,8 @@ impl Resolve for HostLookup {
     fn resolve(&self, name: Name) -> Resolving {
         let lookup = *self;
         Box::pin(async move {
-            let found = lookup.find(name.as_str()).await?;
-            Ok(Box::new(found.into_iter().map(|address| SocketAddr::new(address, 0))) as Addrs)
+            let addresses = lookup.find(name.as_str()).await?;
+            Ok(Box::new(addresses.into_iter().map(|address| SocketAddr::new(address, 0))) as Addrs)
         })
     }
 }

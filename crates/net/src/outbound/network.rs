@@ -58,23 +58,33 @@ impl Network {
     ///
     /// Fails if the configured file has no usable certificates.
     pub fn new(options: &NetworkOptions) -> Result<Self, CaFileError> {
-        let own_cas = options.ca_file.as_deref().map(read_cas).transpose()?.unwrap_or_default();
-        let verifier = Verifier::new_with_extra_roots(own_cas, Arc::new(ring::default_provider()));
-        let verifier = verifier.inspect_err(|error| {
+        let extra_cas = match &options.ca_file {
+            Some(path) => read_cas(path)?,
+            None => Vec::new(),
+        };
+        let verifier =
+            Verifier::new_with_extra_roots(extra_cas, Arc::new(ring::default_provider()));
+        if let Err(error) = &verifier {
             warn!(
                 %error,
                 "this machine has no CA certificates, so requests to https URLs will fail: install the \
                  package ca-certificates and restart the node"
             );
-        });
-        let proxy = options.proxy.as_ref().map_or("", |proxy| proxy.expose_secret());
-        let direct = options.no_proxy.join(",");
-        let matcher = Arc::new(Matcher::builder().all(proxy.to_owned()).no(direct.clone()).build());
+        }
+
+        let proxy_url = options.proxy.as_ref().map(ExposeSecret::expose_secret);
+        let no_proxy = options.no_proxy.join(",");
+        let matcher = Matcher::builder()
+            .all(proxy_url.unwrap_or_default().to_owned())
+            .no(no_proxy.clone())
+            .build();
+
         // The URL was validated with the configuration.
-        let https_proxy = options.proxy.as_ref().and_then(|_| Proxy::https(proxy).ok());
-        let https_proxy = https_proxy.map(|proxy| proxy.no_proxy(NoProxy::from_string(&direct)));
-        let proxy = options.proxy.as_ref().and_then(|_| Proxy::all(proxy).ok());
-        Ok(Self { tls: tls(verifier.ok()), proxy, https_proxy, matcher })
+        let https_proxy = proxy_url
+            .and_then(|url| Proxy::https(url).ok())
+            .map(|proxy| proxy.no_proxy(NoProxy::from_string(&no_proxy)));
+        let proxy = proxy_url.and_then(|url| Proxy::all(url).ok());
+        Ok(Self { tls: tls(verifier.ok()), proxy, https_proxy, matcher: Arc::new(matcher) })
     }
 
     /// Returns whether requests to `url` go through the proxy.
@@ -92,20 +102,28 @@ fn tls(verifier: Option<Verifier>) -> Arc<ClientConfig> {
         Some(verifier) => builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)),
         None => builder.with_root_certificates(RootCertStore::empty()),
     };
+
     let mut config = builder.with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Arc::new(config)
 }
 
 fn read_cas(path: &Path) -> Result<Vec<CertificateDer<'static>>, CaFileError> {
-    let bad = |why: String| CaFileError { path: path.to_owned(), why };
-    let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let certificates = read.map_err(|error| bad(error.to_string()))?;
-    match RootCertStore::empty().add_parsable_certificates(certificates.iter().cloned()) {
-        (0, 0) => Err(bad("it has no certificate".into())),
-        (_, 0) => Ok(certificates),
-        _ => Err(bad("a certificate in it is malformed".into())),
+    let unusable = |why: String| CaFileError { path: path.to_owned(), why };
+    let certificates: Vec<_> = CertificateDer::pem_file_iter(path)
+        .and_then(Iterator::collect)
+        .map_err(|error| unusable(error.to_string()))?;
+
+    let (valid, malformed) =
+        RootCertStore::empty().add_parsable_certificates(certificates.iter().cloned());
+    if malformed > 0 {
+        return Err(unusable("a certificate in it is malformed".into()));
     }
+    if valid == 0 {
+        return Err(unusable("it has no certificate".into()));
+    }
+
+    Ok(certificates)
 }
 
 /// No trusted CA and no proxy.

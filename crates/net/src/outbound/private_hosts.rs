@@ -26,13 +26,15 @@ impl PrivateHosts {
 
     /// Allows each entry: a network, an IP address, or else an exact host name.
     pub fn listed<'a>(entries: impl IntoIterator<Item = &'a str>) -> Self {
-        let (mut names, mut networks) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut networks = Vec::new();
         for entry in entries {
             match entry.parse().or_else(|_| entry.parse::<IpAddr>().map(IpNet::from)) {
                 Ok(network) => networks.push(network),
                 Err(_) => names.push(entry.trim_end_matches('.').to_ascii_lowercase()),
             }
         }
+
         Self::Listed { names: names.into(), networks: networks.into() }
     }
 

@@ -13,11 +13,14 @@ use reqwest::dns::{Name, Resolve, Resolving};
 use super::{Guard, PrivateHosts};
 
 /// Returns its scripted responses in order, then repeats the last one forever.
-pub struct ScriptedResolver(Vec<&'static [&'static str]>, AtomicUsize);
+pub struct ScriptedResolver {
+    responses: Vec<&'static [&'static str]>,
+    lookups: AtomicUsize,
+}
 
 impl ScriptedResolver {
     pub fn new(responses: &[&'static [&'static str]]) -> Arc<Self> {
-        Arc::new(Self(responses.to_vec(), AtomicUsize::new(0)))
+        Arc::new(Self { responses: responses.to_vec(), lookups: AtomicUsize::new(0) })
     }
 
     pub fn guarded(responses: &[&'static [&'static str]], allowed: PrivateHosts) -> Guard {
@@ -27,11 +30,14 @@ impl ScriptedResolver {
 
 impl Resolve for ScriptedResolver {
     fn resolve(&self, _: Name) -> Resolving {
-        let turn = self.1.fetch_add(1, Ordering::Relaxed).min(self.0.len() - 1);
-        let parse = |text: &&str| SocketAddr::new(text.parse().expect("an address"), 0);
-        let found: Vec<SocketAddr> = self.0[turn].iter().map(parse).collect();
+        let index = self.lookups.fetch_add(1, Ordering::Relaxed).min(self.responses.len() - 1);
+        let addresses: Vec<_> = self.responses[index]
+            .iter()
+            .map(|text| SocketAddr::new(text.parse().expect("an address"), 0))
+            .collect();
+
         Box::pin(async move {
-            Ok(Box::new(found.into_iter()) as Box<dyn Iterator<Item = SocketAddr> + Send>)
+            Ok(Box::new(addresses.into_iter()) as Box<dyn Iterator<Item = SocketAddr> + Send>)
         })
     }
 }

@@ -6,7 +6,7 @@ use super::*;
 use crate::outbound::scripted::ScriptedResolver;
 
 fn is_refused(address: &str) -> bool {
-    refusal_reason(address.parse().expect("an address"), &PrivateHosts::none()).is_some()
+    block_reason(address.parse().expect("an address"), &PrivateHosts::none()).is_some()
 }
 
 #[test]
