@@ -97,7 +97,11 @@ impl Agent {
         let mut scopes: Vec<_> = scope.split_whitespace().collect();
         let mut seen = std::collections::HashSet::new();
         scopes.retain(|scope| seen.insert(*scope));
-        let form = (!scopes.is_empty()).then(|| ("scope", scopes.join(" "))).into_iter().collect();
+
+        let mut form = Form::new();
+        if !scopes.is_empty() {
+            form.insert("scope", scopes.join(" "));
+        }
         TokenRequest { agent: self.clone(), form, waits: true }
     }
 
@@ -131,7 +135,8 @@ impl Agent {
         build: impl Fn(&Client) -> RequestBuilder,
     ) -> Result<Response, Error> {
         let base = parse_url("the resource", resource, self.transport.options().allow_http)?;
-        let mut may_repeat = true;
+        let mut is_retry = false;
+
         loop {
             let mut request = built(build(self.transport.client_for(&base)))?;
             if !belongs_to(request.url(), &base) {
@@ -139,30 +144,35 @@ impl Agent {
                     "a token for {resource} is sent only to that URL and paths below it"
                 )));
             }
+
             let token = self.token(scope).resource(resource).await?;
-            let bearer = HeaderValue::try_from(format!("Bearer {}", token.expose()));
-            let mut bearer = bearer.map_err(|_| Error::unexpected("a token"))?;
+            let mut bearer = HeaderValue::try_from(format!("Bearer {}", token.expose()))
+                .map_err(|_| Error::unexpected("a token"))?;
             bearer.set_sensitive(true);
             request.headers_mut().insert(AUTHORIZATION, bearer);
+
             let response = self.transport.execute(request).await?;
-            if response.status() != StatusCode::UNAUTHORIZED || !std::mem::take(&mut may_repeat) {
+            if response.status() != StatusCode::UNAUTHORIZED || is_retry {
                 return Ok(response);
             }
             self.cache.forget(token.expose());
+            is_retry = true;
         }
     }
 
     /// Posts a form to an OAuth endpoint, with a fresh assertion per attempt.
     async fn post(&self, endpoint: &str, form: &Form) -> Result<Value, Error> {
-        let signed = || async {
-            let proof = self.identity.prove(&self.transport, &self.issuer).await?;
-            Ok(Serializer::new(String::new()).extend_pairs(form).extend_pairs(proof).finish())
-        };
-        self.transport.post_form(&format!("{}/oauth/{endpoint}", self.path), signed).await
+        let path = format!("{}/oauth/{endpoint}", self.path);
+        self.transport.post_form(&path, || self.signed_form(form)).await
+    }
+
+    async fn signed_form(&self, form: &Form) -> Result<String, Error> {
+        let proof = self.identity.prove(&self.transport, &self.issuer).await?;
+        Ok(Serializer::new(String::new()).extend_pairs(form).extend_pairs(proof).finish())
     }
 
     /// Requests a token once.
-    async fn ask(&self, mut form: Form) -> Result<Token, Error> {
+    async fn request_once(&self, mut form: Form) -> Result<Token, Error> {
         let grant = match &self.subject {
             None => vec![("grant_type", "client_credentials")],
             Some(subject) => vec![
@@ -172,9 +182,11 @@ impl Agent {
             ],
         };
         form.extend(grant.into_iter().map(|(name, value)| (name, value.to_owned())));
+
         let response = self.post("token", &form).await?;
-        let asked = form.get("scope").map_or("", String::as_str);
-        let token = Token::read(response, asked, SystemTime::now())?;
+        let requested_scope = form.get("scope").map_or("", String::as_str);
+        let token = Token::read(response, requested_scope, SystemTime::now())?;
+
         let missing = token.missing_scope();
         if !missing.is_empty() {
             tracing::warn!(
@@ -187,12 +199,13 @@ impl Agent {
 
     /// Requests a token, polling until a reviewer decides or the approval expires.
     async fn request_and_wait(&self, form: Form) -> Result<Token, Error> {
-        let mut error = match self.ask(form.clone()).await {
+        let mut error = match self.request_once(form.clone()).await {
             Ok(token) => return Ok(token),
             Err(error) => error,
         };
         let Some(approval) = error.approval().cloned() else { return Err(error) };
         (self.on_approval)(&approval);
+
         let mut pinned = form.clone();
         pinned.insert("approval_id", approval.id);
         loop {
@@ -202,7 +215,8 @@ impl Agent {
             if let Some(token) = self.cache.peek(&form) {
                 return Ok(token);
             }
-            error = match self.ask(pinned.clone()).await {
+
+            error = match self.request_once(pinned.clone()).await {
                 Ok(token) => return Ok(token),
                 Err(error) => error,
             };
@@ -218,7 +232,7 @@ impl Agent {
     fn pending(&self, form: Form, waits: bool) -> Pending {
         let agent = self.clone();
         let work = async move {
-            if waits { agent.request_and_wait(form).await } else { agent.ask(form).await }
+            if waits { agent.request_and_wait(form).await } else { agent.request_once(form).await }
         };
         with_traceparent(trace::current(), Box::pin(work)).boxed()
     }
@@ -226,8 +240,7 @@ impl Agent {
 
 impl fmt::Debug for Agent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Agent");
-        shown
+        f.debug_struct("Agent")
             .field("issuer", &self.issuer)
             .field("identity", &self.identity)
             .finish_non_exhaustive()
@@ -312,9 +325,12 @@ impl IntoFuture for TokenRequest {
         let Self { agent, form, waits } = self;
         let unique = ["authorization_details", "single_use", "may_act"];
         let is_unique = unique.iter().any(|name| form.contains_key(name));
+
         Box::pin(async move {
-            let ask = |waits| agent.pending(form.clone(), waits);
-            if is_unique { ask(waits).await } else { agent.cache.get(&form, waits, ask).await }
+            if is_unique {
+                return agent.pending(form, waits).await;
+            }
+            agent.cache.get(&form, waits, |waits| agent.pending(form.clone(), waits)).await
         })
     }
 }

@@ -76,7 +76,7 @@ impl Batcher {
 
     /// Returns the result for `item`, which must be well-formed, since a node rejects a batch
     /// as a whole.
-    pub async fn ask(self: &Arc<Self>, item: String) -> Result<Value, Error> {
+    pub async fn submit(self: &Arc<Self>, item: String) -> Result<Value, Error> {
         let (caller, result) = oneshot::channel();
         self.add(item, caller);
         result.await.map_err(|_| Error::unavailable("the runtime is shutting down"))?
@@ -89,8 +89,10 @@ impl Batcher {
             && batch.has_room_for(&item)
         {
             batch.bytes += item.len();
-            return batch.items.push((item, caller));
+            batch.items.push((item, caller));
+            return;
         }
+
         let bytes = item.len();
         let batch = Batch { items: vec![(item, caller)], bytes, is_closed: false };
         let batch = Arc::new(Mutex::new(batch));
@@ -103,10 +105,11 @@ impl Batcher {
         tokio::task::yield_now().await;
         // The batches holding the permits time out before this one, so the wait needs no timeout.
         let permit = self.requests.acquire().await;
+
         let closed = Batch { is_closed: true, ..Batch::default() };
         let Batch { items, .. } = std::mem::replace(&mut *lock(&batch), closed);
-        let waiting = items.into_iter().filter(|(_, caller)| !caller.is_closed());
-        let (items, callers): (Vec<_>, Vec<_>) = waiting.unzip();
+        let (items, callers): (Vec<_>, Vec<_>) =
+            items.into_iter().filter(|(_, caller)| !caller.is_closed()).unzip();
         if callers.is_empty() {
             return;
         }
@@ -117,9 +120,13 @@ impl Batcher {
         if self.requests.available_permits() == 0 {
             tokio::task::yield_now().await;
         }
-        for (at, caller) in callers.into_iter().enumerate() {
-            let result = results.as_mut().map(|results| results[at].take());
-            let _ = caller.send(result.map_err(|error| error.clone()));
+
+        for (index, caller) in callers.into_iter().enumerate() {
+            let result = match &mut results {
+                Ok(results) => Ok(results[index].take()),
+                Err(error) => Err(error.clone()),
+            };
+            let _ = caller.send(result);
         }
     }
 
@@ -131,7 +138,9 @@ impl Batcher {
             is_once: self.is_once,
             ..Request::new(Method::POST, self.route.path)
         };
-        match self.transport.call(request).await?.get_mut("results").map(Value::take) {
+
+        let mut response = self.transport.call(request).await?;
+        match response.get_mut("results").map(Value::take) {
             Some(Value::Array(results)) if results.len() == items.len() => Ok(results),
             _ => Err(Error::unexpected("one result per item")),
         }

@@ -41,13 +41,13 @@ impl Entry {
 }
 
 impl Cache {
-    /// Returns the token for `form`. `ask` starts a request, and is told whether to wait for
+    /// Returns the token for `form`. `start` starts a request, and is told whether to wait for
     /// approval.
     pub async fn get(
         &self,
         form: &Form,
         waits: bool,
-        ask: impl FnOnce(bool) -> Pending,
+        start: impl FnOnce(bool) -> Pending,
     ) -> Result<Token, Error> {
         let request = {
             let mut entries = lock(&self.0);
@@ -55,12 +55,13 @@ impl Cache {
             if let Some(token) = entry.usable() {
                 if !token.is_younger_than(RENEW_PERCENT) && !entry.has_tried_renewal {
                     entry.has_tried_renewal = true;
-                    tokio::spawn(self.share(entry, form, false, ask));
+                    tokio::spawn(self.share(entry, form, false, start));
                 }
                 return Ok(token);
             }
-            self.share(entry, form, waits, ask)
+            self.share(entry, form, waits, start)
         };
+
         request.await
     }
 
@@ -82,21 +83,25 @@ impl Cache {
         entry: &mut Entry,
         form: &Form,
         waits: bool,
-        ask: impl FnOnce(bool) -> Pending,
+        start: impl FnOnce(bool) -> Pending,
     ) -> Shared<Pending> {
         let slot = usize::from(waits);
         if let Some(running) = entry.requests[slot].as_ref().and_then(WeakShared::upgrade) {
             return running;
         }
-        let (cache, form) = (self.clone(), form.clone());
-        let request = ask(waits).inspect(move |result| {
+
+        let cache = self.clone();
+        let form = form.clone();
+        let request = start(waits).inspect(move |result| {
             let mut entries = lock(&cache.0);
             let entry = entry_of(&mut entries, &form);
             entry.requests[slot] = None;
             if let Ok(token) = result {
-                (entry.token, entry.has_tried_renewal) = (Some(token.clone()), false);
+                entry.token = Some(token.clone());
+                entry.has_tried_renewal = false;
             }
         });
+
         let request = request.boxed().shared();
         entry.requests[slot] = request.downgrade();
         request
@@ -105,12 +110,15 @@ impl Cache {
 
 fn entry_of<'a>(entries: &'a mut HashMap<Form, Entry>, form: &Form) -> &'a mut Entry {
     if entries.len() >= ENTRIES_MAX && !entries.contains_key(form) {
-        let end = |entry: &Entry| entry.token.as_ref().map(Token::expires_at);
-        let first_to_end = entries.iter().min_by_key(|(_, entry)| end(entry));
-        if let Some(form) = first_to_end.map(|(form, _)| form.clone()) {
+        let first_to_expire = entries
+            .iter()
+            .min_by_key(|(_, entry)| entry.token.as_ref().map(Token::expires_at))
+            .map(|(form, _)| form.clone());
+        if let Some(form) = first_to_expire {
             entries.remove(&form);
         }
     }
+
     entries.entry(form.clone()).or_default()
 }
 

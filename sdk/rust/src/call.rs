@@ -119,8 +119,10 @@ pub struct HeldCall {
 
 impl fmt::Debug for HeldCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("HeldCall");
-        fields.field("status", &self.status).field("tool", &self.tool).finish_non_exhaustive()
+        f.debug_struct("HeldCall")
+            .field("status", &self.status)
+            .field("tool", &self.tool)
+            .finish_non_exhaustive()
     }
 }
 

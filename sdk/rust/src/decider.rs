@@ -1,7 +1,7 @@
 //! Sends calls to a node, in batches if they are concurrent.
 //!
-//! A batch is tried once. A call that it leaves undecided goes alone, with the transport's usual
-//! retries. That is the same attempt, so the call is charged at most once.
+//! A batch is tried once. Any call that it leaves undecided is resent on its own, with the
+//! transport's usual retries. The attempt ID stays the same, so the call is charged at most once.
 
 use std::{
     sync::{
@@ -58,11 +58,11 @@ impl Decider {
         let others = self.in_flight.fetch_add(1, Relaxed);
         let _in_flight = InFlight(&self.in_flight);
         if others == 0 || call.len() > BATCHED_MAX_BYTES {
-            return self.alone(token, call, start).await;
+            return self.send_alone(token, call, start).await;
         }
 
         let item = format!(r#"{{"token":"{token}","call":{call}}}"#);
-        let failure = match self.batcher.ask(item).await.map(split_result) {
+        let failure = match self.batcher.submit(item).await.map(split_result) {
             Ok(Err(error)) if is_temporary(&error) => error,
             Ok(result) => return result,
             Err(error) => error,
@@ -70,14 +70,14 @@ impl Decider {
 
         let may_be_charged =
             failure.kind() == ErrorKind::Unavailable && failure.code() != Some("send_alone");
-        match self.alone(token, call, start).await {
+        match self.send_alone(token, call, start).await {
             // This error would imply that nothing was charged.
             Err(error) if may_be_charged && error.kind() == ErrorKind::RateLimited => Err(failure),
             result => result,
         }
     }
 
-    async fn alone(&self, token: &str, call: String, start: Instant) -> Result<Value, Error> {
+    async fn send_alone(&self, token: &str, call: String, start: Instant) -> Result<Value, Error> {
         let patience = PATIENCE_PER_MIB.mul_f64(call.len() as f64 / f64::from(1 << 20));
         let timeout = (self.timeout + patience).min(TIMEOUT_MAX);
         let request = Request {
@@ -87,7 +87,8 @@ impl Decider {
         }
         .access_token(token)
         .timeout(timeout.saturating_sub(start.elapsed()));
-        // Inline, this would enlarge every batched call's future.
+
+        // Boxed, because this future would otherwise enlarge that of every batched call.
         Box::pin(self.transport.call(request)).await
     }
 }
@@ -97,7 +98,7 @@ fn split_result(result: Value) -> Result<Value, Error> {
 
     let status = problem["status"].as_u64().and_then(|status| u16::try_from(status).ok());
     Err(match status.and_then(|status| StatusCode::from_u16(status).ok()) {
-        Some(status) => Error::refusal(status, None, problem),
+        Some(status) => Error::from_response(status, None, problem),
         None => Error::unexpected("a status for a failed call"),
     })
 }

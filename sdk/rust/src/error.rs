@@ -129,11 +129,13 @@ impl Error {
             Ok(origin) => error.with_url(origin),
             Err(_) => error.without_url(),
         };
-        let causes = std::iter::successors(Some(&error as &dyn StdError), |&it| it.source());
+
+        let causes = std::iter::successors(Some(&error as &dyn StdError), |&cause| cause.source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();
-        let remedy = match cause.contains("certificate") {
-            true => "To trust a private CA, set AUTHRAI_CA_FILE to its PEM file",
-            false => "Check the URL and that the server is running",
+        let remedy = if cause.contains("certificate") {
+            "To trust a private CA, set AUTHRAI_CA_FILE to its PEM file"
+        } else {
+            "Check the URL and that the server is running"
         };
         Self::unavailable(format!("no response from {origin}: {cause}. {remedy}")).caused_by(error)
     }
@@ -152,6 +154,7 @@ impl Error {
             "insufficient_scope" => (ErrorKind::InsufficientScope, "with the required scope"),
             _ => (ErrorKind::InvalidToken, "for this resource"),
         };
+
         let mut error =
             Self::new(kind, format!("the token was rejected: {reason}. Get a new one {remedy}"));
         error.0.code = Some(reason.to_owned());
@@ -160,44 +163,24 @@ impl Error {
 
     /// Converts a problem document (RFC 9457), an OAuth error (RFC 6749, section 5.2), or any other
     /// error response.
-    pub(crate) fn refusal(status: StatusCode, retry_after: Option<Duration>, body: &Value) -> Self {
-        let text = |name: &str| body[name].as_str().map(str::to_owned);
-        let mut message =
-            text("detail").or_else(|| text("error_description")).unwrap_or_else(|| {
-                format!(
-                    "the server returned {status} and does not look like an AuthRAI node. Check \
-                     AUTHRAI_URL and AUTHRAI_ISSUER, including their schemes, and any proxy"
-                )
-            });
-        for fault in body["errors"].as_array().into_iter().flatten() {
-            let [field, fault] = ["field", "message"].map(|it| fault[it].as_str().unwrap_or("?"));
-            // The detail usually states the first errors already.
-            if !message.contains(&format!("{field} {fault}")) {
-                message += &format!(" {field}: {fault}.");
-            }
-        }
+    pub(crate) fn from_response(
+        status: StatusCode,
+        retry_after: Option<Duration>,
+        body: &Value,
+    ) -> Self {
+        let mut kind = classify(status, body);
+        let mut message = describe(status, body);
         let approval = approval(body);
         if let Some(Approval { url, .. }) = &approval {
+            kind = ErrorKind::ApprovalRequired;
             message += &format!(" It can be reviewed at {url}");
         }
-        let kind = match (body["error"].as_str(), status.as_u16()) {
-            _ if approval.is_some() => ErrorKind::ApprovalRequired,
-            _ if body["code"] == "subject_token_refused" => ErrorKind::Denied,
-            (_, 401) if body["code"] == "invalid_token" => ErrorKind::InvalidToken,
-            (_, 403) if body["code"] == "insufficient_scope" => ErrorKind::InsufficientScope,
-            (_, 429) => ErrorKind::RateLimited,
-            _ if !status.is_client_error() || !body["code"].is_string() => ErrorKind::Unavailable,
-            (Some("access_denied" | "expired_token" | "invalid_grant"), _)
-            | (Some("invalid_scope" | "unauthorized_client"), _)
-            | (_, 402 | 403) => ErrorKind::Denied,
-            (_, 401) => ErrorKind::Unauthenticated,
-            _ => ErrorKind::InvalidRequest,
-        };
+
         Self(Box::new(Parts {
             kind,
             message,
-            code: text("code"),
-            request_id: text("request_id"),
+            code: body["code"].as_str().map(str::to_owned),
+            request_id: body["request_id"].as_str().map(str::to_owned),
             status: Some(status),
             retry_after: retry_after.or_else(|| seconds(&body["interval"])),
             approval,
@@ -206,8 +189,56 @@ impl Error {
     }
 }
 
+fn classify(status: StatusCode, body: &Value) -> ErrorKind {
+    let is_oauth_denial = matches!(
+        body["error"].as_str(),
+        Some(
+            "access_denied"
+                | "expired_token"
+                | "invalid_grant"
+                | "invalid_scope"
+                | "unauthorized_client"
+        )
+    );
+
+    match (status.as_u16(), body["code"].as_str()) {
+        (_, Some("subject_token_refused")) => ErrorKind::Denied,
+        (401, Some("invalid_token")) => ErrorKind::InvalidToken,
+        (403, Some("insufficient_scope")) => ErrorKind::InsufficientScope,
+        (429, _) => ErrorKind::RateLimited,
+        (_, code) if !status.is_client_error() || code.is_none() => ErrorKind::Unavailable,
+        _ if is_oauth_denial => ErrorKind::Denied,
+        (402 | 403, _) => ErrorKind::Denied,
+        (401, _) => ErrorKind::Unauthenticated,
+        _ => ErrorKind::InvalidRequest,
+    }
+}
+
+fn describe(status: StatusCode, body: &Value) -> String {
+    let mut message = match body["detail"].as_str().or(body["error_description"].as_str()) {
+        Some(detail) => detail.to_owned(),
+        None => format!(
+            "the server returned {status} and does not look like an AuthRAI node. Check \
+             AUTHRAI_URL and AUTHRAI_ISSUER, including their schemes, and any proxy"
+        ),
+    };
+
+    for error in body["errors"].as_array().into_iter().flatten() {
+        let field = error["field"].as_str().unwrap_or("?");
+        let problem = error["message"].as_str().unwrap_or("?");
+        // The detail usually states the first errors already.
+        if !message.contains(&format!("{field} {problem}")) {
+            message += &format!(" {field}: {problem}.");
+        }
+    }
+    message
+}
+
 fn approval(body: &Value) -> Option<Approval> {
-    (body["error"] == "authorization_pending").then_some(())?;
+    if body["error"] != "authorization_pending" {
+        return None;
+    }
+
     Some(Approval {
         id: body["approval_id"].as_str()?.to_owned(),
         url: body["approval_url"].as_str()?.to_owned(),
@@ -255,7 +286,7 @@ mod tests {
             (403, json!({"message": "a proxy"}), Unavailable),
         ] {
             let status = StatusCode::from_u16(status).unwrap();
-            assert_eq!(Error::refusal(status, None, &body).kind(), kind, "{status} {body}");
+            assert_eq!(Error::from_response(status, None, &body).kind(), kind, "{status} {body}");
         }
     }
 }

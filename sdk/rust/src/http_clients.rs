@@ -26,7 +26,12 @@ impl Clients {
     /// Creates clients that do not follow redirects, and that trust the system roots plus
     /// `ca_file`.
     pub fn new(ca_file: Option<&Path>) -> Result<Self, Error> {
-        let tls = tls(ca_file.map(certificates).transpose()?.unwrap_or_default())?;
+        let extra_roots = match ca_file {
+            Some(path) => certificates(path)?,
+            None => Vec::new(),
+        };
+        let tls = tls(extra_roots)?;
+
         let builder =
             || Client::builder().redirect(Policy::none()).tls_backend_preconfigured(tls.clone());
         Ok(Self {
@@ -48,9 +53,11 @@ impl Clients {
 /// Sets up TLS without installing a process-wide crypto provider, which is the application's
 /// choice.
 fn tls(roots: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
-    let provider = CryptoProvider::get_default().cloned();
-    let provider = provider.unwrap_or_else(|| Arc::new(ring::default_provider()));
+    let provider = CryptoProvider::get_default()
+        .cloned()
+        .unwrap_or_else(|| Arc::new(ring::default_provider()));
     let verifier = Verifier::new_with_extra_roots(roots, provider.clone()).map_err(no_tls)?;
+
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(no_tls)?
@@ -68,10 +75,10 @@ fn no_tls(error: impl Display) -> Error {
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let found =
+    let parsed =
         CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let why = match found {
-        Ok(found) if !found.is_empty() => return Ok(found),
+    let why = match parsed {
+        Ok(certificates) if !certificates.is_empty() => return Ok(certificates),
         Ok(_) => "it contains no PEM certificate".to_owned(),
         Err(error) => error.to_string(),
     };
@@ -92,33 +99,45 @@ pub fn is_loopback(url: &Url) -> bool {
 /// Parses the URL of a server that will receive secrets. Errors describe it as `what` and never
 /// echo the input, which may be a key in the wrong variable.
 pub(crate) fn parse_url(what: &str, text: &str, allow_http: bool) -> Result<Url, Error> {
-    let why = match Url::parse(text) {
-        _ if !text.starts_with("http://") && !text.starts_with("https://") => {
-            "must begin with http:// or https://".to_owned()
-        }
-        Err(error) => format!("is not valid: {error}"),
-        Ok(url) if text.contains(['?', '#']) || url.authority().contains('@') => {
-            "must have no user, query or fragment".to_owned()
-        }
-        Ok(url) if url.scheme() == "http" && !allow_http && !is_loopback(&url) => {
-            "would send secrets over the network in plain text. Use https, or set allow_http"
-                .to_owned()
-        }
-        Ok(url) => return Ok(url),
-    };
-    Err(Error::configuration(format!("the URL of {what} {why}")))
+    check_url(text, allow_http)
+        .map_err(|why| Error::configuration(format!("the URL of {what} {why}")))
+}
+
+fn check_url(text: &str, allow_http: bool) -> Result<Url, String> {
+    if !text.starts_with("http://") && !text.starts_with("https://") {
+        return Err("must begin with http:// or https://".to_owned());
+    }
+
+    let url = Url::parse(text).map_err(|error| format!("is not valid: {error}"))?;
+    if text.contains(['?', '#']) || url.authority().contains('@') {
+        return Err("must have no user, query or fragment".to_owned());
+    }
+    if url.scheme() == "http" && !allow_http && !is_loopback(&url) {
+        let why = "would send secrets over the network in plain text. Use https, or set allow_http";
+        return Err(why.to_owned());
+    }
+
+    Ok(url)
 }
 
 /// Returns whether `url` has the same origin as `resource`, and a path at or below it.
 pub(crate) fn belongs_to(url: &Url, resource: &Url) -> bool {
-    let rest = url.path().strip_prefix(resource.path().trim_end_matches('/'));
-    let is_below = rest.is_some_and(|rest| {
-        // Some servers decode a path before resolving dot segments.
-        let rest = rest.to_ascii_lowercase().replace("%25", "%").replace("%2e", ".");
-        let rest = rest.replace("%2f", "/").replace("%5c", "/");
-        rest.is_empty() || (rest.starts_with('/') && !rest.split(['/', ';']).any(|it| it == ".."))
-    });
-    url.origin() == resource.origin() && is_below
+    if url.origin() != resource.origin() {
+        return false;
+    }
+    let Some(rest) = url.path().strip_prefix(resource.path().trim_end_matches('/')) else {
+        return false;
+    };
+
+    // Some servers decode a path before resolving dot segments.
+    let rest = rest
+        .to_ascii_lowercase()
+        .replace("%25", "%")
+        .replace("%2e", ".")
+        .replace("%2f", "/")
+        .replace("%5c", "/");
+    let has_traversal = rest.split(['/', ';']).any(|segment| segment == "..");
+    rest.is_empty() || (rest.starts_with('/') && !has_traversal)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
 
@@ -12,7 +12,7 @@ use ring::{
     signature::{Ed25519KeyPair, KeyPair},
 };
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::OnceCell;
 use url::Url;
 
@@ -70,16 +70,20 @@ impl Identity {
     pub fn from_env() -> Result<Self, Error> {
         let id = variable("AUTHRAI_CLIENT_ID");
         if let Some(secret) = variable("AUTHRAI_CLIENT_SECRET") {
-            let missing = || Error::configuration("set AUTHRAI_CLIENT_ID to the agent's ID");
-            return Self::secret_key(&id.ok_or_else(missing)?, &secret);
+            let id =
+                id.ok_or_else(|| Error::configuration("set AUTHRAI_CLIENT_ID to the agent's ID"))?;
+            return Self::secret_key(&id, &secret);
         }
         if let Some(path) = variable("AUTHRAI_ASSERTION_FILE") {
             return Ok(Self::assertion_file(id.as_deref(), path));
         }
-        let url = variable("ACTIONS_ID_TOKEN_REQUEST_URL").and_then(|url| url.parse().ok());
-        if let Some((url, token)) = url.zip(variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")) {
+        if let Some(url) = variable("ACTIONS_ID_TOKEN_REQUEST_URL")
+            && let Ok(url) = url.parse()
+            && let Some(token) = variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")
+        {
             return Ok(Self { id, source: Source::GitHub(url, token.into()) });
         }
+
         Err(Error::configuration(match id {
             Some(_) => {
                 "AUTHRAI_CLIENT_ID is set, but neither AUTHRAI_CLIENT_SECRET nor \
@@ -112,25 +116,18 @@ impl Identity {
     ) -> Result<Vec<(&'static str, String)>, Error> {
         let assertion = match &self.source {
             Source::Key(key) => sign(self.id.as_deref().unwrap_or_default(), key, issuer),
-            Source::File(path, piped) => {
-                let read =
-                    || async { tokio::fs::read_to_string(path).await.map(SecretString::from) };
-                let text = match path.is_file() || !path.exists() {
-                    true => read().await,
-                    false => piped.get_or_try_init(read).await.cloned(),
-                };
-                let text = text.map_err(|error| {
-                    let message =
-                        format!("cannot read the assertion in {}: {error}", path.display());
-                    Error::configuration(message).caused_by(error)
-                })?;
-                text.expose_secret().trim().to_owned()
+            Source::File(path, piped) => read_assertion(path, piped).await?,
+            Source::GitHub(url, token) => {
+                fetch_github_token(transport, url.clone(), token, issuer).await?
             }
-            Source::GitHub(url, token) => ask_github(transport, url.clone(), token, issuer).await?,
         };
+
         let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer".to_owned();
-        let proof = [("client_assertion_type", kind), ("client_assertion", assertion)];
-        Ok(proof.into_iter().chain(self.id.clone().map(|id| ("client_id", id))).collect())
+        let mut proof = vec![("client_assertion_type", kind), ("client_assertion", assertion)];
+        if let Some(id) = &self.id {
+            proof.push(("client_id", id.clone()));
+        }
+        Ok(proof)
     }
 }
 
@@ -151,6 +148,22 @@ impl fmt::Display for Identity {
     }
 }
 
+/// Reads a regular file every time, but a pipe only once.
+async fn read_assertion(path: &Path, piped: &OnceCell<SecretString>) -> Result<String, Error> {
+    let read = || async { tokio::fs::read_to_string(path).await.map(SecretString::from) };
+    let result = if path.is_file() || !path.exists() {
+        read().await
+    } else {
+        piped.get_or_try_init(read).await.cloned()
+    };
+
+    let text = result.map_err(|error| {
+        let message = format!("cannot read the assertion in {}: {error}", path.display());
+        Error::configuration(message).caused_by(error)
+    })?;
+    Ok(text.expose_secret().trim().to_owned())
+}
+
 fn hash(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(digest(&SHA256, bytes))
 }
@@ -159,29 +172,38 @@ fn hash(bytes: &[u8]) -> String {
 fn parse_key(text: &str) -> Option<Ed25519KeyPair> {
     let (checked, checksum) = text.split_at_checked(text.len().checked_sub(6)?)?;
     let seed = checked.strip_prefix("sk_live_").or_else(|| checked.strip_prefix("sk_test_"))?;
+
     let checksum = checksum.bytes().try_fold(0, |sum, digit| {
-        Some(sum * 62 + BASE62.iter().position(|it| *it == digit)? as u64)
+        Some(sum * 62 + BASE62.iter().position(|symbol| *symbol == digit)? as u64)
     })?;
-    (checksum == u64::from(crc32fast::hash(checked.as_bytes()))).then_some(())?;
+    if checksum != u64::from(crc32fast::hash(checked.as_bytes())) {
+        return None;
+    }
+
     Ed25519KeyPair::from_seed_unchecked(&URL_SAFE_NO_PAD.decode(seed).ok()?).ok()
 }
 
 fn sign(id: &str, key: &Ed25519KeyPair, issuer: &str) -> String {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     // The key's thumbprint (RFC 7638).
-    let x = URL_SAFE_NO_PAD.encode(key.public_key());
-    let kid = hash(format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#).as_bytes());
+    let public_key = URL_SAFE_NO_PAD.encode(key.public_key());
+    let kid = hash(format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{public_key}"}}"#).as_bytes());
+
     let header = json!({"alg": "EdDSA", "typ": "client-authentication+jwt", "kid": kid});
     let claims = json!({
         "iss": id, "sub": id, "aud": issuer, "jti": unique_id(),
         "iat": now_s, "exp": now_s + ASSERTION_TTL_S,
     });
-    let encode = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
-    let signed = format!("{}.{}", encode(&header), encode(&claims));
+
+    let signed = format!(
+        "{}.{}",
+        URL_SAFE_NO_PAD.encode(header.to_string()),
+        URL_SAFE_NO_PAD.encode(claims.to_string())
+    );
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(key.sign(signed.as_bytes())))
 }
 
-async fn ask_github(
+async fn fetch_github_token(
     transport: &Transport,
     mut url: Url,
     token: &SecretString,
@@ -190,6 +212,7 @@ async fn ask_github(
     url.query_pairs_mut().append_pair("audience", issuer);
     let request = transport.client_for(&url).get(url).bearer_auth(token.expose_secret());
     let response = transport.execute(built(request)?).await?;
+
     let status = response.status();
     let body: serde_json::Value = json_of(response).await.unwrap_or_default();
     body["value"].as_str().map(str::to_owned).ok_or_else(|| {

@@ -26,8 +26,8 @@ impl Verifier {
     /// # Errors
     /// If `scope` is empty or malformed.
     pub fn require(&self, scope: &str) -> Result<RequireLayer, Error> {
-        let scope = Vec::from_iter(required_scopes(scope)?).join(" ").into();
-        Ok(RequireLayer { verifier: self.clone(), scope })
+        let scopes: Vec<_> = required_scopes(scope)?.into_iter().collect();
+        Ok(RequireLayer { verifier: self.clone(), scope: scopes.join(" ").into() })
     }
 }
 
@@ -42,28 +42,33 @@ impl RequireLayer {
     async fn admit<B: From<String>>(&self, headers: &HeaderMap) -> Result<Caller, Response<B>> {
         let mut values = headers.get_all(header::AUTHORIZATION).iter();
         let credentials = values.next().map(|value| String::from_utf8_lossy(value.as_bytes()));
-        let token = credentials.as_deref().and_then(|credentials| {
-            let (scheme, token) = credentials.split_once(' ')?;
-            scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
-        });
-        let verdict = match (token, values.next()) {
-            // Reject duplicate headers, since the handler might read the unverified one.
-            (_, Some(_)) => Err(Error::verdict("malformed")),
-            (Some(token), None) => self.verifier.verify(token, &self.scope).await,
+        // Reject duplicate headers, since the handler might read the unverified one.
+        if values.next().is_some() {
+            return Err(response(&Error::verdict("malformed"), Some(&self.scope)));
+        }
+
+        let Some(token) = credentials.as_deref().and_then(bearer_token) else {
+            let description = "Send a token in the Authorization: Bearer header";
             // The challenge carries no error code (section 3.1).
-            (None, None) => {
-                let how = "Send a token in the Authorization: Bearer header";
-                let challenge = format!("Bearer scope=\"{}\"", self.scope);
-                return Err(refusal(
-                    StatusCode::UNAUTHORIZED,
-                    "missing_token",
-                    how,
-                    Some(challenge),
-                ));
-            }
+            let challenge = format!("Bearer scope=\"{}\"", self.scope);
+            return Err(rejection(
+                StatusCode::UNAUTHORIZED,
+                "missing_token",
+                description,
+                Some(challenge),
+            ));
         };
-        verdict.map_err(|error| response(&error, Some(&self.scope)))
+
+        self.verifier
+            .verify(token, &self.scope)
+            .await
+            .map_err(|error| response(&error, Some(&self.scope)))
     }
+}
+
+fn bearer_token(credentials: &str) -> Option<&str> {
+    let (scheme, token) = credentials.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 impl<S> Layer<S> for RequireLayer {
@@ -99,6 +104,7 @@ where
         // Only the original service has been polled ready, not the clone.
         let clone = self.clone();
         let Self { mut inner, layer } = std::mem::replace(self, clone);
+
         let (mut parts, body) = request.into_parts();
         Box::pin(with_traceparent(parts.headers.get(TRACEPARENT).cloned(), async move {
             match layer.admit(&parts.headers).await {
@@ -126,16 +132,17 @@ fn response<B: From<String>>(error: &Error, scope: Option<&str>) -> Response<B> 
             tracing::warn!(%error, request_id = error.request_id(), "cannot verify a token");
             let why = "The token cannot be verified right now. Try again";
             let mut response =
-                refusal(StatusCode::SERVICE_UNAVAILABLE, "temporarily_unavailable", why, None);
+                rejection(StatusCode::SERVICE_UNAVAILABLE, "temporarily_unavailable", why, None);
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(1));
             return response;
         }
     };
+
     let scope = scope.map(|scope| format!(", scope=\"{scope}\"")).unwrap_or_default();
-    refusal(status, name, &error.to_string(), Some(format!("Bearer error=\"{name}\"{scope}")))
+    rejection(status, name, &error.to_string(), Some(format!("Bearer error=\"{name}\"{scope}")))
 }
 
-fn refusal<B: From<String>>(
+fn rejection<B: From<String>>(
     status: StatusCode,
     name: &str,
     description: &str,
@@ -144,8 +151,13 @@ fn refusal<B: From<String>>(
     let body = json!({"error": name, "error_description": description});
     let mut response = Response::new(body.to_string().into());
     *response.status_mut() = status;
+
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    headers.extend(challenge.and_then(|it| Some((header::WWW_AUTHENTICATE, it.try_into().ok()?))));
+    if let Some(challenge) = challenge
+        && let Ok(challenge) = HeaderValue::try_from(challenge)
+    {
+        headers.insert(header::WWW_AUTHENTICATE, challenge);
+    }
     response
 }

@@ -17,7 +17,7 @@ pub struct Request {
     /// The serialized JSON body, which may contain a token.
     pub(crate) json: Option<SecretString>,
     pub(crate) timeout: Option<Duration>,
-    /// The least time that each attempt gets, within the timeout.
+    /// The minimum timeout per attempt. The total timeout still applies.
     pub(crate) patience: Duration,
     pub(crate) is_once: bool,
     pub(crate) is_stream: bool,

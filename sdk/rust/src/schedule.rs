@@ -41,20 +41,25 @@ pub(crate) struct Turn {
     /// The attempt's timeout. It doubles after a timeout, because the work may just be slow.
     pub patience: Duration,
     backoff: Duration,
-    setback: Option<RetryReason>,
+    last_failure: Option<RetryReason>,
 }
 
 impl Schedule {
     /// Starts with node `first` of `count`.
     pub fn new(count: usize, first: usize, now: Instant, timeout: Duration) -> Self {
-        let turn = |step| Turn {
-            node: (first + step) % count,
-            not_before: now,
-            patience: (timeout / ATTEMPT_TIMEOUT_DIVISOR).max(ATTEMPT_TIMEOUT_MIN.min(timeout / 2)),
-            backoff: BACKOFF_FIRST,
-            setback: None,
-        };
-        Self { nodes: (0..count).map(turn).collect(), deadline: now + timeout }
+        let patience =
+            (timeout / ATTEMPT_TIMEOUT_DIVISOR).max(ATTEMPT_TIMEOUT_MIN.min(timeout / 2));
+        let nodes = (0..count)
+            .map(|step| Turn {
+                node: (first + step) % count,
+                not_before: now,
+                patience,
+                backoff: BACKOFF_FIRST,
+                last_failure: None,
+            })
+            .collect();
+
+        Self { nodes, deadline: now + timeout }
     }
 
     /// Returns the earliest attempt, unless it would start after the deadline.
@@ -64,13 +69,14 @@ impl Schedule {
     }
 
     /// Records a failed attempt. `jitter` is between 0 and 1.
-    pub fn record(&mut self, node: usize, setback: RetryReason, now: Instant, jitter: f64) {
+    pub fn record(&mut self, node: usize, reason: RetryReason, now: Instant, jitter: f64) {
         let has_others = self.nodes.len() > 1;
         for turn in &mut self.nodes {
-            if turn.node != node && !matches!(setback, RetryReason::Limited(_)) {
+            if turn.node != node && !matches!(reason, RetryReason::Limited(_)) {
                 continue;
             }
-            let pause = match setback {
+
+            let pause = match reason {
                 RetryReason::Busy(pause) | RetryReason::Limited(pause) => pause,
                 RetryReason::Broken => Duration::ZERO,
                 RetryReason::Silent => {
@@ -79,15 +85,16 @@ impl Schedule {
                     if has_others { turn.patience } else { Duration::ZERO }
                 }
             };
+
             turn.not_before = now + pause + turn.backoff.mul_f64(0.5 + jitter / 2.0);
             turn.backoff = (turn.backoff * 2).min(BACKOFF_MAX);
-            turn.setback = Some(setback);
+            turn.last_failure = Some(reason);
         }
     }
 
     /// Returns whether every node's latest attempt ended in a connection failure.
     pub fn is_all_broken(&self) -> bool {
-        self.nodes.iter().all(|turn| turn.setback == Some(RetryReason::Broken))
+        self.nodes.iter().all(|turn| turn.last_failure == Some(RetryReason::Broken))
     }
 }
 

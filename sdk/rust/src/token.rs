@@ -18,20 +18,32 @@ const TOKEN_MAX_BYTES: usize = 8_192;
 pub struct Token(Arc<Inner>);
 
 struct Inner {
-    answer: Value,
-    asked: String,
+    response: Value,
+    requested_scope: String,
     /// Wall-clock time, which keeps advancing while a laptop sleeps.
     received: SystemTime,
     lifetime: Duration,
 }
 
 impl Token {
-    /// Parses the response to a request for the scopes `asked` (RFC 6749, section 5.1).
-    pub(crate) fn read(answer: Value, asked: &str, received: SystemTime) -> Result<Self, Error> {
-        let is_plain = answer["access_token"].as_str().is_some_and(is_well_formed);
-        let lifetime = seconds(&answer["expires_in"]).filter(|_| is_plain);
-        let lifetime = lifetime.ok_or_else(|| Error::unexpected("a token"))?;
-        Ok(Self(Arc::new(Inner { answer, asked: asked.to_owned(), received, lifetime })))
+    /// Parses a token response (RFC 6749, section 5.1).
+    pub(crate) fn read(
+        response: Value,
+        requested_scope: &str,
+        received: SystemTime,
+    ) -> Result<Self, Error> {
+        if !response["access_token"].as_str().is_some_and(is_well_formed) {
+            return Err(Error::unexpected("a token"));
+        }
+
+        let lifetime =
+            seconds(&response["expires_in"]).ok_or_else(|| Error::unexpected("a token"))?;
+        Ok(Self(Arc::new(Inner {
+            response,
+            requested_scope: requested_scope.to_owned(),
+            received,
+            lifetime,
+        })))
     }
 
     /// Returns the secret token string, for the `Authorization: Bearer …` header.
@@ -41,7 +53,7 @@ impl Token {
 
     /// Returns the token endpoint's full response, including the secret.
     pub fn expose_response(&self) -> &Value {
-        &self.0.answer
+        &self.0.response
     }
 
     /// Returns the token ID, `tok_…`, as it appears in the audit log.
@@ -58,7 +70,7 @@ impl Token {
     /// have them.
     pub fn missing_scope(&self) -> Vec<&str> {
         let granted = self.scope();
-        self.0.asked.split_whitespace().filter(|scope| !granted.contains(scope)).collect()
+        self.0.requested_scope.split_whitespace().filter(|scope| !granted.contains(scope)).collect()
     }
 
     /// Returns when the token expires, by the local clock.
@@ -72,20 +84,22 @@ impl Token {
     }
 
     fn text(&self, name: &str) -> &str {
-        self.0.answer[name].as_str().unwrap_or_default()
+        self.0.response[name].as_str().unwrap_or_default()
     }
 }
 
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Token");
-        shown.field("id", &self.id()).field("scope", &self.scope()).finish_non_exhaustive()
+        f.debug_struct("Token")
+            .field("id", &self.id())
+            .field("scope", &self.scope())
+            .finish_non_exhaustive()
     }
 }
 
 /// Returns whether a string is a well-formed token, and so is safe in a header or shell (RFC 6750,
 /// section 2.1).
 pub(crate) fn is_well_formed(text: &str) -> bool {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
-    (1..=TOKEN_MAX_BYTES).contains(&text.len()) && text.bytes().all(is_plain)
+    (1..=TOKEN_MAX_BYTES).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte))
 }

@@ -16,7 +16,7 @@ pub fn with_traceparent<F: Future>(
     work: F,
 ) -> impl Future<Output = F::Output> {
     // An oversized header from an unauthenticated client must not fail a shared batch.
-    CURRENT.scope(traceparent.filter(|it| it.len() <= 256), work)
+    CURRENT.scope(traceparent.filter(|header| header.len() <= 256), work)
 }
 
 pub(crate) fn current() -> Option<HeaderValue> {

@@ -80,22 +80,31 @@ impl Transport {
     /// # Errors
     /// If a URL is invalid or insecure, or TLS cannot be set up.
     pub fn new(urls: &str, options: Options) -> Result<Self, Error> {
-        let node = |text: &str| match parse_url("a node", text.trim(), options.allow_http)? {
-            url if url.path().trim_end_matches('/').ends_with("/v1") => {
-                Err(Error::configuration("a node URL must not end in /v1"))
-            }
-            url => Ok(url),
-        };
-        let nodes = urls.trim().trim_end_matches(',').split(',').map(node);
-        let nodes = nodes.collect::<Result<_, _>>()?;
-        let ca_file =
-            || options.ca_file.clone().or_else(|| Some(variable("AUTHRAI_CA_FILE")?.into()));
+        let nodes = urls
+            .trim()
+            .trim_end_matches(',')
+            .split(',')
+            .map(|text| parse_node_url(text, options.allow_http))
+            .collect::<Result<_, _>>()?;
+
         let clients = match &options.client {
             Some(client) => Clients::given(client.clone()),
-            None => Clients::new(ca_file().as_deref())?,
+            None => {
+                let ca_file = options
+                    .ca_file
+                    .clone()
+                    .or_else(|| variable("AUTHRAI_CA_FILE").map(PathBuf::from));
+                Clients::new(ca_file.as_deref())?
+            }
         };
-        let (preferred, log_index) = Default::default();
-        Ok(Self(Arc::new(Inner { nodes, clients, options, preferred, log_index })))
+
+        Ok(Self(Arc::new(Inner {
+            nodes,
+            clients,
+            options,
+            preferred: AtomicUsize::new(0),
+            log_index: AtomicU64::new(0),
+        })))
     }
 
     /// Builds a transport from `AUTHRAI_URL`, falling back to the origin of `AUTHRAI_ISSUER`.
@@ -134,31 +143,44 @@ impl Transport {
     /// # Errors
     /// If no node responds.
     pub async fn send(&self, request: Request) -> Result<Response, Error> {
-        let idempotency_key = LazyLock::new(unique_id);
-        let prepare = |node: &Url| {
-            let url = format!("{}{}", node.as_str().trim_end_matches('/'), request.path);
-            let mut sent = self.client_for(node).request(request.method.clone(), url);
-            if let Some(token) = &request.access_token {
-                sent = sent.bearer_auth(token.expose_secret());
-            }
-            // Only requests with a key carry the log index. It would cost each verification or
-            // call a round trip to the leader.
-            if let Some(key) = &request.key {
-                sent = self.after_own_writes(sent.bearer_auth(key.expose_secret()));
-                if request.method == Method::POST {
-                    sent = sent.header("idempotency-key", &*idempotency_key);
-                }
-            }
-            if let Some(json) = &request.json {
-                sent = sent.header(header::CONTENT_TYPE, "application/json");
-                sent = sent.body(json.expose_secret().to_owned());
-            }
-            std::future::ready(Ok(sent))
-        };
-        match request.path.starts_with('/') {
-            true => self.repeat(&request, prepare).await,
-            false => Err(Error::configuration("a request path must start with a slash")),
+        if !request.path.starts_with('/') {
+            return Err(Error::configuration("a request path must start with a slash"));
         }
+
+        let idempotency_key: LazyLock<String> = LazyLock::new(unique_id);
+        self.send_with_retries(&request, |node| {
+            std::future::ready(Ok(self.prepare(&request, node, &idempotency_key)))
+        })
+        .await
+    }
+
+    /// Builds one attempt of `request`, addressed to `node`.
+    fn prepare(
+        &self,
+        request: &Request,
+        node: &Url,
+        idempotency_key: &LazyLock<String>,
+    ) -> RequestBuilder {
+        let url = format!("{}{}", node.as_str().trim_end_matches('/'), request.path);
+        let mut builder = self.client_for(node).request(request.method.clone(), url);
+        if let Some(token) = &request.access_token {
+            builder = builder.bearer_auth(token.expose_secret());
+        }
+
+        // Only requests with a key carry the log index. It would cost each verification or
+        // call a round trip to the leader.
+        if let Some(key) = &request.key {
+            builder = self.after_own_writes(builder.bearer_auth(key.expose_secret()));
+            if request.method == Method::POST {
+                builder = builder.header("idempotency-key", idempotency_key.as_str());
+            }
+        }
+
+        if let Some(json) = &request.json {
+            builder = builder.header(header::CONTENT_TYPE, "application/json");
+            builder = builder.body(json.expose_secret().to_owned());
+        }
+        builder
     }
 
     /// Posts a form to `path` at a node's origin. `form` is called once per attempt.
@@ -170,14 +192,19 @@ impl Transport {
     where
         F: Future<Output = Result<String, Error>>,
     {
-        let prepare = |node: &Url| {
-            let url = format!("{}{path}", node.origin().ascii_serialization());
-            let sent = self.after_own_writes(self.client_for(node).post(url));
-            let sent = sent.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
-            let form = form();
-            async move { Ok(sent.body(form.await?)) }
-        };
-        json_of(self.repeat(&Request::new(Method::POST, path), prepare).await?).await
+        let request = Request::new(Method::POST, path);
+        let response = self
+            .send_with_retries(&request, |node| {
+                let url = format!("{}{path}", node.origin().ascii_serialization());
+                let builder = self
+                    .after_own_writes(self.client_for(node).post(url))
+                    .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+                let form = form();
+                async move { Ok(builder.body(form.await?)) }
+            })
+            .await?;
+
+        json_of(response).await
     }
 
     pub(crate) fn options(&self) -> &Options {
@@ -201,13 +228,18 @@ impl Transport {
         }
         request.url_mut().set_fragment(None);
         let url = request.url().clone();
-        let response = self.client_for(&url).execute(request).await;
-        match response.map_err(|error| Error::no_response(&url, error))? {
-            response if *response.url() == url => Ok(response),
-            _ => Err(Error::configuration(
+
+        let response = self
+            .client_for(&url)
+            .execute(request)
+            .await
+            .map_err(|error| Error::no_response(&url, error))?;
+        if *response.url() != url {
+            return Err(Error::configuration(
                 "the client in Options followed a redirect. Build it with Policy::none()",
-            )),
+            ));
         }
+        Ok(response)
     }
 
     fn after_own_writes(&self, request: RequestBuilder) -> RequestBuilder {
@@ -218,7 +250,7 @@ impl Transport {
     }
 
     /// Retries until an attempt has a final outcome or the schedule runs out.
-    async fn repeat<F>(
+    async fn send_with_retries<F>(
         &self,
         request: &Request,
         prepare: impl Fn(&Url) -> F,
@@ -231,8 +263,9 @@ impl Transport {
         let start = Instant::now();
         let deadline = start + timeout;
         let mut schedule = Schedule::new(nodes.len(), preferred.load(Relaxed), start, timeout);
-        let late = || Error::unavailable("the deadline passed before any node could be contacted");
-        let mut last = Err(late());
+        let mut last =
+            Err(Error::unavailable("the deadline passed before any node could be contacted"));
+
         while let Some(turn) = schedule.next(Instant::now()) {
             // Even an expired timer takes a millisecond.
             if turn.not_before > start {
@@ -241,50 +274,64 @@ impl Transport {
             let Ok(prepared) = timeout_at(deadline, prepare(&nodes[turn.node])).await else {
                 break;
             };
+
             let patience =
                 if request.is_once { timeout } else { turn.patience.max(request.patience) };
             let end = deadline.min(Instant::now() + patience);
-            let (result, setback) = self.attempt(request, built(prepared?)?, end).await;
-            let next = (turn.node + usize::from(setback.is_some())) % nodes.len();
-            preferred.store(next, Relaxed);
-            let Some(setback) = setback.filter(|_| !request.is_once || is_unsent(&result)) else {
+            let (result, retry_reason) = self.attempt(request, built(prepared?)?, end).await;
+            let Some(retry_reason) = retry_reason else {
+                preferred.store(turn.node, Relaxed);
                 return result;
             };
+
+            preferred.store((turn.node + 1) % nodes.len(), Relaxed);
+            if request.is_once && !is_unsent(&result) {
+                return result;
+            }
+
             // Prefer a response to a connection error, since it is more informative.
             if result.is_ok() || last.is_err() {
                 last = result;
             }
             let jitter = f64::from(random::<1>()[0]) / 255.0;
-            schedule.record(turn.node, setback, Instant::now(), jitter);
+            schedule.record(turn.node, retry_reason, Instant::now(), jitter);
             if options.fail_fast && schedule.is_all_broken() {
                 break;
             }
         }
+
         last
     }
 
-    async fn attempt(&self, request: &Request, sent: reqwest::Request, end: Instant) -> Outcome {
-        let origin = sent.url().origin();
+    async fn attempt(
+        &self,
+        request: &Request,
+        prepared: reqwest::Request,
+        end: Instant,
+    ) -> Outcome {
+        let origin = prepared.url().origin();
         let work = async {
-            let mut response = self.execute(sent).await?;
+            let mut response = self.execute(prepared).await?;
             if let Some(index) = number(response.headers(), "authrai-log-index") {
                 self.0.log_index.fetch_max(index, Relaxed);
             }
             if request.is_stream && response.status().is_success() {
                 return Ok((response, None));
             }
+
             let body = read(&mut response).await?;
-            let setback = self.setback(&response, &body);
-            let mut whole = http::Response::new(body);
-            *whole.status_mut() = response.status();
-            *whole.headers_mut() = std::mem::take(response.headers_mut());
-            Ok::<_, Error>((whole.into(), setback))
+            let retry_reason = self.retry_reason(&response, &body);
+            let mut buffered = http::Response::new(body);
+            *buffered.status_mut() = response.status();
+            *buffered.headers_mut() = std::mem::take(response.headers_mut());
+            Ok::<_, Error>((buffered.into(), retry_reason))
         };
+
         match timeout_at(end, work).await {
-            Ok(Ok((response, setback))) => (Ok(response), setback),
+            Ok(Ok((response, retry_reason))) => (Ok(response), retry_reason),
             Ok(Err(error)) => {
-                let setback = connection_error(&error).map(|_| RetryReason::Broken);
-                (Err(error), setback)
+                let retry_reason = connection_error(&error).map(|_| RetryReason::Broken);
+                (Err(error), retry_reason)
             }
             Err(_) => {
                 let origin = origin.ascii_serialization();
@@ -296,9 +343,10 @@ impl Transport {
     }
 
     /// Returns the reason to retry, if a retry could succeed.
-    fn setback(&self, response: &Response, body: &[u8]) -> Option<RetryReason> {
+    fn retry_reason(&self, response: &Response, body: &[u8]) -> Option<RetryReason> {
         let pause = retry_after(response.headers());
         let code = || serde_json::from_slice::<Value>(body).unwrap_or_default()["code"].take();
+
         match response.status().as_u16() {
             429 => Some(RetryReason::Limited(pause.unwrap_or_default())),
             // A third party is down, and no node can do better.
@@ -320,6 +368,14 @@ impl fmt::Debug for Transport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Transport").field(&self.urls().collect::<Vec<_>>()).finish()
     }
+}
+
+fn parse_node_url(text: &str, allow_http: bool) -> Result<Url, Error> {
+    let url = parse_url("a node", text.trim(), allow_http)?;
+    if url.path().trim_end_matches('/').ends_with("/v1") {
+        return Err(Error::configuration("a node URL must not end in /v1"));
+    }
+    Ok(url)
 }
 
 pub(crate) fn built(request: RequestBuilder) -> Result<reqwest::Request, Error> {
@@ -348,15 +404,15 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 
 async fn read(response: &mut Response) -> Result<Vec<u8>, Error> {
     let mut body = Vec::new();
-    loop {
-        match response.chunk().await.map_err(|error| Error::no_response(response.url(), error))? {
-            None => return Ok(body),
-            Some(piece) if body.len() + piece.len() <= RESPONSE_MAX_BYTES => {
-                body.extend_from_slice(&piece);
-            }
-            Some(_) => return Err(Error::unexpected("an end")),
+    while let Some(chunk) =
+        response.chunk().await.map_err(|error| Error::no_response(response.url(), error))?
+    {
+        if body.len() + chunk.len() > RESPONSE_MAX_BYTES {
+            return Err(Error::unexpected("an end"));
         }
+        body.extend_from_slice(&chunk);
     }
+    Ok(body)
 }
 
 /// Returns a successful response's JSON, or converts an error response.
@@ -364,7 +420,11 @@ pub(crate) async fn json_of<T: DeserializeOwned>(mut response: Response) -> Resu
     let body = read(&mut response).await?;
     if !response.status().is_success() {
         let problem = serde_json::from_slice(&body).unwrap_or_default();
-        return Err(Error::refusal(response.status(), retry_after(response.headers()), &problem));
+        return Err(Error::from_response(
+            response.status(),
+            retry_after(response.headers()),
+            &problem,
+        ));
     }
 
     let json = if body.is_empty() { b"null" } else { body.as_slice() };

@@ -64,7 +64,7 @@ impl Verifier {
     /// # Errors
     /// If `service` or `organization` is not a single valid identifier.
     pub fn new(transport: Transport, service: &str, organization: &str) -> Result<Self, Error> {
-        let (service, organization) = (service.trim(), organization.trim());
+        let service = service.trim();
         if !(1..=SERVICE_MAX_CHARS).contains(&service.chars().count())
             || service.contains(char::is_control)
             || ["any", "*"].contains(&service.to_lowercase().as_str())
@@ -74,12 +74,15 @@ impl Verifier {
                  Otherwise other resources could replay their tokens to it",
             ));
         }
+
+        let organization = organization.trim();
         if !is_id("org_", organization) {
             return Err(Error::configuration(
                 "a verifier needs the ID of the organization whose tokens it accepts (org_ and 26 \
                  characters). Set AUTHRAI_ORGANIZATION, which `authrai dev` prints",
             ));
         }
+
         let timeout = transport.options().timeout.unwrap_or(TIMEOUT);
         Ok(Self {
             batcher: Batcher::new(VERIFICATIONS, transport.clone(), timeout, false),
@@ -127,7 +130,7 @@ impl Verifier {
     /// kind if no node can decide. Reject the request in every case; [`Error::to_response`] builds
     /// the response.
     pub async fn verify(&self, token: &str, scope: &str) -> Result<Caller, Error> {
-        self.ask(token, &required_scopes(scope)?).await
+        self.verify_scopes(token, &required_scopes(scope)?).await
     }
 
     /// Returns the caller if the token is currently valid, **whatever its scopes**. Use this only
@@ -137,19 +140,20 @@ impl Verifier {
     /// # Errors
     /// As [`Verifier::verify`].
     pub async fn authenticate(&self, token: &str) -> Result<Caller, Error> {
-        self.ask(token, &BTreeSet::new()).await
+        self.verify_scopes(token, &BTreeSet::new()).await
     }
 
-    async fn ask(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Caller, Error> {
-        let question = self.question(token, scopes)?;
-        let verdict = match self.batcher.ask(question.to_string()).await {
+    async fn verify_scopes(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Caller, Error> {
+        let params = self.verify_params(token, scopes)?;
+        let verdict = match self.batcher.submit(params.to_string()).await {
             // A stale node fails the whole batch if any token in it is newer than the node's state.
             Err(_) if self.max_staleness_s.is_some() => {
-                let alone = Request::post("/v1/tokens/verify", &question);
-                self.transport.call(alone.timeout(self.timeout - self.timeout / 5)).await
+                let request = Request::post("/v1/tokens/verify", &params);
+                self.transport.call(request.timeout(self.timeout - self.timeout / 5)).await
             }
             verdict => verdict,
         };
+
         self.caller(token, verdict?)
     }
 
@@ -166,16 +170,17 @@ impl Verifier {
         scope: &str,
         details: Option<&Value>,
     ) -> Result<Caller, Error> {
-        let mut question = self.question(token, &required_scopes(scope)?)?;
+        let mut params = self.verify_params(token, &required_scopes(scope)?)?;
         match details {
             None => {}
-            Some(details @ Value::Array(_)) => question["authorization_details"] = details.clone(),
+            Some(details @ Value::Array(_)) => params["authorization_details"] = details.clone(),
             // The node would read null as "no details required".
             Some(_) => return Err(Error::configuration("details must be an array of one object")),
         }
-        question["attempt_id"] = unique_id().into();
-        let verdict = self.transport.call(Request::post("/v1/tokens/consume", &question)).await;
-        self.caller(token, verdict?)
+        params["attempt_id"] = unique_id().into();
+
+        let verdict = self.transport.call(Request::post("/v1/tokens/consume", &params)).await?;
+        self.caller(token, verdict)
     }
 
     /// Decides whether the holder of `token` may make `call`. Call this once per execution, just
@@ -215,7 +220,9 @@ impl Verifier {
         };
         let body = serde_json::to_string(&body)
             .map_err(|error| Error::configuration("the arguments are not JSON").caused_by(error))?;
-        self.decision(token, self.decider.decide(token, body).await?)
+
+        let response = self.decider.decide(token, body).await?;
+        self.decision(token, response)
     }
 
     /// Returns the call that awaits or has this approval, or `None` if the holder of `token` has no
@@ -235,9 +242,11 @@ impl Verifier {
         if !is_id("apr_", approval_id) {
             return Ok(None);
         }
-        let request = Request::new(Method::GET, format!("/v1/calls/{approval_id}"));
-        let response =
-            self.transport.send(request.access_token(token).timeout(self.timeout)).await?;
+
+        let request = Request::new(Method::GET, format!("/v1/calls/{approval_id}"))
+            .access_token(token)
+            .timeout(self.timeout);
+        let response = self.transport.send(request).await?;
         match json_of(response).await {
             Err(error) if error.code() == Some("not_found") => Ok(None),
             held => held.map(Some),
@@ -245,44 +254,48 @@ impl Verifier {
     }
 
     fn decision(&self, token: &str, response: Value) -> Result<Decision, Error> {
-        match response["seq"].as_u64().filter(|_| response["decision"] == "allowed") {
-            Some(seq) => {
-                Ok(Decision::Allowed { caller: self.caller(token, response)?.into(), seq })
-            }
-            None => serde_json::from_value(response).map_err(|_| Error::unexpected("a decision")),
+        if response["decision"] == "allowed"
+            && let Some(seq) = response["seq"].as_u64()
+        {
+            let caller = Box::new(self.caller(token, response)?);
+            return Ok(Decision::Allowed { caller, seq });
         }
+
+        serde_json::from_value(response).map_err(|_| Error::unexpected("a decision"))
     }
 
-    fn question(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Value, Error> {
+    fn verify_params(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Value, Error> {
         if !is_well_formed(token) {
             return Err(Error::verdict("malformed"));
         }
-        let mut question = json!({
+
+        let mut params = json!({
             "token": token, "required_scope": scopes, "target_service": &*self.service,
             "organization_id": &*self.organization, "environment": self.environment,
         });
         if let Some(seconds) = self.max_staleness_s {
-            question["max_staleness"] = seconds.into();
+            params["max_staleness"] = seconds.into();
         }
-        Ok(question)
+        Ok(params)
     }
 
     fn caller(&self, token: &str, verdict: Value) -> Result<Caller, Error> {
-        if let (Some(false), Some(reason)) =
-            (verdict["valid"].as_bool(), verdict["reason"].as_str())
+        if verdict["valid"] == false
+            && let Some(reason) = verdict["reason"].as_str()
         {
             return Err(Error::verdict(reason));
         }
-        let is_valid = verdict["valid"] == true;
-        let caller = serde_json::from_value::<Caller>(verdict).ok().filter(|caller| {
-            is_valid
-                && (&*caller.organization_id, caller.environment)
-                    == (&*self.organization, self.environment)
-                && caller.stale_seconds <= self.max_staleness_s
-        });
-        let caller =
-            caller.ok_or_else(|| Error::unexpected("a verdict that matches the request"))?;
-        Ok(Caller { token: token.into(), ..caller })
+
+        if verdict["valid"] == true
+            && let Ok(caller) = serde_json::from_value::<Caller>(verdict)
+            && caller.organization_id == *self.organization
+            && caller.environment == self.environment
+            && caller.stale_seconds <= self.max_staleness_s
+        {
+            return Ok(Caller { token: token.into(), ..caller });
+        }
+
+        Err(Error::unexpected("a verdict that matches the request"))
     }
 }
 
@@ -297,27 +310,31 @@ impl fmt::Debug for Verifier {
 }
 
 fn is_id(prefix: &str, text: &str) -> bool {
-    let is_ulid = |id: &str| id.len() == 26 && id.bytes().all(|it| it.is_ascii_alphanumeric());
-    text.strip_prefix(prefix).is_some_and(is_ulid)
+    let Some(ulid) = text.strip_prefix(prefix) else { return false };
+    ulid.len() == 26 && ulid.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 /// Splits and validates scopes as a node would, so that an invalid one cannot fail a batch.
 pub(crate) fn required_scopes(text: &str) -> Result<BTreeSet<&str>, Error> {
-    let is_name = |name: &str| {
-        !name.is_empty() && name.bytes().all(|it| it.is_ascii_graphic() && !b"\"\\,*".contains(&it))
-    };
-    let is_scope = |scope: &&str| {
-        let mut names = scope.strip_suffix(".*").unwrap_or(scope).split('.');
-        scope.len() <= SCOPE_MAX_BYTES && (*scope == "*" || names.all(is_name))
-    };
     let scopes: BTreeSet<_> = text.split_whitespace().collect();
-    match (1..=SCOPES_MAX).contains(&scopes.len()) && scopes.iter().all(is_scope) {
-        true => Ok(scopes),
-        // Do not echo the input: it is the token if the arguments were swapped.
-        false => Err(Error::configuration(
-            "a verification needs 1 to 64 scopes such as reports.read, separated by spaces",
-        )),
+    if (1..=SCOPES_MAX).contains(&scopes.len()) && scopes.iter().copied().all(is_scope) {
+        return Ok(scopes);
     }
+
+    // Do not echo the input: it is the token if the arguments were swapped.
+    Err(Error::configuration(
+        "a verification needs 1 to 64 scopes such as reports.read, separated by spaces",
+    ))
+}
+
+fn is_scope(scope: &str) -> bool {
+    let mut segments = scope.strip_suffix(".*").unwrap_or(scope).split('.');
+    scope.len() <= SCOPE_MAX_BYTES && (scope == "*" || segments.all(is_scope_segment))
+}
+
+fn is_scope_segment(segment: &str) -> bool {
+    !segment.is_empty()
+        && segment.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\,*".contains(&byte))
 }
 
 #[cfg(test)]
