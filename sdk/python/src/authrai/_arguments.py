@@ -39,6 +39,7 @@ class Parameters:
             raise ConfigurationError(
                 "A guard needs a function that is not a generator. Put it below your framework's decorator."
             )
+
         signature = inspect.signature(function)
         others = dict(signature.parameters)
         token = others.pop(TOKEN, None)
@@ -46,6 +47,7 @@ class Parameters:
             raise ConfigurationError(f"Make `token` keyword-only: def {function.__name__}(..., *, token: Token).")
         if isinstance(omit, str) or not set(omit) <= others.keys():
             raise ConfigurationError(f"omit must be a list of parameters of {function.__name__}.")
+
         self.takes_token = token is not None
         self._function = function
         self._signature = signature.replace(parameters=list(others.values()))
@@ -54,16 +56,20 @@ class Parameters:
     def hide_token(self, wrapper: Any) -> None:
         """Removes `token` from everything that frameworks inspect to describe a tool."""
         wrapper.__signature__ = self._signature
-        wrapper.__annotations__ = {name: it for name, it in wrapper.__annotations__.items() if name != TOKEN}
+        wrapper.__annotations__ = {
+            name: annotation for name, annotation in wrapper.__annotations__.items() if name != TOKEN
+        }
 
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         """Returns the arguments by name, including defaults. Raises `TypeError` if they do not fit the signature."""
         if TOKEN in kwargs:
             raise TypeError(f"{self._function.__name__}() gets its token from the guard. Do not pass one.")
+
         bound = self._signature.bind(*args, **kwargs)
         bound.apply_defaults()
         for name in self._omit:
             self._reject_data(name, bound.arguments[name])
+
         arguments: dict[str, Any] = {}
         for name in self._shown:
             if self._is_receiver(name, bound.arguments[name]):
@@ -99,8 +105,10 @@ class Parameters:
     @functools.cached_property
     def _shown(self) -> list[str]:
         # Deferred to the first call, because an annotation may name a class that is defined after the function.
-        parameters = [it for it in self._signature.parameters.values() if it.name not in self._omit]
-        return [it.name for it in parameters if not _is_injected(_type_of(self._function, it))]
+        parameters = [
+            parameter for parameter in self._signature.parameters.values() if parameter.name not in self._omit
+        ]
+        return [parameter.name for parameter in parameters if not _is_injected(_type_of(self._function, parameter))]
 
 
 def schema_of_function(function: Callable[..., Any]) -> dict[str, Any]:

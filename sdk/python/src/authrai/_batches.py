@@ -82,16 +82,19 @@ class Batches:
 
     def _begin(self, loop: asyncio.AbstractEventLoop | None) -> _Batch:
         """Creates a batch and schedules its delivery. The request continues the first caller's trace."""
-        batch, sdk = _Batch(loop), _runtime.loop()
+        batch = _Batch(loop)
+        sdk = _runtime.loop()
         batch.soon(lambda: sdk.call_soon_threadsafe(lambda: _runtime.spawn(self._deliver(batch))))
         return batch
 
     async def _deliver(self, batch: _Batch) -> None:
         if self._in_flight:
             await asyncio.wait(self._in_flight, timeout=MAX_WAIT, return_when=asyncio.FIRST_COMPLETED)
+
         with self._lock:
             if self._open.get(batch.loop) is batch:
                 del self._open[batch.loop]
+
         completed = asyncio.get_running_loop().create_future()
         self._in_flight.add(completed)
         try:

@@ -24,7 +24,8 @@ def token_in(connection: Mapping[str, Any]) -> str:
 
     Multiple `Authorization` headers count as a malformed token, because a proxy may have read a different one.
     """
-    authorizations, trace = [], None
+    authorizations = []
+    trace = None
     for name, value in connection["headers"]:
         if name == b"authorization":
             authorizations.append(value)
@@ -51,6 +52,7 @@ def rejection_of(error: AuthRAIError) -> Rejection:
     if isinstance(error, InsufficientScope):
         challenge = f'Bearer error="insufficient_scope", scope="{" ".join(error.scope)}"'
         return Rejection(403, error.message, {"WWW-Authenticate": challenge})
+
     # The cause includes node URLs, so it goes only to the log.
     log.error("Rejected a request because its token could not be verified: %s", error)
     seconds = str(math.ceil(error.retry_after or 1))

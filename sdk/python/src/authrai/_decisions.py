@@ -46,6 +46,7 @@ async def _send(
         if error.code == InsufficientScope.code:
             raise InsufficientScope(error.message, scope=scope, request_id=error.request_id) from None
         raise
+
     try:
         return read(response)
     except (AttributeError, KeyError, TypeError, ValueError):
@@ -68,4 +69,4 @@ def _decision_of(body: dict[str, Any], token: str) -> Decision:
 
 def _held_call_of(body: dict[str, Any]) -> HeldCall:
     body.update(required_scope=tuple(body["required_scope"]), expires_at=time_of(body["expires_at"]))
-    return HeldCall(**{it.name: body[it.name] for it in fields(HeldCall)})
+    return HeldCall(**{field.name: body[field.name] for field in fields(HeldCall)})

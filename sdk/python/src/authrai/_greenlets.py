@@ -39,7 +39,8 @@ def run_forever(loop: asyncio.AbstractEventLoop) -> None:
 
 def _hide_running_loop(greenlet: Any, loop: asyncio.AbstractEventLoop) -> None:
     """Gives the current greenlet its own running loop. Django's ORM and `asyncio.run` fail if they see ours."""
-    own, previous = greenlet.getcurrent(), greenlet.gettrace()
+    own = greenlet.getcurrent()
+    previous = greenlet.gettrace()
     hidden = asyncio._get_running_loop()
     asyncio._set_running_loop(None)
 

@@ -39,15 +39,19 @@ def identity_of(client_id: str | None, secret: str | None, file: str | os.PathLi
     """Picks an identity in the same order as the CLI: secret key, assertion file, GitHub Actions job."""
     if client_id and not client_id.startswith("agent_"):
         raise ConfigurationError("The client id (AUTHRAI_CLIENT_ID) is not an agent id. Agent ids start with agent_.")
+
     if secret is not None:
         if not client_id:
             raise ConfigurationError("A secret key requires its agent's id. Pass client_id, or set AUTHRAI_CLIENT_ID.")
         return SecretKey(client_id, secret)
     if file is not None:
         return WorkloadFile(Path(file))
-    url, token = variable("ACTIONS_ID_TOKEN_REQUEST_URL"), variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")
+
+    url = variable("ACTIONS_ID_TOKEN_REQUEST_URL")
+    token = variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")
     if url and token:
         return GitHubActions(url, token)
+
     raise ConfigurationError(
         "No agent credentials found. Set AUTHRAI_CLIENT_ID and AUTHRAI_CLIENT_SECRET, or "
         "AUTHRAI_ASSERTION_FILE. A GitHub Actions job needs the id-token: write permission."
@@ -68,8 +72,10 @@ class SecretKey:
             parts[1].encode()
         ):
             raise ConfigurationError("The agent's secret key has an invalid checksum. Copy the key again.")
+
         self._client_id = client_id
         self._key = Ed25519PrivateKey.from_private_bytes(base64.urlsafe_b64decode(parts[2] + "="))
+
         # The key's id is its thumbprint (RFC 7638).
         jwk = f'{{"crv":"Ed25519","kty":"OKP","x":"{_base64url(self._key.public_key().public_bytes_raw())}"}}'
         self._header = {"typ": "client-authentication+jwt", "kid": _base64url(hashlib.sha256(jwk.encode()).digest())}
@@ -109,6 +115,7 @@ class GitHubActions:
             response = await pool(str(self._url), None).send(request)
         except httpx2.RequestError as error:
             raise Unavailable(f"Not contacted, because GitHub did not respond ({type(error).__name__}).") from None
+
         if isinstance(token := json_of(response).get("value"), str):
             return token
         if response.is_server_error or response.status_code == 429:

@@ -48,6 +48,7 @@ class TokenRequest:
             "subject_token": self.subject,
             "subject_token_type": "urn:ietf:params:oauth:token-type:access_token",
         }
+
         return {
             **({"grant_type": "client_credentials"} if self.subject is None else exchange),
             "scope": " ".join(self.scope),
@@ -94,7 +95,8 @@ class Issuer:
         path = self._path if request.details is None else tenant_path(self._path, self._organization)
         payload, sent_at = await self._post(path, "token", {**request.parameters(), "approval_id": approval_id})
         token = _token_of(payload, request, sent_at)
-        if missing := [it for it in request.scope if not covers(token.scope, it)]:
+
+        if missing := [scope for scope in request.scope if not covers(token.scope, scope)]:
             raise Denied(
                 f"The agent was granted {' '.join(token.scope)}, but not {' '.join(missing)}. Request fewer scopes, "
                 "or add the scope to the agent's allowed_scope and to the resource's scopes.",
@@ -121,6 +123,7 @@ class Issuer:
             **asdict(self.tenant()),
         }
         verdict = json_of(await self._transport.request(Call("POST", "/v1/tokens/consume", json=body)))
+
         if verdict.get("reason") in ("wrong_organization", "wrong_environment"):
             raise ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.")
         if verdict.get("valid") is not True:

@@ -22,6 +22,7 @@ def json_form(value: Any) -> Any:
         raise ValueError(f"A {kind} hides its value. Use a plain type.")
     if isinstance(value, set | frozenset | Iterator):
         raise ValueError(f"A {kind} has no stable JSON form. Use a list.")
+
     if isinstance(value, list | tuple | deque):
         return [json_form(item) for item in value]
     if isinstance(value, Mapping):
@@ -53,14 +54,18 @@ def as_declared(schema: Mapping[str, Any], arguments: Mapping[str, Any]) -> dict
     if is_closed and (unknown := arguments.keys() - properties.keys()):
         message = f"The tool's schema has no argument {min(unknown)!a:.100}. Remove it."
         raise InvalidRequest(message, code="invalid_arguments")
-    defaults = {name: it["default"] for name, it in properties.items() if isinstance(it, dict) and "default" in it}
+    defaults = {
+        name: member["default"]
+        for name, member in properties.items()
+        if isinstance(member, dict) and "default" in member
+    }
     return {**defaults, **arguments}
 
 
 def fields_of(value: Any) -> dict[str, FieldInfo]:
     """Returns the fields of a model or a dataclass. Other values have none."""
     plain = dataclasses.fields(value) if dataclasses.is_dataclass(value) else ()
-    return getattr(type(value), "__pydantic_fields__", None) or {it.name: FieldInfo() for it in plain}
+    return getattr(type(value), "__pydantic_fields__", None) or {field.name: FieldInfo() for field in plain}
 
 
 def distinct(members: list[tuple[str, object]]) -> dict[str, object]:
@@ -80,8 +85,9 @@ def _object(members: list[tuple[Any, Any]]) -> dict[str, Any]:
 
 def _model(value: Any) -> Any:
     """Accepts a model whose JSON shows every field unchanged, or validates back to an equal model."""
-    members = [(it.serialization_alias or name, getattr(value, name)) for name, it in fields_of(value).items()]
+    members = [(field.serialization_alias or name, getattr(value, name)) for name, field in fields_of(value).items()]
     complete = _object([*members, *(getattr(value, "model_extra", None) or {}).items()])
+
     form = to_jsonable_python(value)
     shown = {"root": form} if isinstance(value, RootModel) else form
     if isinstance(shown, dict) and complete.items() <= shown.items():
@@ -90,6 +96,7 @@ def _model(value: Any) -> Any:
     with contextlib.suppress(TypeError, ValueError):
         if TypeAdapter(type(value)).validate_python(to_jsonable_python(value)) == value:
             return form
+
     raise ValueError(
         f"The JSON form of {type(value).__name__} omits or changes a value. "
         "Remove its excluded fields, private attributes and lossy serializers."

@@ -54,8 +54,9 @@ class Rules:
         self.verifier = verifier
         self.scope = list(scopes_of(scope))
         self.tool_scopes = {name: scopes_of(needed) or tuple(self.scope) for name, needed in tool_scopes.items()}
-        if any("*" in it for needed in self.tool_scopes.values() for it in needed):
+        if any("*" in name for needed in self.tool_scopes.values() for name in needed):
             raise ConfigurationError("A tool needs specific scopes. Remove * from tool_scopes.")
+
         # Many hosts ask for consent only once, so advertise every scope up front if they all fit in one token.
         every = sorted(set(self.scope).union(*self.tool_scopes.values()))
         self.advertised = every if len(every) <= MAX_SCOPES else self.scope
@@ -65,6 +66,7 @@ class Rules:
         """Returns the fields for the framework's `AccessToken` if the gate admitted the current request."""
         if (caller := _admitted.get()) is None:
             return None
+
         return {
             "token": caller.token.text,
             "client_id": caller.agent_id,
@@ -87,6 +89,7 @@ class Rules:
         """
         if tool not in self.tool_scopes:
             return _unlisted(tool)
+
         caller = _admitted.get()
         try:
             decision = await self.verifier.adecide(
@@ -103,6 +106,7 @@ class Rules:
                 return f"The call has not run. {error.message}"
             # Other causes include node URLs, so they go only to the log.
             return "The call has not run, because it cannot be authorized right now. Try again later."
+
         return None if decision.decision == "allowed" else decision.text
 
 
@@ -124,6 +128,7 @@ class Gate:
             return await rejected.response(connection, receive, send)
         except ClientDisconnect:
             return
+
         outer = _admitted.set(caller)
         try:
             await self._app(connection, receive, send)
@@ -133,6 +138,7 @@ class Gate:
     async def _caller(self, connection: Connection) -> Caller | None:
         if connection["type"] != "http":
             return None
+
         try:
             caller = await self._rules.verifier.averify(token_in(connection), NO_SCOPE)
         except InvalidToken:
@@ -142,6 +148,7 @@ class Gate:
             status, message, headers = rejection_of(error)
             body = {"error": "temporarily_unavailable", "error_description": message}
             raise _Rejected(JSONResponse(body, status, headers)) from None
+
         # MCP accepts only tokens issued for this server (RFC 8707), which excludes tokens for any resource.
         return caller if caller.target_service == self._rules.verifier.service else None
 
@@ -172,8 +179,8 @@ class Gate:
     def _require(self, caller: Caller, scope: tuple[str, ...]) -> None:
         """Responds with a challenge that prompts the host to request more scopes (RFC 6750, section 3.1)."""
         # Only a tool call can wait for an approval, so the server's own scopes must be held outright.
-        needed = [*self._rules.scope, *(it for it in scope if it not in caller.on_approval)]
-        if missing := [it for it in needed if not covers(caller.scope, it)]:
+        needed = [*self._rules.scope, *(name for name in scope if name not in caller.on_approval)]
+        if missing := [name for name in needed if not covers(caller.scope, name)]:
             # Some hosts request exactly the scopes in the challenge, so include the ones they already have.
             wanted = " ".join(sorted({*caller.scope, *caller.on_approval, *missing}))
             metadata = build_resource_metadata_url(AnyHttpUrl(self._rules.verifier.service))

@@ -37,8 +37,8 @@ class Readings:
 
     def add(self, name: str, values: Iterable[Any]) -> None:
         """Records one place where the route reads `name`. All places must agree, so an argument cannot be moved."""
-        new = {"" if it is ABSENT else _canonical(it): it for it in values}
-        self._values[name] = {key: it for key, it in self._values.get(name, new).items() if key in new}
+        new = {"" if reading is ABSENT else _canonical(reading): reading for reading in values}
+        self._values[name] = {key: reading for key, reading in self._values.get(name, new).items() if key in new}
         if not self._values[name]:
             raise ambiguous(name)
 
@@ -50,10 +50,13 @@ class Readings:
         """Returns the combinations to try. There is at least one."""
         choices = [list(values.values()) for values in self._values.values()]
         rows = list(itertools.islice(itertools.product(*choices), _CANDIDATES_MAX))
-        with_defaults = tuple(it[-1] if it[0] is ABSENT else it[0] for it in choices)
+        with_defaults = tuple(choice[-1] if choice[0] is ABSENT else choice[0] for choice in choices)
         if with_defaults not in rows[:2]:
             rows.insert(1, with_defaults)
-        return [{name: it for name, it in zip(self._values, row, strict=True) if it is not ABSENT} for row in rows]
+        return [
+            {name: reading for name, reading in zip(self._values, row, strict=True) if reading is not ABSENT}
+            for row in rows
+        ]
 
 
 def _canonical(value: Any) -> str:
@@ -98,11 +101,12 @@ def aliases_of(name: str, field: FieldInfo) -> list[str]:
     """Returns the names under which a request can send a field."""
     alias = field.validation_alias or field.alias or name
     choices = alias.choices if isinstance(alias, AliasChoices) else [alias]
-    return [str(it.path[0]) if isinstance(it, AliasPath) else it for it in choices]
+    return [str(alias.path[0]) if isinstance(alias, AliasPath) else alias for alias in choices]
 
 
 def _members(sent: dict[str, Any], model: Any) -> dict[str, Any]:
-    members, fields = {}, fields_of(model)
+    members = {}
+    fields = fields_of(model)
     taken = {alias for name, field in fields.items() for alias in aliases_of(name, field)}
     for name, field in fields.items():
         names = sent.keys() & {*aliases_of(name, field), *({name, field.serialization_alias} - taken)}

@@ -40,13 +40,14 @@ async def arguments_of(connection: HTTPConnection, checker: type) -> list[dict[s
         ConfigurationError: The route has an input that a token cannot bind.
     """
     declared = list(_with_dependencies(_dependant_of(connection), connection.app.dependency_overrides))
-    for it in declared:
-        if not isinstance(it.call, checker):
-            _reject_unbound(it)
+    for dependant in declared:
+        if not isinstance(dependant.call, checker):
+            _reject_unbound(dependant)
+
     reader = _Reader(connection)
-    reader.read_path([field for it in declared for field in it.path_params])
-    reader.read_query([field for it in declared for field in it.query_params])
-    await reader.read_body([field for it in declared for field in it.body_params])
+    reader.read_path([field for dependant in declared for field in dependant.path_params])
+    reader.read_query([field for dependant in declared for field in dependant.query_params])
+    await reader.read_body([field for dependant in declared for field in dependant.body_params])
     return reader.readings.candidates()
 
 
@@ -65,7 +66,8 @@ class _Reader:
 
     def read_query(self, fields: list[Any]) -> None:
         query = self._connection.query_params
-        undeclared, sees_all = set(query), False
+        undeclared = set(query)
+        sees_all = False
         for field in fields:
             value = _valid(field, *request_params_to_args([field], query))
             if isinstance(value, BaseModel):
@@ -74,6 +76,7 @@ class _Reader:
                     undeclared.discard(self._read_parameter(name, info, getattr(value, name), []))
             else:
                 undeclared.discard(self._read_parameter(field.alias, field.field_info, value, self._default(value)))
+
         if sees_all and undeclared:
             raise HTTPException(422, f"The route does not declare the query parameter {min(undeclared)!a}.")
 
@@ -81,6 +84,7 @@ class _Reader:
         is_whole = len({field.name for field in fields}) == 1 and not getattr(fields[0].field_info, "embed", False)
         members: dict[str, Any] = {}
         validated: dict[str, Any] = {}
+
         for field in fields:
             sent = await _json(self._connection)
             value = _valid(field, *await request_body_to_args([field], await _json(self._connection), not is_whole))
@@ -89,6 +93,7 @@ class _Reader:
             else:
                 members = sent if isinstance(sent, dict) else {} if sent is _NO_BODY else {field.alias: sent}
                 validated[self._find(field.alias, field.field_info, members, self._default(value))] = value
+
         self._read_members(members, validated)
 
     def _read_parameter(self, name: str, info: FieldInfo, value: Any, default: list[Any]) -> str:
@@ -121,7 +126,7 @@ class _Reader:
     def _find(self, name: str, info: FieldInfo, sent: Collection[str], default: list[Any]) -> str:
         """Returns the alias under which a field was sent, and records that no other place may supply it instead."""
         aliases = aliases_of(name, info)
-        used = next((it for it in aliases if it in sent), aliases[0])
+        used = next((alias for alias in aliases if alias in sent), aliases[0])
         for alias in aliases:
             if alias != used:
                 self.readings.add(alias, [ABSENT])
@@ -136,19 +141,20 @@ class _Reader:
         return []
 
 
-def _reject_unbound(it: Dependant) -> None:
-    if name := it.request_param_name or it.http_connection_param_name or it.websocket_param_name:
+def _reject_unbound(dependant: Dependant) -> None:
+    if name := dependant.request_param_name or dependant.http_connection_param_name or dependant.websocket_param_name:
         raise ConfigurationError(
             f"consume= cannot bind `{name}`, which gives the route every request header. "
             "Declare its inputs as parameters, or pass them to verifier.aconsume_call() in this route."
         )
+
     headers = [
         field
-        for field in it.header_params
+        for field in dependant.header_params
         if not {alias.lower() for alias in aliases_of(field.alias, field.field_info)} <= _PROTOCOL_HEADERS
     ]
-    forms = [field for field in it.body_params if isinstance(field.field_info, params.Form)]
-    if unbound := [*headers, *it.cookie_params, *forms]:
+    forms = [field for field in dependant.body_params if isinstance(field.field_info, params.Form)]
+    if unbound := [*headers, *dependant.cookie_params, *forms]:
         raise ConfigurationError(
             f"consume= cannot bind `{unbound[0].name}`, which is a header, a cookie or a form field. "
             "Move it to the path, the query or a JSON body, or pass it to verifier.aconsume_call() in this route."
@@ -185,6 +191,7 @@ async def _json(connection: HTTPConnection) -> Any:
     # FastAPI does not parse other content types, so the route would get its defaults instead.
     if not _JSON_TYPE.match(connection.headers.get("content-type", "")):
         raise HTTPException(422, "Send the body with Content-Type: application/json.")
+
     try:
         return json.loads(body, object_pairs_hook=distinct)
     except ValueError:

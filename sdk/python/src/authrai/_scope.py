@@ -46,14 +46,16 @@ def scopes_of(scope: Scope | NoScope) -> tuple[str, ...]:
         return ()
     if isinstance(scope, str):
         return _parse(scope)
-    if isinstance(scope, list | tuple | set | frozenset) and all(isinstance(it, str) and it.strip() for it in scope):
+    if isinstance(scope, list | tuple | set | frozenset) and all(
+        isinstance(name, str) and name.strip() for name in scope
+    ):
         return _parse(" ".join(scope))
     raise ConfigurationError('scope must be a string such as "files.read", or a list of such strings.')
 
 
 def covers(granted: Sequence[str], scope: str) -> bool:
     """Returns whether `scope` is granted, either directly or by a wildcard such as `db.*`."""
-    return any(it == scope or (it.endswith("*") and scope.startswith(it[:-1])) for it in granted)
+    return any(pattern == scope or (pattern.endswith("*") and scope.startswith(pattern[:-1])) for pattern in granted)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -61,8 +63,9 @@ def _parse(text: str) -> tuple[str, ...]:
     scopes = tuple(sorted(set(text.split())))
     if not 0 < len(scopes) <= MAX_SCOPES:
         raise ConfigurationError(f'Specify between 1 and {MAX_SCOPES} scopes, such as "files.read".')
+
     # Do not echo the input: it may be a token if two arguments were swapped.
-    if not all(len(it) <= _MAX_SCOPE_LENGTH and _SCOPE.fullmatch(it) for it in scopes):
+    if not all(len(name) <= _MAX_SCOPE_LENGTH and _SCOPE.fullmatch(name) for name in scopes):
         raise ConfigurationError(
             f'A scope is a dot-separated name, such as "files.read", of at most {_MAX_SCOPE_LENGTH} characters. '
             "Separate multiple scopes with spaces, not commas."

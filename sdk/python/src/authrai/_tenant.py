@@ -34,6 +34,7 @@ def tenant_of(issuer_path: str, organization: str | None) -> Tenant:
         return Tenant(named[1], named[2])
     if organization and ORGANIZATION.fullmatch(organization):
         return Tenant(organization, "live")
+
     raise ConfigurationError(
         "A guard needs its agent's organization, and the issuer does not name one. Set AUTHRAI_ORGANIZATION to your "
         "organization id (org_…), or pass `organization` to Agent. `authrai dev` and `authrai login` print it."

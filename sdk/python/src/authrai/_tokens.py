@@ -76,13 +76,16 @@ class Tokens:
         """Returns a usable token other than `rejected`. Waits for a node only if none is cached."""
         if not request.is_shared:
             return await self._issuer.token(request, approval_id)
-        now, entry = time.time(), self._entries.get(request)
+
+        now = time.time()
+        entry = self._entries.get(request)
         if entry and (entry.token is rejected or now >= entry.usable_until):
             del self._entries[request]
         elif entry:
             if now >= entry.renew_at:
                 self._flight(request, lambda: self._fetch(request, None))
             return entry.token
+
         try:
             return await asyncio.shield(self._flight(request, lambda: self._fetch(request, approval_id)))
         except AuthRAIError as error:
@@ -99,6 +102,7 @@ class Tokens:
             decision = await self._decide(request, attempt, token)
         except (InsufficientScope, InvalidToken) as error:
             raise Denied(error.message, code=error.code, request_id=error.request_id) from None
+
         match decision:
             case DeniedCall(message, policy_id):
                 raise Denied(message, code="call_denied", body={"policy_id": policy_id})
@@ -106,7 +110,8 @@ class Tokens:
                 body = {"policy_id": policy_id, "remaining": remaining}
                 raise RateLimited(message, code="policy_throttled", retry_after=retry_after, body=body)
             case PendingCall(id, url, expires_at):
-                attempt.approval_id, message = id, f"A person must approve this call at {url}"
+                attempt.approval_id = id
+                message = f"A person must approve this call at {url}"
                 raise ApprovalRequired(
                     message, approval_id=id, approval_url=url, expires_at=expires_at, retry_after=CALL_PAUSE
                 )
@@ -171,10 +176,12 @@ class Tokens:
                 entry.renew_at = min(time.time() + (error.retry_after or PAUSE), entry.usable_until)
                 log.warning("Could not renew %r, which stays in use until it expires: %s", entry.token, error)
             raise
+
         now = time.time()
         life = token.expires_at.timestamp() - now
         usable = life - min(EXPIRY_MARGIN, life / 10)
         self._entries[request] = _Entry(token, now + life * RENEWAL_SHARE, now + usable, now)
+
         if len(self._entries) > CAPACITY:
             del self._entries[min(self._entries.items(), key=lambda item: item[1].used_at)[0]]
         return token

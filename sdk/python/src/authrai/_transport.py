@@ -88,16 +88,19 @@ class Transport:
     ) -> None:
         if not isinstance(timeout, int | float) or not 0 < timeout < float("inf"):
             raise ConfigurationError("timeout must be a positive number of seconds.")
+
         self.urls = node_urls(urls, allow_http)
         self.timeout = timeout
         self.ca_file = ca_file or variable("AUTHRAI_CA_FILE")
         if self.ca_file:
             tls_context(self.ca_file)
+
         self._headers = httpx2.Headers({"User-Agent": f"authrai-python/{__version__}"})
         if api_key is not None:
             if not (api_key and api_key.isascii() and api_key.isprintable() and " " not in api_key):
                 raise ConfigurationError("The API key is empty or contains whitespace. Check AUTHRAI_KEY.")
             self._headers["Authorization"] = f"Bearer {api_key}"
+
         self._sends_index = min_index
         self._index = 0
         self._preferred = 0
@@ -129,6 +132,7 @@ class Transport:
         # A node that sent `Retry-After` is skipped until that time.
         not_before = [0.0] * len(self.urls)
         backoff = INITIAL_BACKOFF
+
         while True:
             for node in self._order():
                 if not not_before[node] <= time.monotonic() < deadline:
@@ -149,6 +153,7 @@ class Transport:
                     not_before[node] = time.monotonic() + (error.retry_after or 0)
                     failures[self.urls[node]] = error
                     self._move_on(node)
+
             resume = max(min(not_before), time.monotonic()) + random.uniform(backoff / 2, backoff)
             if resume >= deadline:
                 raise _unavailable(failures, timeout)
@@ -174,8 +179,10 @@ class Transport:
     async def _attempt(
         self, node: int, call: Call, headers: httpx2.Headers, deadline: float, stream: bool
     ) -> httpx2.Response:
-        url, timeout = self.urls[node], call.timeout or self.timeout
+        url = self.urls[node]
+        timeout = call.timeout or self.timeout
         index = self._index
+
         slow = asyncio.get_running_loop().call_later(timeout * SLOW_SHARE, self._move_on, node)
         try:
             with anyio.fail_after(min(timeout * (ATTEMPT_SHARE if call.retryable else 1), deadline - time.monotonic())):
@@ -188,11 +195,13 @@ class Transport:
             raise kind(_cause_of(error)) from None
         finally:
             slow.cancel()
+
         if response.is_success:
             written = response.headers.get("AuthRAI-Log-Index", "")
             if self._sends_index and written.isdecimal():
                 self._index = max(self._index, int(written))
             return response
+
         rejection = _error_from(response, url)
         if rejection.code == "index_unknown" and index:
             # The cluster was restored or recreated, so there is no write to wait for.
@@ -236,14 +245,17 @@ def json_of(response: httpx2.Response) -> dict[str, Any]:
 
 
 def _error_from(response: httpx2.Response, url: str) -> AuthRAIError:
-    status, body = response.status_code, json_of(response)
+    status = response.status_code
+    body = json_of(response)
     seconds = response.headers.get("Retry-After", "")
     retry_after = float(seconds) if seconds.isdecimal() else None
+
     if "code" in body and "request_id" in body:
         return error_of(status, body, retry_after)
     if status >= 500 or status in (408, 429):
         kind = RateLimited if status == 429 else Unavailable
         return kind(f"A proxy in front of the node returned {status}.", retry_after=retry_after)
+
     what = "a redirect, which the SDK never follows" if 300 <= status < 400 else "not an AuthRAI response"
     return ConfigurationError(f"{url} returned {status}, which is {what}. Use a node's URL.", status=status)
 
@@ -252,6 +264,7 @@ def _cause_of(error: BaseException) -> str:
     """Describes a failure's root cause. Omits the message of a protocol error, which may quote a header."""
     if isinstance(error, TimeoutError):
         return "The request timed out."
+
     cause: BaseException | None = error
     text = type(error).__name__
     while cause is not None:

@@ -84,6 +84,7 @@ class Agent:
             ca_file=ca_file,
             allow_http=allow_http,
         )
+
         self._issuer = server
         self._tokens = PerProcess(lambda: Tokens(server))
         self._announced = PerProcess(_Announced)
@@ -247,6 +248,7 @@ class Agent:
     def _request(self, scope: Scope, options: TokenOptions, may_act: str | None = None) -> TokenRequest:
         if unknown := options.keys() - TokenOptions.__optional_keys__:
             raise TypeError(f"Unknown token option: {', '.join(sorted(unknown))}.")
+
         resource = options.get("resource")
         return TokenRequest(
             scope=scopes_of(scope),
@@ -290,6 +292,7 @@ class Agent:
                 if not options.get("wait", True):
                     raise
                 approval = error
+
             if inspect.iscoroutine(result := self._announce(approval, options)):
                 result.close()
                 message = "A blocking call cannot await on_approval. Pass a sync function, or call atoken."
@@ -305,6 +308,7 @@ class Agent:
                 if not options.get("wait", True):
                     raise
                 approval = error
+
             if inspect.isawaitable(result := self._announce(approval, options)):
                 await result
             work = self._tokens.get().collect(send, approval)

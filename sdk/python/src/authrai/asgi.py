@@ -58,6 +58,7 @@ async def _reject(scope: Message, send: Send, rejection: Rejection) -> None:
     if scope["type"] != "http" and kind not in (scope.get("extensions") or {}):
         # This server can only reject a handshake with a plain 403.
         return await send({"type": "websocket.close", "code": 1008})
+
     body = json.dumps({"detail": rejection.message}).encode()
     headers = {"Content-Type": "application/json", "Content-Length": str(len(body)), **rejection.headers}
     encoded = [(name.lower().encode(), value.encode()) for name, value in headers.items()]

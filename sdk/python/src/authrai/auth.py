@@ -124,16 +124,19 @@ class Auth(_LibraryAuth):
         if not self._area.has(prepared.url):
             prepared.register_hook("response", lambda response, **_: self._explain(response))
             return request
-        token, may_renew = self._token(None), True
+        token = self._token(None)
+        may_renew = True
 
         def hook(response: Any, **options: Any) -> Any:
             nonlocal token, may_renew
             sent = response.request
             if may_renew and self._rejects(response):
-                token, may_renew = self._token(token), False
+                token = self._token(token)
+                may_renew = False
                 if isinstance(sent.body, str | bytes | None):
                     response.close()
                     response = response.connection.send(_present(sent, token), **options)
+
             if response.is_redirect and not self._area.has(urljoin(sent.url, response.headers["Location"])):
                 # The next request is a copy of this one.
                 sent.headers.pop("Authorization", None)

@@ -194,6 +194,7 @@ def error_of(status: int, body: Mapping[str, Any], retry_after: float | None = N
         "retry_after": retry_after or body.get("interval"),
         "body": body,
     }
+
     if body.get("error") == "authorization_pending":
         return ApprovalRequired(
             f"A person must approve this request at {body['approval_url']}",
@@ -202,9 +203,10 @@ def error_of(status: int, body: Mapping[str, Any], retry_after: float | None = N
             expires_at=datetime.now(timezone.utc) + timedelta(seconds=body["approval_expires_in"]),
             **facts,
         )
+
     message = str(body.get("detail") or body.get("error_description"))
     fields = [f"{error['field']} {error['message']}." for error in body.get("errors", ())]
-    return _kind_of(status, body)(" ".join([message, *(it for it in fields if it not in message)]), **facts)
+    return _kind_of(status, body)(" ".join([message, *(field for field in fields if field not in message)]), **facts)
 
 
 def _kind_of(status: int, body: Mapping[str, Any]) -> type[AuthRAIError]:

@@ -34,7 +34,9 @@ class Requirement(SecurityBase, params.Depends):
     It also works if you forget `Depends`. Otherwise, FastAPI would parse the `Caller` from the request body.
     """
 
-    __eq__, __hash__, __repr__ = object.__eq__, object.__hash__, object.__repr__
+    __eq__ = object.__eq__
+    __hash__ = object.__hash__
+    __repr__ = object.__repr__
 
     def __init__(self, verifier: _Verifier, scope: Scope | NoScope, consume: str | None) -> None:
         if consume is not None and not (isinstance(consume, str) and consume):

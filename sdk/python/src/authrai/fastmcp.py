@@ -84,8 +84,9 @@ class ProtectedServer(FastMCP[Any]):
         inline: dict[str, Any] = {"task_config": TaskConfig(mode="forbidden")}
         if type(tool) is FunctionTool:
             return tool.model_copy(update={**inline, "fn": _decided(self._rules, name, tool.fn, tool.run_in_thread)})
-        forwarder = _Forwarder(**{it: getattr(tool, it) for it in Tool.model_fields} | inline)
-        forwarder._rules, forwarder._tool = self._rules, tool
+        forwarder = _Forwarder(**{field: getattr(tool, field) for field in Tool.model_fields} | inline)
+        forwarder._rules = self._rules
+        forwarder._tool = tool
         return forwarder
 
 
@@ -101,7 +102,7 @@ def _decided(rules: Rules, name: str, function: Callable[..., Any], run_in_threa
 
     @functools.wraps(body)
     async def decided(**arguments: Any) -> Any:
-        await _decide(rules, name, {aliases[it]: value for it, value in arguments.items()}, {})
+        await _decide(rules, name, {aliases[key]: value for key, value in arguments.items()}, {})
         is_blocking = run_in_thread and not is_coroutine_function(body)
         result = await call_sync_fn_in_threadpool(call, arguments) if is_blocking else call(arguments)
         return await result if inspect.isawaitable(result) else result

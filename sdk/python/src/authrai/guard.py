@@ -97,9 +97,11 @@ class GuardedCall:
         return call
 
     @contextmanager
-    def _asking(self) -> Iterator[Token | Attempt | None]:
+    def _authorizing(self) -> Iterator[Token | Attempt | None]:
         """Hands out what was prepared, at most once, and records the approval if it is left pending."""
-        prepared, self._prepared, self.pending = self._prepared, None, None
+        prepared = self._prepared
+        self._prepared = None
+        self.pending = None
         try:
             yield prepared
         except ApprovalRequired as approval:
@@ -174,6 +176,7 @@ class Invocation:
         self._tool = guard._tool or name
         self._arguments = arguments
         self._takes_token = takes_token
+
         self._call = _current.get() or GuardedCall._anonymous()
         self._details = self._current_details()
         if self._call._action not in (None, (guard, self._details)):
@@ -184,13 +187,15 @@ class Invocation:
     @contextmanager
     def admitted(self) -> Iterator[dict[str, Token]]:
         """Enters only if the call is allowed. Yields the extra keyword arguments for the tool."""
-        agent, call = self._guard._agent, self._call
+        agent = self._guard._agent
+        call = self._call
         with ExitStack() as stack:
             if not self._takes_token:
                 with self._deciding() as (attempt, options):
                     agent._admit(attempt, options)
                 yield self._if_unchanged({})
                 return
+
             while not self._take_turn(stack):
                 time.sleep(_TURN_POLL)
             with self._requesting() as (prepared, options):
@@ -207,6 +212,7 @@ class Invocation:
                 await self._aadmit()
                 yield self._if_unchanged({})
                 return
+
             while not self._take_turn(stack):
                 await asyncio.sleep(_TURN_POLL)
             token = await self._atoken()
@@ -230,8 +236,9 @@ class Invocation:
     @contextmanager
     def _deciding(self) -> Iterator[tuple[Attempt, TokenOptions]]:
         """Yields the attempt, and the options for the agent's access token."""
-        call, arguments = self._call, self._details[0]["arguments"]
-        with call._asking() as attempt:
+        call = self._call
+        arguments = self._details[0]["arguments"]
+        with call._authorizing() as attempt:
             if not isinstance(attempt, Attempt):
                 attempt = Attempt(self._tool, arguments, self._guard._scope, call.id, call.approval_id)
             try:
@@ -244,7 +251,7 @@ class Invocation:
         """Yields the prepared token if it is still valid, and the options for requesting a new one."""
         call = self._call
         options: TokenOptions = {"details": self._details, "wait": call.wait, "approval_id": call.approval_id}
-        with call._asking() as token:
+        with call._authorizing() as token:
             if not isinstance(token, Token) or token.expires_at <= datetime.now(timezone.utc):
                 token = None
             try:
@@ -258,7 +265,8 @@ class Invocation:
 
         Returns false if one is already running.
         """
-        running, key = _running.get(), json.dumps(self._details, sort_keys=True)
+        running = _running.get()
+        key = json.dumps(self._details, sort_keys=True)
         if running.setdefault(key, stack) is not stack:
             return False
         stack.callback(running.pop, key)
@@ -319,6 +327,7 @@ class Outcome:
         self._call.__exit__()
         if error is not None and not isinstance(error, Exception):
             return False
+
         # The call records its approval even if the framework turned the exception into a message.
         if approval := self._call.pending:
             self.pending = {
@@ -328,6 +337,7 @@ class Outcome:
                 "expires_at": approval.expires_at.isoformat(timespec="seconds"),
             }
             error = approval
+
         if isinstance(error, AuthRAIError) and not isinstance(error, Unavailable | ServerError | ConfigurationError):
             self.rejection = f"This call is not allowed ({error.code}): {error.message}"
         return self.rejection is not None

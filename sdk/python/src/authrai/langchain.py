@@ -54,6 +54,7 @@ class GuardMiddleware(AgentMiddleware[Any, Any]):
         """Runs one tool call of a synchronous run."""
         if blocked := self._blocked(request):
             return blocked
+
         saver = _saver(request)
         call = _call(request, saver, saver.get_tuple(_checkpoint(request)) if saver else None)
         while True:
@@ -69,6 +70,7 @@ class GuardMiddleware(AgentMiddleware[Any, Any]):
         """Runs one tool call of an asynchronous run."""
         if blocked := self._blocked(request):
             return blocked
+
         saver = _saver(request)
         call = _call(request, saver, await saver.aget_tuple(_checkpoint(request)) if saver else None)
         while True:
@@ -80,7 +82,8 @@ class GuardMiddleware(AgentMiddleware[Any, Any]):
 
     def _blocked(self, request: ToolCallRequest) -> ToolMessage | None:
         # Other middleware can supply a tool that the node does not know, so a missing tool is blocked too.
-        name, tool = request.tool_call["name"], request.tool
+        name = request.tool_call["name"]
+        tool = request.tool
         return None if name in self._exempt or (tool and _is_guarded(tool)) else _error(request, unguarded(name))
 
 
@@ -92,13 +95,13 @@ def guarded_tool(tool: BaseTool, guard: Guard) -> BaseTool:
     Raises:
         ConfigurationError: The tool's class overrides `invoke` or `run`, so it could act before the guard.
     """
-    subclasses = [it for it in type(tool).__mro__ if not it.__module__.startswith("langchain_core.")]
-    if any(vars(it).keys() & {"invoke", "ainvoke", "run", "arun"} for it in subclasses):
+    subclasses = [subclass for subclass in type(tool).__mro__ if not subclass.__module__.startswith("langchain_core.")]
+    if any(vars(subclass).keys() & {"invoke", "ainvoke", "run", "arun"} for subclass in subclasses):
         raise ConfigurationError(f"The tool {tool.name} overrides invoke or run. Call it from a guarded function.")
 
     def invocation(method: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> Invocation:
         config = _get_runnable_config_param(method) or _get_runnable_config_param(tool._run)
-        named = tool._filter_injected_args({name: it for name, it in kwargs.items() if name != config})
+        named = tool._filter_injected_args({name: value for name, value in kwargs.items() if name != config})
         # LangChain reserves these names, but a model can fill them in too.
         named |= {
             name: kwargs[name] for name in FILTERED_ARGS if kwargs.get(name) is not None and is_data(kwargs[name])
@@ -144,8 +147,8 @@ def _unapplied_schema(tool: BaseTool) -> Mapping[str, Any]:
 
 
 def _is_guarded(tool: BaseTool) -> bool:
-    functions = [it for name in ("func", "coroutine") if (it := getattr(tool, name, None))]
-    return hasattr(tool._run, MARK) or (bool(functions) and all(hasattr(it, MARK) for it in functions))
+    functions = [function for name in ("func", "coroutine") if (function := getattr(tool, name, None))]
+    return hasattr(tool._run, MARK) or (bool(functions) and all(hasattr(function, MARK) for function in functions))
 
 
 def each_tool_call(state: Any) -> list[Send] | str:

@@ -85,7 +85,9 @@ class ProtectedServer(MCPServer[Any]):
             raise ToolError(f"Unknown tool: {name}")
 
         async def decided(**received: Any) -> Any:
-            injected = {it: received.pop(it) for it in (tool.context_kwarg, *tool.resolved_params) if it is not None}
+            injected = {
+                key: received.pop(key) for key in (tool.context_kwarg, *tool.resolved_params) if key is not None
+            }
             if text := await self._rules.rejection(name, received, {}):
                 return CallToolResult(content=[TextContent(type="text", text=text)], is_error=True)
             return await tool.fn_metadata.call_fn(tool.fn, tool.is_async, tool._to_keywords(received), injected)

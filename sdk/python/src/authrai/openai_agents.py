@@ -51,7 +51,7 @@ class GuardedAgent(Agent[TContext]):
 
     async def get_all_tools(self, run_context: RunContextWrapper[TContext]) -> list[Tool]:
         """Returns the tools, with each blocked one replaced by a copy that tells the model why."""
-        return [self._unless_blocked(it) for it in await super().get_all_tools(run_context)]
+        return [self._unless_blocked(tool) for tool in await super().get_all_tools(run_context)]
 
     def _unless_blocked(self, tool: Tool) -> Tool:
         name = tool.qualified_name if isinstance(tool, FunctionTool) else tool.name
@@ -64,7 +64,8 @@ class GuardedAgent(Agent[TContext]):
             return unguarded(name)
 
         blocked = copy.copy(tool)
-        blocked.on_invoke_tool, blocked.needs_approval = explain, False
+        blocked.on_invoke_tool = explain
+        blocked.needs_approval = False
         return blocked
 
 
@@ -81,11 +82,13 @@ def guarded_tool(tool: Callable[..., Any] | FunctionTool, guard: Guard | None = 
     """
     if "needs_approval" in options or getattr(tool, "needs_approval", False):
         raise ConfigurationError("Policies decide whether a guarded tool needs an approval. Remove needs_approval.")
+
     if isinstance(tool, FunctionTool):
         if guard and not options:
             return _of_tool(tool, guard)
     elif hasattr(tool, MARK) and not inspect.ismethod(tool) and not guard:
         return _of_function(tool, options)
+
     raise ConfigurationError(
         "Pass a function with @agent.guard(...) directly above it, or only a FunctionTool and agent.guard(...)."
     )
@@ -182,7 +185,8 @@ class _Invoker:
         self._invoke = invoke
 
     def installed_in(self, tool: FunctionTool) -> FunctionTool:
-        tool.on_invoke_tool, tool.needs_approval = self, self.needs_approval
+        tool.on_invoke_tool = self
+        tool.needs_approval = self.needs_approval
         return tool
 
     async def needs_approval(self, _: RunContextWrapper[Any], arguments: dict[str, Any], call_id: str) -> bool:
@@ -190,7 +194,8 @@ class _Invoker:
 
     async def prefetch(self, call_id: str | None, arguments: str | None) -> ApprovalRequired | None:
         """Decides the call without running the tool, and returns the approval if it is pending."""
-        key, call = _key(call_id, arguments), self._take(call_id, arguments)
+        key = _key(call_id, arguments)
+        call = self._take(call_id, arguments)
         with Outcome(call):
             try:
                 invocation = self._invocation(key[1])
@@ -198,6 +203,7 @@ class _Invoker:
                 # The tool itself reports such arguments to the model.
                 return None
             await invocation.prepare()
+
         self.calls[key] = call
         if len(self.calls) > _CALLS_MAX:
             self.calls.popitem(last=False)

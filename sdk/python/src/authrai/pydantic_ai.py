@@ -51,10 +51,12 @@ class GuardCapability(AbstractCapability[Any]):
         """Runs one tool call."""
         if tool_def.name not in self.exempt and not _is_guarded(ctx, tool_def):
             raise ToolFailed(unguarded(tool_def.name))
+
         paused = ctx.tool_call_metadata or {}
         approval_id = paused.get("approval_id") if "call_id" in paused else None
         with Outcome(GuardedCall(call.tool_call_id, wait=False, approval_id=approval_id)) as outcome:
             result = await handler(args)
+
         if outcome.pending:
             raise ApprovalRequired(outcome.pending)
         if outcome.rejection:
@@ -78,9 +80,12 @@ class GuardedToolset(WrapperToolset[Any]):
             raise ConfigurationError(
                 f"Rules would see every tool in this toolset as {self.guard._tool}. Remove `tool` from its guard."
             )
+
         return {
-            name: replace(it, tool_def=replace(it.tool_def, metadata={**(it.tool_def.metadata or {}), MARK: True}))
-            for name, it in tools.items()
+            name: replace(
+                tool, tool_def=replace(tool.tool_def, metadata={**(tool.tool_def.metadata or {}), MARK: True})
+            )
+            for name, tool in tools.items()
         }
 
     async def call_tool(

@@ -50,6 +50,7 @@ class DevNode:
         program = shutil.which(variable("AUTHRAI_BIN") or "authrai")
         if program is None:
             raise ConfigurationError("The authrai binary was not found. Add it to the PATH, or set AUTHRAI_BIN.")
+
         self._directory = tempfile.TemporaryDirectory(prefix="authrai-")
         self._approver: str | None = None
         try:
@@ -80,7 +81,8 @@ class DevNode:
     def agent(self, scope: Scope = (), **fields: Any) -> Agent:
         """Registers an agent as `agent_env` does, and returns its client."""
         env = self.agent_env(scope, **fields)
-        id, secret = env["AUTHRAI_CLIENT_ID"], env["AUTHRAI_CLIENT_SECRET"]
+        id = env["AUTHRAI_CLIENT_ID"]
+        secret = env["AUTHRAI_CLIENT_SECRET"]
         return Agent(self.url, client_id=id, client_secret=secret, organization=self.organization, ca_file=self.ca_file)
 
     def resource(self, identifier: str, scope: Scope, **fields: Any) -> str:
@@ -141,9 +143,11 @@ class DevNode:
             self.process = subprocess.Popen(
                 command, cwd=home, env=env, stdin=subprocess.DEVNULL, stdout=out, stderr=log
             )
+
         if not (exported := self._await_export(home / "out")):
             log_end = (home / "log").read_text()[-2000:]
             raise Unavailable(f"`authrai dev` did not start. Its log ends with:\n{log_end}")
+
         self.url: str = exported["AUTHRAI_URL"]
         self.api_key: str = exported["AUTHRAI_KEY"]
         self.organization: str = exported["AUTHRAI_ORGANIZATION"]

@@ -270,6 +270,7 @@ class Verifier:
         """Accepts only a well-formed, positive verdict for this organization and environment."""
         if isinstance(verdict, Unavailable):
             raise verdict
+
         try:
             if verdict["valid"] is True:
                 caller = caller_of(verdict, item["token"])
@@ -308,6 +309,7 @@ class Verifier:
         timeout = self._transport.timeout
         body = {"tokens": items, **self._staleness}
         can_split = bool(self._staleness) and len(items) > 1
+
         try:
             results = (await self._post("verify/batch", body, timeout / 5 if can_split else timeout)).get("results")
         except Unavailable:
@@ -316,6 +318,7 @@ class Verifier:
             # A node without a lease fails the whole batch if it cannot verify one token, such as a forged one.
             alone = (self._post("verify", {**item, **self._staleness}, timeout * 4 / 5) for item in items)
             return list(await asyncio.gather(*alone, return_exceptions=True))
+
         if not isinstance(results, list) or len(results) != len(items):
             raise _unreadable()
         return results
@@ -381,6 +384,7 @@ def _call_in(headers: Mapping[str, str], tool: str, arguments: Mapping[str, Any]
         details = tool_details(tool, arguments, found.get(CALL_ID_HEADER.lower()) or None)
     except InvalidRequest as error:
         raise InvalidToken(f"No token can match this call's details: {error}", reason="wrong_details") from None
+
     try:
         yield bearer_token(found.get("authorization")), details
     except InvalidToken as error:

@@ -34,6 +34,7 @@ def verify_webhook(body: bytes | str, headers: Mapping[str, str], *, secret: str
         raise ConfigurationError("secret must be the full webhook secret, which starts with whsec_.")
     if not isinstance(body, bytes | str):
         raise ConfigurationError("body must be the raw request body, not parsed JSON.")
+
     try:
         message = standardwebhooks.Webhook(secret).verify(body, dict(headers.items()))
     # Older releases of the library raise ValueError for a malformed signature.
@@ -41,4 +42,5 @@ def verify_webhook(body: bytes | str, headers: Mapping[str, str], *, secret: str
         cause = error if isinstance(error, standardwebhooks.WebhookVerificationError) else "It is malformed"
         remedy = "If AuthRAI sent it, check the secret and the clock, and pass the body unchanged."
         raise InvalidSignature(f"The request's signature is not valid: {cause}. {remedy}") from None
+
     return parse(WebhookMessage, message)

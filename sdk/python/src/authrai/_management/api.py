@@ -42,7 +42,7 @@ class Api(_Caller):
 
     def list(self, operation: Operation, page: TypeForm[T]) -> Listing[Any, T]:
         pages = partial(exchanges.pages, self._transport, self._call(operation))
-        return Listing(lambda: (parse(page, it) for it in iterate(pages())))
+        return Listing(lambda: (parse(page, body) for body in iterate(pages())))
 
     def download(self, operation: Operation) -> Download:
         values = iterate(exchanges.download(self._transport, self._call(operation)))
@@ -52,7 +52,7 @@ class Api(_Caller):
         names: dict[str, str] = {}
         values = iterate(exchanges.events(self._transport, self._call(operation), names))
         next(values)
-        return EventStream(values, lambda it: parse(event, it), names)
+        return EventStream(values, lambda body: parse(event, body), names)
 
     def issue(self, operation: Operation, result: TypeForm[T], wait: bool) -> T:
         return parse(result, run(exchanges.issue(self._transport, self._call(operation), wait)))
@@ -72,7 +72,7 @@ class AsyncApi(_Caller):
 
     def list(self, operation: Operation, page: TypeForm[T]) -> AsyncListing[Any, T]:
         pages = partial(exchanges.pages, self._transport, self._call(operation))
-        return AsyncListing(lambda: (parse(page, it) async for it in aiterate(pages())))
+        return AsyncListing(lambda: (parse(page, body) async for body in aiterate(pages())))
 
     async def download(self, operation: Operation) -> AsyncDownload:
         values = aiterate(exchanges.download(self._transport, self._call(operation)))
@@ -82,7 +82,7 @@ class AsyncApi(_Caller):
         names: dict[str, str] = {}
         values = aiterate(exchanges.events(self._transport, self._call(operation), names))
         await anext(values)
-        return AsyncEventStream(values, lambda it: parse(event, it), names)
+        return AsyncEventStream(values, lambda body: parse(event, body), names)
 
     async def issue(self, operation: Operation, result: TypeForm[T], wait: bool) -> T:
         return parse(result, await arun(exchanges.issue(self._transport, self._call(operation), wait)))

@@ -69,6 +69,7 @@ async def events(transport: Transport, call: Call, names: dict[str, str]) -> Asy
                 elif position is None and message.get("", "").startswith("after "):
                     position = message[""].removeprefix("after ")
                     yield True
+
         await asyncio.sleep(random.uniform(RECONNECT_PAUSE / 2, RECONNECT_PAUSE))
 
 
@@ -98,6 +99,7 @@ async def issue(transport: Transport, call: Call, wait: bool) -> dict[str, Any]:
         if not wait:
             raise
         pending = error
+
     logging.getLogger("authrai").warning("%s", pending.message)
     while True:
         await asyncio.sleep(pending.retry_after or 1)
@@ -116,6 +118,7 @@ async def _issue_once(transport: Transport, call: Call) -> dict[str, Any]:
     response = await transport.request(call)
     if response.status_code != 202:
         return json_of(response)
+
     pending = parse(PendingApproval, json_of(response))
     raise ApprovalRequired(
         f"A person must approve this request at {pending.approval_url}",

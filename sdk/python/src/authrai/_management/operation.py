@@ -38,6 +38,7 @@ class Operation:
         values = json_value({name.removesuffix("_"): value for name, value in (self.params or {}).items()})
         if self.idempotency_key is not None:
             headers = {**headers, "Idempotency-Key": header_value("idempotency_key", self.idempotency_key)}
+
         is_read = self.method == "GET"
         return Call(
             self.method,
@@ -69,5 +70,7 @@ def _query(values: Mapping[str, Any]) -> dict[str, Any]:
     """Flattens mappings: `metadata={"region": "eu"}` becomes `metadata.region=eu`."""
     query: dict[str, Any] = {}
     for name, value in values.items():
-        query |= {f"{name}.{key}": it for key, it in value.items()} if isinstance(value, dict) else {name: value}
+        query |= (
+            {f"{name}.{key}": member for key, member in value.items()} if isinstance(value, dict) else {name: value}
+        )
     return query
