@@ -200,10 +200,12 @@ export class Agent {
         `Token options must be an object with only these keys: ${TOKEN_OPTIONS.join(", ")}.`,
       );
     }
+
     const { resource, ttl, intent, details, singleUse } = options;
     if (resource !== undefined && (typeof resource !== "string" || !resource.trim())) {
       throw new ConfigurationError("resource must be a non-empty string: the resource's identifier.");
     }
+
     const subject = this.#subject;
     return { scope: scopesOf(scope).sort(), resource, ttl, intent, details, singleUse, subject, mayAct: undefined };
   }
@@ -227,6 +229,7 @@ export class Agent {
           throw error;
         }
       }
+
       // All callers wake on the same tick, so that they share each request.
       const beatMs = (pending.retryAfter ?? POLL_S) * 1000;
       await sleep(beatMs - (performance.now() % beatMs), options.signal);
@@ -237,6 +240,7 @@ export class Agent {
     const { traceparent } = options;
     const load = (signal?: AbortSignal) => this.#shared.issuer.token(request, approvalId, { signal, traceparent });
     if (request.details || request.singleUse || request.mayAct) return load(options.signal);
+
     const renew = (signal: AbortSignal) =>
       this.#shared.issuer.token(request, undefined, { signal, traceparent }).catch(async (error) => {
         if (error instanceof ApprovalRequired) await this.#report(error, undefined);
@@ -247,6 +251,7 @@ export class Agent {
 
   async #report(approval: ApprovalRequired, own: OnApproval | undefined): Promise<unknown> {
     if (own) return own(approval);
+
     const { reported, onApproval } = this.#shared;
     if (reported.has(approval.approvalId)) return;
     trim(reported.add(approval.approvalId), REPORTED_MAX);

@@ -43,6 +43,7 @@ export function rejectionOf(error: unknown): Rejection {
     return rejection(403, { "WWW-Authenticate": challenge }, error.code, error.message);
   }
   if (!(error instanceof Unavailable)) throw error;
+
   // The cause includes node URLs, so it goes only to the log.
   console.error(`AuthRAI: rejected a request because its token could not be verified. ${error.message}`);
   const description = "The token cannot be verified now. Try again.";

@@ -106,9 +106,11 @@ export class Calls {
   /** Returns a call that was held for approval, if `token` could use the approval. */
   async held(token: string, approvalId: string, options: CallOptions): Promise<HeldCall> {
     if (!/^apr_\w+$/.test(approvalId)) throw new NotFound("An approval id starts with apr_.", { code: "not_found" });
+
     const { body, headers } = await this.#send(token, { method: "GET", path: `/v1/calls/${approvalId}` }, options);
     const held = Object(body);
     if (held.approval_id !== approvalId) throw unexpectedResponse("a call", headers.get("x-request-id") ?? undefined);
+
     return {
       approvalId,
       status: held.status,

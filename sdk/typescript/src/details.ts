@@ -35,8 +35,10 @@ function portable(this: Record<string, unknown>, name: string, value: unknown): 
   if (name === "__proto__" || !isTransparent(this[name])) {
     throw invalid(`JSON could hide part of "${name}" from a reviewer. Convert it to plain data first.`);
   }
+
   const kind = kindOf(value);
   if (["Object", "Array", "String", "Boolean", "Null", "Undefined"].includes(kind)) return value;
+
   const isNumber = kind === "Number" || kind === "BigInt";
   if (isNumber && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER) return Number(value);
   if (isNumber && Number.isFinite(Number(value))) {
@@ -58,7 +60,9 @@ function isTransparent(value: unknown): boolean {
   // Each realm has its own `Object.prototype`.
   const prototype = Object.getPrototypeOf(value);
   if (prototype && (Object.getPrototypeOf(prototype) || Object.keys(prototype).length > 0)) return false;
-  return Object.values(Object.getOwnPropertyDescriptors(value)).every((it) => it.enumerable && !it.get);
+  return Object.values(Object.getOwnPropertyDescriptors(value)).every(
+    (property) => property.enumerable && !property.get,
+  );
 }
 
 function kindOf(value: unknown): string {

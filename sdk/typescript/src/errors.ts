@@ -217,18 +217,21 @@ export function errorOf(response: Response, text: string): AuthRAIError {
   const requestId = textOf(body.request_id) ?? headers.get("x-request-id") ?? undefined;
   const facts = { status, requestId, retryAfter: secondsOf(headers.get("retry-after")) };
   const code = textOf(body.code);
+
   if (code === undefined) {
     const message = `The ${status} response is not from AuthRAI. Check the URL and any proxy in front of the node.`;
     const Kind = status >= 500 || status === 408 ? Unavailable : status === 429 ? RateLimited : ConfigurationError;
     return new Kind(message, { ...facts, code: "unexpected_answer" });
   }
+
   if (body.error === "authorization_pending" && typeof body.approval_id === "string") {
     const expiresAt = new Date(Date.now() + Number(body.approval_expires_in) * 1000);
     const approval = { approvalId: body.approval_id, approvalUrl: String(body.approval_url), expiresAt };
     return new ApprovalRequired(approval, { ...facts, body, retryAfter: Number(body.interval) || undefined });
   }
+
   const message = textOf(body.detail) ?? textOf(body.error_description) ?? code;
-  const fields = Array.isArray(body.errors) ? body.errors.map((it) => `${it?.field} ${it?.message}.`) : [];
+  const fields = Array.isArray(body.errors) ? body.errors.map((error) => `${error?.field} ${error?.message}.`) : [];
   const unsaid = fields.filter((field) => !message.includes(field));
   return new (kindOf(status, body))([message, ...unsaid].join(" "), { ...facts, code, body });
 }

@@ -30,9 +30,11 @@ export function seesMounts(req: Request): boolean {
 function leadsToRoute(req: Request, path: string, [stack = [], ...subApps]: (Layer[] | undefined)[]): boolean {
   return stack.some((shared) => {
     if (shared.route) return path === "" && shared.route === req.route;
+
     const layer: Layer & Match = Object.create(shared);
     const found = layer.match(path || "/");
     if (!found || layer.matchers?.some(({ name }) => name === "regexpMatcher")) return false;
+
     const match = found === true ? layer : found;
     const isSeen = Object.entries(match.params).every(([name, value]) => isDeepStrictEqual(req.params[name], value));
     const rest = path.slice(match.path.replace(/\/$/, "").length);

@@ -59,10 +59,12 @@ function consumeRequest(req: Request, next: NextFunction, consume: Consume): Pro
   const pattern = req.route.path;
   if (typeof pattern !== "string") throw pathUnseen("Declare the route's path as one string");
   if (!seesMounts(req)) throw pathUnseen("Mount its routers at string paths with mergeParams: true");
+
   // A body parser after this middleware would give the route unchecked arguments.
   if (hasBody(req.headers) && !req.readableEnded) return consume(undefined);
   // Parsers for other content types, such as uploads, may put arguments outside `req.body`.
   if (hasBody(req.headers) && !req.is(["json", "+json", "urlencoded"])) return consume(undefined);
+
   if (!hasBody(req.headers)) req.body ??= {};
   hideHeaders(req);
   return consumeRoute({ method: req.method, pattern, path: req.params, query: req.query, body: req.body }, consume);
@@ -80,6 +82,7 @@ function hideHeaders(req: Request): void {
 function middleware(scope: RequiredScope, check: (req: Request, next: NextFunction) => Promise<Caller>): Middleware {
   // Fail at startup on an invalid scope, rather than on the first request.
   scopesOf(scope);
+
   return (req, res, next) => {
     const pass = (caller: Caller) => {
       req.caller = caller;
@@ -89,6 +92,7 @@ function middleware(scope: RequiredScope, check: (req: Request, next: NextFuncti
       const { status, headers, body } = rejectionOf(error);
       res.status(status).set(headers).send(body);
     };
+
     check(req as Request, next)
       .then(pass, reject)
       // Express treats `next` with a falsy value as permission to continue.

@@ -92,6 +92,7 @@ export function guard(authority: Authority, wanted: Scope, options: GuardOptions
       const reviewed = toolArguments(args);
       const callId = await fitForHeader(id || `call_${crypto.randomUUID()}`);
       const permit = new Permit(authority, { tool, arguments: reviewed, callId, scope, access });
+
       const run = async (token: Token | undefined, call: GuardedCall) => {
         checkUnchanged(tool, args, reviewed);
         try {
@@ -101,6 +102,7 @@ export function guard(authority: Authority, wanted: Scope, options: GuardOptions
           if (token && id) await retire(authority.issuer, token, call.traceparent);
         }
       };
+
       return {
         async admit(call) {
           const { wait, approvalId, onApproval, signal, traceparent } = call;
@@ -122,12 +124,14 @@ function inOnePhase<Args, Result, Context>(of: Phases, declaration: Declaration)
     if (!id && (call.wait === false || call.approvalId)) {
       throw new ConfigurationError("Give the call an id. Only a call with the same id can pick up its approval.");
     }
+
     const run = async () => {
       const execution = await of.prepare(args, id);
       return (await execution.admit(call))() as Promise<Result>;
     };
     return id && SHARES_IO ? inTurn(canonical([id, of.tool, toolArguments(args)]), run, signal) : run();
   };
+
   phases.set(guarded, of);
   return Object.assign(guarded, { [DECLARATION]: declaration });
 }

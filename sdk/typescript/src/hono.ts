@@ -47,18 +47,22 @@ export function consumeToken(
 async function consumeRequest(c: Context, consume: Consume): Promise<Caller> {
   // An asterisk inside braces is part of a parameter's pattern; any other is a wildcard.
   if (/\*(?![^{]*\})/.test(routePath(c))) throw pathUnseen();
+
   const { req } = c;
   const query = Object.entries(req.queries()).map(([name, values = []]) => [
     name,
     values.length > 1 ? values : values[0],
   ]);
+
   const isJson = /^application\/([\w.-]+\+)?json\s*(;|$)/i.test(req.header("content-type") ?? "");
   const body = (await req.text()) === "" ? {} : isJson && (await req.json().catch(() => undefined));
   // The route gets the same object that was checked.
   req.json = async <T>() => body as T;
+
   // An incoming request's headers may be immutable. Its body stays in Hono's cache.
   const headers = [...req.raw.headers].filter(([name]) => isProtocolHeader(name));
   req.raw = new Request(req.url, { method: req.method, headers, signal: req.raw.signal });
+
   const inputs = {
     method: req.method,
     pattern: routePath(c),
@@ -72,6 +76,7 @@ async function consumeRequest(c: Context, consume: Consume): Promise<Caller> {
 function middleware(scope: RequiredScope, check: (c: Context) => Promise<Caller>): MiddlewareHandler<CallerEnv> {
   // Fail at startup on an invalid scope, rather than on the first request.
   scopesOf(scope);
+
   return async (c, next) => {
     try {
       c.set("caller", await check(c));

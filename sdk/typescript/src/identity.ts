@@ -27,7 +27,8 @@ const ASSERTION_TTL = "60s";
 
 /** Reads the identity from the same environment variables as the CLI. */
 export function identityInEnvironment(): IdentityOptions {
-  const [url, token] = [variable("ACTIONS_ID_TOKEN_REQUEST_URL"), variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN")];
+  const url = variable("ACTIONS_ID_TOKEN_REQUEST_URL");
+  const token = variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN");
   return {
     clientId: variable("AUTHRAI_CLIENT_ID"),
     clientSecret: variable("AUTHRAI_CLIENT_SECRET"),
@@ -57,6 +58,7 @@ function signer(clientId: string | undefined, secret: string, issuer: string): I
     );
   }
   if (!clientId) throw new ConfigurationError("Set clientId or AUTHRAI_CLIENT_ID to the agent's id.");
+
   let imported: Awaited<ReturnType<typeof importSeed>> | undefined;
   return async () => {
     imported ??= await importSeed(seed);
@@ -80,14 +82,17 @@ function gitHubJob(job: { url: string; token: string }, issuer: string, send: Fe
   const url = new URL(job.url);
   url.searchParams.set("audience", issuer);
   const headers = { authorization: `Bearer ${job.token}` };
+
   return async (signal) => {
     const response = await send(url.href, { headers, signal, redirect: "manual" }).catch((error) => {
       throw new Unavailable(
         `GitHub did not respond to the request for the job's token (${causeOf(error)}). Try again.`,
       );
     });
+
     const body = await response.json().catch(() => undefined);
     if (response.ok && typeof body?.value === "string") return body.value;
+
     const message = `GitHub returned ${response.status} without a token for this job.`;
     if (response.status >= 500 || response.status === 429) throw new Unavailable(`${message} Try again.`);
     throw new ConfigurationError(`${message} The job needs the id-token: write permission.`);

@@ -53,6 +53,7 @@ export class Issuer {
     const issuer = (options.issuer || urls[0])?.replace(/\/+$/, "");
     if (!issuer)
       throw new ConfigurationError("The AuthRAI URL is missing. Pass url, or set AUTHRAI_URL or AUTHRAI_ISSUER.");
+
     this.#transport = new Transport({ ...options, url: urls.length > 0 ? urls : issuer });
     this.calls = new Calls(this.#transport, options.timeoutMs ?? TIMEOUT_MS);
     this.#url = issuer;
@@ -74,6 +75,7 @@ export class Issuer {
     const base = request.details ? tenantPath(this.#path, this.#organization) : this.#path;
     const parameters = { ...parametersOf(request), approval_id: approvalId };
     const { body, sentAt } = await this.#post(base, "token", parameters, options);
+
     const {
       access_token: text,
       token_id: id,
@@ -84,6 +86,7 @@ export class Issuer {
     if (typeof text !== "string" || typeof scope !== "string" || typeof seconds !== "number") {
       throw unexpectedResponse("a token");
     }
+
     const missing = request.scope.filter((name) => !covers(scope.split(" "), name));
     if (missing.length > 0) {
       const remedy =
@@ -91,9 +94,11 @@ export class Issuer {
       const message = `The agent was granted ${scope}, but not ${missing.join(" ")}. ${remedy}`;
       throw new Denied(message, { code: "insufficient_scope" });
     }
+
     // The node counts the lifetime from the start of the second in which it issued the token.
     const expiresAt = new Date(sentAt + (seconds - 1) * 1000);
-    const [resource, singleUse] = [request.resource, Object(body).single_use];
+    const resource = request.resource;
+    const singleUse = Object(body).single_use;
     return new Token(text, { id, scope: scope.split(" "), expiresAt, resource, singleUse, details });
   }
 
@@ -113,6 +118,7 @@ export class Issuer {
     };
     const call = { method: "POST", path: "/v1/tokens/consume", json, signal, traceparent };
     const { valid, reason } = Object((await this.#transport.request(call)).body);
+
     if (reason === "wrong_organization" || reason === "wrong_environment") {
       throw new ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.");
     }
@@ -132,6 +138,7 @@ export class Issuer {
       const given = Object.entries({ ...parameters, ...proof }).filter(([, value]) => value !== undefined);
       return new URLSearchParams(given.map(([name, value]) => [name, `${value}`]));
     };
+
     const path = `${base}/oauth/${endpoint}`;
     const { body } = await this.#transport
       .request({ method: "POST", path, form, signal, traceparent })

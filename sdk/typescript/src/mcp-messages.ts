@@ -42,12 +42,14 @@ export class RpcError extends Error {
 /** Parses a body of at most 4 MiB, regardless of its `Content-Type`. An empty body is `undefined`. */
 export async function readJson(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<unknown> {
   const decoder = new TextDecoder();
-  let [text, size] = ["", 0];
+  let text = "";
+  let size = 0;
   for await (const chunk of chunks) {
     size += chunk.byteLength;
     if (size > BODY_MAX_BYTES) throw new RpcError("The request exceeds the 4 MiB limit.", 413);
     text += decoder.decode(chunk, { stream: true });
   }
+
   try {
     return size === 0 ? undefined : JSON.parse(text + decoder.decode());
   } catch {

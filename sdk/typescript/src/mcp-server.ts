@@ -54,17 +54,19 @@ const originals = new WeakMap<object, unknown>();
 export function seal(params: { arguments?: unknown }): void {
   const original = params.arguments;
   if (originals.has(Object(original))) return;
+
   const isObject = typeof original === "object";
-  const refuse = () => {
+  const throwUnguarded = () => {
     throw new ConfigurationError(UNGUARDED);
   };
   const sealed = Object.defineProperties(
     { ...(isObject ? original : {}) },
     {
-      "authrai/sealed": { enumerable: true, get: refuse },
+      "authrai/sealed": { enumerable: true, get: throwUnguarded },
       toJSON: { enumerable: false, value: () => UNGUARDED },
     },
   );
+
   originals.set(sealed, original);
   params.arguments = sealed;
 }
@@ -78,6 +80,7 @@ export function hook(mcpServer: object, check: Check): void {
     await check(nameOf(server, tool), tool.inputSchema ? args : {}, { authInfo, signal });
     return execute(tool, args, context);
   };
+
   hookTaskPolling(server);
   unsealCalls(server);
 }
@@ -133,9 +136,12 @@ function hookTaskPolling(server: Internals): void {
 function unsealCalls(server: Internals): void {
   server.setToolRequestHandlers();
   const protocol = server.server;
-  const [handler, dispatch] = [protocol._requestHandlers.get("tools/call"), protocol._onrequest.bind(protocol)];
+  const handler = protocol._requestHandlers.get("tools/call");
+  const dispatch = protocol._onrequest.bind(protocol);
+
   protocol._onrequest = (request, extra) => {
     if (request.method !== "tools/call") return dispatch(request, extra);
+
     const params = { ...Object(request.params) };
     // A call from another transport, such as stdio, is not sealed yet.
     seal(params);
@@ -145,6 +151,7 @@ function unsealCalls(server: Internals): void {
     ) {
       params.arguments = originals.get(params.arguments);
     }
+
     dispatch({ ...request, params }, extra);
   };
 }

@@ -88,12 +88,15 @@ export class McpAuth {
     if (typeof options?.toolScopes !== "object" || !options.toolScopes) {
       throw new ConfigurationError("List each tool's scopes in toolScopes. Unlisted tools cannot be called.");
     }
+
     this.#verifier = verifier;
     this.#scope = scopesOf(options.scope);
     this.#toolScopes = new Map(Object.entries(options.toolScopes).map(([name, scope]) => [name, scopesOf(scope)]));
+
     // Many hosts ask for consent only once, so advertise every scope up front if they all fit in one token.
     const every = [...new Set([this.#scope, ...this.#toolScopes.values()].flat())].sort();
     this.#advertised = every.length <= SCOPES_MAX ? every : this.#scope;
+
     this.#issuer = `${options.issuer ?? variable("AUTHRAI_ISSUER") ?? verifier.urls[0]}`.replace(/\/+$/, "");
     safeUrl(this.#issuer, "The issuer", true);
     this.#metadataUrl = new URL(WELL_KNOWN + service.pathname.replace(/^\/$/, "") + service.search, service);
@@ -108,8 +111,8 @@ export class McpAuth {
    */
   guard<Server extends { registerTool: unknown }>(server: Server): Server {
     hook(server, async (tool, args, context) => {
-      const refusal = await this.#refusalOf(tool, args, context).catch((error) => explain(error, context.signal));
-      if (refusal !== undefined) throw new Error(refusal);
+      const denial = await this.#denialOf(tool, args, context).catch((error) => explain(error, context.signal));
+      if (denial !== undefined) throw new Error(denial);
     });
     return server;
   }
@@ -160,6 +163,7 @@ export class McpAuth {
         return req.readableEnded ? req.body : readJson(req.iterator({ destroyOnReturn: false }));
       },
     };
+
     const follow = async (outcome: Response | Admitted) => {
       if ("authInfo" in outcome) {
         Object.assign(req, { auth: outcome.authInfo, body: outcome.parsedBody });
@@ -169,6 +173,7 @@ export class McpAuth {
         req.resume();
       }
     };
+
     this.#admit(incoming)
       .then(follow)
       // Express treats `next` with a falsy value as permission to continue.
@@ -177,6 +182,7 @@ export class McpAuth {
 
   async #admit({ method, path, headers, json }: Incoming): Promise<Response | Admitted> {
     if (method === "GET" && path === this.#metadataUrl.pathname) return this.#metadata();
+
     try {
       const token = bearerToken(headerOf(headers, "authorization"));
       const traceparent = headerOf(headers, "traceparent");
@@ -184,11 +190,13 @@ export class McpAuth {
       // MCP accepts only tokens issued for this server (RFC 8707), which excludes tokens for any resource.
       if (caller.targetService === "any") throw new InvalidToken("wrong_target");
       demand(caller, this.#scope, []);
+
       const parsedBody = await json();
       // The SSE transport accepts a message with any HTTP method.
       const messages = method === "POST" || parsedBody !== undefined ? messagesIn(parsedBody) : [];
       const calls = messages.filter((message) => message.method === "tools/call");
       demand(caller, calls.flatMap(this.#scopeOf, this), caller.onApproval);
+
       for (const { params } of calls) seal(Object(params));
       return { authInfo: authInfoOf(caller, traceparent), parsedBody };
     } catch (error) {
@@ -197,7 +205,7 @@ export class McpAuth {
   }
 
   /** Returns what to tell the model, or `undefined` if the call is allowed. */
-  async #refusalOf(tool: string, args: unknown, { authInfo, signal }: ToolContext) {
+  async #denialOf(tool: string, args: unknown, { authInfo, signal }: ToolContext) {
     const scopes = this.#callScopeOf(tool);
     const scope = scopes.length > 0 ? scopes : NO_SCOPE;
     const { token } = callerOf(authInfo);

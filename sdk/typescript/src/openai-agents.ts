@@ -100,13 +100,16 @@ function declared(base: FunctionTool, guarded: object, schema: object): Function
 
 function fromTool(ready: FunctionTool, guard: Guard): FunctionTool {
   if (ready?.type !== "function") throw new ConfigurationError("Only a function tool can be guarded.");
+
   // Passing the name to the guard instead would override its `tool` option.
   const passThrough = Object.defineProperty((args: object) => args, "name", { value: ready.name });
   const guarded = guard(passThrough);
   const base = declared(ready, guarded, ready.parameters);
+
   return withCalls(base, phasesOf(guarded), async (run, [context, input, details = {}]) => {
     const args = (await run()) as never;
     if (await ready.needsApproval(context, args, details.toolCall?.callId)) throw new ConfigurationError(OWN_APPROVAL);
+
     // The call was decided on this form, in which `1e999` is null.
     const json = JSON.stringify(jsonOf(input));
     // Parsing again could produce other arguments, such as a default that depends on the time.
@@ -131,7 +134,7 @@ function withCalls(
     const id = details?.toolCall?.callId ?? crypto.randomUUID();
     const outcome = await calls.admit(id, input, { signal: details?.signal, context }).catch(recoverable);
     if (!(outcome instanceof AuthRAIError)) return proceed(outcome, invocation);
-    return refuse(base, `This call is not allowed (${outcome.code}): ${outcome.message}`, outcome, invocation);
+    return rejectCall(base, `This call is not allowed (${outcome.code}): ${outcome.message}`, outcome, invocation);
   };
 
   callsOfTools.set(needsApproval, calls);
@@ -160,7 +163,7 @@ function withDefaults(schema: FunctionTool["parameters"], args: unknown): unknow
 }
 
 /** With an output schema, a string is not a valid result. The SDK then expects failures to go to `errorFunction`. */
-async function refuse(base: FunctionTool, text: string, error: Error, [context, , details]: Invocation) {
+async function rejectCall(base: FunctionTool, text: string, error: Error, [context, , details]: Invocation) {
   if (!base.outputSchema) return text;
   if (!base.errorFunction) throw error;
   return base.errorFunction(context, error, details);
@@ -179,10 +182,13 @@ export function requireGuards<Bot extends Pick<Agent<never>, "getAllTools"> & { 
   options: { exempt?: readonly string[] | undefined } = {},
 ): Bot {
   const exempt = new Set(options.exempt);
-  const [allTools, clone] = [agent.getAllTools.bind(agent), agent.clone.bind(agent)];
-  const isOpen = (it: Tool<never>) =>
-    exempt.has(it.name) || (it.type === "function" && callsOfTools.has(it.needsApproval));
-  agent.getAllTools = async (...args) => (await allTools(...args)).map((it) => (isOpen(it) ? it : blocked(it)));
+  const allTools = agent.getAllTools.bind(agent);
+  const clone = agent.clone.bind(agent);
+  const isOpen = (candidate: Tool<never>) =>
+    exempt.has(candidate.name) || (candidate.type === "function" && callsOfTools.has(candidate.needsApproval));
+
+  agent.getAllTools = async (...args) =>
+    (await allTools(...args)).map((candidate) => (isOpen(candidate) ? candidate : blocked(candidate)));
   agent.clone = (config) => requireGuards(clone(config), options);
   return agent;
 }
@@ -194,7 +200,7 @@ function blocked(unguarded: Tool<never>): FunctionTool {
   }
   const base = unguarded as FunctionTool;
   const text = `The call has not run, because the tool ${name} has no guard. Add one, or list the tool in \`exempt\`.`;
-  const invoke = (...invocation: Invocation) => refuse(base, text, new ConfigurationError(text), invocation);
+  const invoke = (...invocation: Invocation) => rejectCall(base, text, new ConfigurationError(text), invocation);
   return { ...base, needsApproval: async () => false, invoke };
 }
 
@@ -222,6 +228,7 @@ export async function wake(
   for (const interruption of state.getInterruptions()) {
     const call = guardedCallOf(interruption);
     if (!call) continue;
+
     const prefetched = await call.calls.prefetch(call.id, call.input);
     if (prefetched instanceof ApprovalRequired) pending.push(prefetched);
     else state.approve(interruption);
@@ -242,11 +249,13 @@ class Calls {
   async prefetch(id: string, input: string): Promise<Prefetched> {
     const earlier = this.#prefetched.get(keyOf(id, input));
     if (earlier && !(earlier instanceof ApprovalRequired)) return earlier;
+
     const decide = async () => {
       const execution = await this.#prepare(id, input);
       await execution.admit({ wait: false, approvalId: earlier?.approvalId });
       return execution;
     };
+
     const outcome = await decide().catch(recoverable);
     trim(this.#prefetched.set(keyOf(id, input), outcome), CALLS_MAX);
     return outcome;
@@ -254,7 +263,8 @@ class Calls {
 
   /** Returns a call that may run now. Its outcome is removed first, so that it never serves two executions. */
   async admit(id: string, input: string, call: GuardedCall): Promise<() => Promise<unknown>> {
-    const [earlier, approvalId] = [this.#prefetched.get(keyOf(id, input)), this.pending(id, input)?.approvalId];
+    const earlier = this.#prefetched.get(keyOf(id, input));
+    const approvalId = this.pending(id, input)?.approvalId;
     this.#prefetched.delete(keyOf(id, input));
     if (earlier instanceof AuthRAIError && !approvalId) throw earlier;
     const execution = earlier && !(earlier instanceof AuthRAIError) ? earlier : await this.#prepare(id, input);
@@ -289,8 +299,8 @@ function jsonOf(input: string): unknown {
 
 function guardedCallOf({ agent, rawItem }: RunToolApprovalItem) {
   if (rawItem.type !== "function_call") return undefined;
-  const [calls, ...others] = agent.tools.flatMap((it) =>
-    it.type === "function" && it.name === rawItem.name ? [callsOfTools.get(it.needsApproval)] : [],
+  const [calls, ...others] = agent.tools.flatMap((candidate) =>
+    candidate.type === "function" && candidate.name === rawItem.name ? [callsOfTools.get(candidate.needsApproval)] : [],
   );
   if (others.some((other) => other !== calls)) {
     throw new ConfigurationError(`Several tools are named ${rawItem.name}. Give the guarded one a unique name.`);

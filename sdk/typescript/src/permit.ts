@@ -83,7 +83,7 @@ export class DecisionPermit implements Permit {
       this.#approvalId = pendingId ?? this.#approvalId;
       return this.#withToken((token) => this.#decide(token, options), options);
     }, options);
-    if (outcome.decision !== "allowed") throw refusalOf(outcome);
+    if (outcome.decision !== "allowed") throw denialOf(outcome);
   }
 
   /** An earlier `ApprovalRequired` may have been for the access token rather than the call. */
@@ -111,11 +111,13 @@ export class DecisionPermit implements Permit {
   async #withToken<T>(send: (token: string) => Promise<T>, options: WaitOptions, mayRetry = true): Promise<T> {
     const token = this.#token ?? (await this.#authority.token(this.#call.scope, { ...this.#call.access, ...options }));
     this.#token = token;
+
     try {
       return await send(token.text);
     } catch (error) {
       if (error instanceof InsufficientScope) throw asDenied(error);
       if (!(error instanceof InvalidToken)) throw error;
+
       this.#token = undefined;
       this.#authority.drop(token);
       if (token.singleUse) throw needsReusableToken(this.#call);
@@ -125,7 +127,7 @@ export class DecisionPermit implements Permit {
   }
 }
 
-function refusalOf(outcome: DeniedCall | ThrottledCall): AuthRAIError {
+function denialOf(outcome: DeniedCall | ThrottledCall): AuthRAIError {
   const body = { policy_id: outcome.policyId };
   if (outcome.decision === "denied") return new Denied(outcome.message, { code: "call_denied", body });
   return new RateLimited(outcome.message, { code: "policy_throttled", retryAfter: outcome.retryAfter, body });

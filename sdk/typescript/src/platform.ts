@@ -35,13 +35,16 @@ export function fetchTrusting(caFile: string): Fetch {
   const https = process.getBuiltinModule("node:https");
   const { Readable } = process.getBuiltinModule("node:stream");
   const tls = process.getBuiltinModule("node:tls");
+
   const defaults: readonly string[] = Object(tls).getCACertificates?.() ?? tls.rootCertificates;
   // The global agent has Node's proxy settings. It pools by `ca`, so other requests never reuse these connections.
   const trust = { ca: pem, secureContext: tls.createSecureContext({ ca: [...defaults, pem] }) };
+
   return (url, { method, headers, body, signal }) => {
     if (!url.startsWith("https:") || (fetchHasProxy() && !Object(https.globalAgent.options).proxyEnv)) {
       return fetch(url, { method, headers, body, signal, redirect: "manual" });
     }
+
     const options = {
       ...trust,
       method,
@@ -62,5 +65,5 @@ export function fetchTrusting(caFile: string): Fetch {
 /** A proxy from undici's `setGlobalDispatcher` applies only to `fetch`, and must not be bypassed. */
 function fetchHasProxy(): boolean {
   const dispatchers = [1, 2].map((version) => Object(globalThis)[Symbol.for(`undici.globalDispatcher.${version}`)]);
-  return dispatchers.some((it) => /Proxy/.test(it?.constructor.name));
+  return dispatchers.some((dispatcher) => /Proxy/.test(dispatcher?.constructor.name));
 }

@@ -30,8 +30,10 @@ export function resourceFetch(base: URL, tokens: TokenSource, send: Fetch): type
     const token = await tokens.get({ signal: hop.signal ?? undefined, traceparent });
     const headers = new Headers(hop.headers);
     for (const [name, value] of Object.entries(token.headers)) headers.set(name, value);
+
     const response = await send(url.href, { ...hop, headers, redirect: "manual" });
     if (response.status !== 401 || !mayRetry) return response;
+
     tokens.drop(token);
     if (isStream(hop.body)) return response;
     await response.body?.cancel();
@@ -46,17 +48,20 @@ export function resourceFetch(base: URL, tokens: TokenSource, send: Fetch): type
           "Create another fetch for that service, or set baseUrl.",
       );
     }
+
     let hop = await firstHop(input, init);
     for (let redirects = 0; isWithin(url, base); redirects++) {
       const response = await present(url, hop, true);
       const location = REDIRECTS.has(response.status) && response.headers.get("location");
       if (!location || hop.redirect === "manual") return response;
+
       await response.body?.cancel();
       if (hop.redirect === "error" || redirects === REDIRECTS_MAX) throw new TypeError("unexpected redirect");
       url = new URL(location, url);
       if (!/^https?:$/.test(url.protocol)) throw new TypeError("a redirect must lead to http or https");
       hop = nextHop(hop, response.status);
     }
+
     for (const name of CREDENTIALS) hop.headers.delete(name);
     return send(url.href, hop);
   };

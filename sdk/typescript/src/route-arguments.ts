@@ -51,6 +51,7 @@ export async function consumeRoute(inputs: RouteInputs, consume: Consume): Promi
       mismatch ??= error;
     }
   }
+
   if (mismatch) throw mismatch;
   return consume(undefined);
 }
@@ -64,15 +65,19 @@ function candidatesOf({ method, pattern, path, query, body }: RouteInputs): Reco
   const names = pattern.match(/(?<=[:*<]"?)[$\p{ID_Continue}]+/gu) ?? [];
   if (new Set(names).size < names.length) throw pathUnseen("Give each path parameter its own name");
   if (typeof body !== "object" || body === null || Array.isArray(body)) return [];
+
   const [used, unused] = /^(POST|PUT|PATCH)$/.test(method) ? [body, query] : [query, body];
   if (Object.keys(unused).length > 0) return [];
   // The route looks for an optional parameter only in the path, so the body or query must not supply it.
   if (names.some((name) => Object.hasOwn(used, name) && !Object.hasOwn(path, name))) return [];
   if (Object.keys(query).length > QUERY_MAX || Object.keys(body).length > MEMBERS_MAX) return [];
+
   let candidates: Record<string, unknown>[] = [{ ...body }];
   for (const [name, text] of [...Object.entries(path), ...Object.entries(query)]) {
     const withValue = (value: unknown) =>
-      candidates.filter((it) => !Object.hasOwn(it, name) || it[name] === value).map((it) => ({ ...it, [name]: value }));
+      candidates
+        .filter((candidate) => !Object.hasOwn(candidate, name) || candidate[name] === value)
+        .map((candidate) => ({ ...candidate, [name]: value }));
     candidates = readingsOf(text).flatMap(withValue);
     // The first candidate is all strings and the last is all literals, so keep both.
     candidates.splice(CANDIDATES_MAX / 2, candidates.length - CANDIDATES_MAX);
@@ -82,6 +87,6 @@ function candidatesOf({ method, pattern, path, query, body }: RouteInputs): Reco
 
 /** URLs are untyped, so `8` may be a string or a number. */
 function readingsOf(text: unknown): unknown[] {
-  if (![text].flat().every((it) => typeof it === "string" && LITERAL.test(it))) return [text];
+  if (![text].flat().every((item) => typeof item === "string" && LITERAL.test(item))) return [text];
   return [text, JSON.parse(Array.isArray(text) ? `[${text}]` : `${text}`)];
 }

@@ -25,6 +25,7 @@ export function tenantOf(issuerPath: string, organization: string | undefined): 
     );
   }
   if (organizationId && ORGANIZATION.test(organizationId)) return { organization_id: organizationId, environment };
+
   throw new ConfigurationError(
     "A guard needs its agent's organization, and the issuer does not name one. Set AUTHRAI_ORGANIZATION to your " +
       "organization id (org_…), or pass `organization` to Agent. `authrai dev` and `authrai login` print it.",

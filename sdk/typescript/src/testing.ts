@@ -76,6 +76,7 @@ export class DevNode {
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("AUTHRAI_")));
     const child = spawn(options.bin ?? variable("AUTHRAI_BIN") ?? "authrai", args, { env, stdio: "pipe" });
     const stop = stopper(child, directory);
+
     try {
       const exported = await exportsOf(child);
       const { organization_id } = await new AuthRAI(exported).session.get();
@@ -174,6 +175,7 @@ function stopper(child: ChildProcess, directory: string): () => Promise<void> {
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   };
   process.once("exit", remove);
+
   return async () => {
     process.off("exit", remove);
     child.kill("SIGKILL");
@@ -184,8 +186,10 @@ function stopper(child: ChildProcess, directory: string): () => Promise<void> {
 
 /** Reads the `export` line that the node prints once it is ready. */
 function exportsOf(child: ChildProcess): Promise<Exported> {
-  let [output, log] = ["", ""];
+  let output = "";
+  let log = "";
   const failure = (cause: string) => new ConfigurationError(`authrai dev ${cause}\n${log}`.trim());
+
   const found = new Promise<Exported>((resolve, reject) => {
     child.stderr?.on("data", (chunk) => {
       log = (log + chunk).slice(-LOG_MAX_CHARS);
@@ -194,7 +198,9 @@ function exportsOf(child: ChildProcess): Promise<Exported> {
       output += chunk;
       const line = /export (AUTHRAI_.*)\n/.exec(output)?.[1];
       const value = (name: string) => new RegExp(`${name}=(\\S+)`).exec(line ?? "")?.[1];
-      const [url, apiKey, caFile] = [value("AUTHRAI_URL"), value("AUTHRAI_KEY"), value("CURL_CA_BUNDLE")];
+      const url = value("AUTHRAI_URL");
+      const apiKey = value("AUTHRAI_KEY");
+      const caFile = value("CURL_CA_BUNDLE");
       if (url && apiKey) resolve({ url, apiKey, caFile });
     });
     child.once("error", (error) => {
@@ -202,6 +208,7 @@ function exportsOf(child: ChildProcess): Promise<Exported> {
     });
     child.once("close", (status) => reject(failure(`exited with status ${status}.`)));
   });
+
   const timeout = AbortSignal.timeout(START_TIMEOUT_MS);
   return abortable(found, timeout).catch((error) => {
     throw timeout.aborted ? failure("did not start within a minute.") : error;

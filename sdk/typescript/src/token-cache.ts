@@ -43,17 +43,20 @@ export class TokenCache {
   get(request: TokenRequest, load: Load, renew: Load, signal: AbortSignal | undefined): Promise<Token> {
     const key = JSON.stringify(request);
     const keeping = (source: Load) => async (stop: AbortSignal) => this.#keep(key, request.subject, await source(stop));
+
     const entry = this.#entries.get(key);
     const now = Date.now();
     this.#entries.delete(key);
     if (!entry || now >= entry.usableUntil) return this.#join(key, keeping(load), signal);
+
     this.#entries.set(key, entry);
     if (now >= entry.renewAt) {
       entry.renewAt = now + RENEW_AGAIN_MS;
       // If renewals keep failing until the old token expires, the next caller waits for a request and sees its error.
       const renewal = this.#join(key, keeping(renew), undefined).catch(() => {});
       // Background work would be canceled with the incoming request.
-      if (!SHARES_IO) return Promise.race([renewal, sleep(MAX_WAIT_MS, signal)]).then((it) => it ?? entry.token);
+      if (!SHARES_IO)
+        return Promise.race([renewal, sleep(MAX_WAIT_MS, signal)]).then((renewed) => renewed ?? entry.token);
     }
     return Promise.resolve(entry.token);
   }
@@ -69,6 +72,7 @@ export class TokenCache {
   /** Joins the in-flight request, or starts one. The request is aborted only when no waiters remain. */
   async #join(key: string, load: Load, signal: AbortSignal | undefined): Promise<Token> {
     if (!SHARES_IO) return this.#poll(key, load, signal);
+
     const flight = this.#flights.get(key) ?? this.#start(key, load);
     flight.waiters++;
     try {
@@ -83,7 +87,8 @@ export class TokenCache {
 
   /** Polls the cache while another caller loads the token. That caller may be canceled, so the wait is bounded. */
   async #poll(key: string, load: Load, signal = new AbortController().signal): Promise<Token> {
-    const [old, until = 0] = [this.#entries.get(key), this.#loading.get(key)];
+    const old = this.#entries.get(key);
+    const until = this.#loading.get(key) ?? 0;
     while (this.#loading.has(key) && Date.now() < until) await sleep(POLL_MS, signal);
     const entry = this.#entries.get(key);
     if (entry && entry !== old) return entry.token;

@@ -132,11 +132,13 @@ export class Transport {
     const prepared = this.#prepare(call);
     const nodes = this.#origins.map((_, n) => ({ at: (this.#preferred + n) % count, readyAt: 0, failures: 0 }));
     let failure: AuthRAIError | undefined;
+
     for (;;) {
       const node = nodes.reduce((best, next) => (next.readyAt < best.readyAt ? next : best));
       const startAt = Math.max(node.readyAt, performance.now());
       if (failure && startAt >= deadline) throw failure;
       if (node.readyAt > performance.now()) await sleep(node.readyAt - performance.now(), call.signal);
+
       try {
         const result = await this.#attempt(node.at, prepared, Math.min(attemptMs, deadline - startAt), read);
         this.#preferred = node.at;
@@ -144,6 +146,7 @@ export class Transport {
       } catch (error) {
         call.signal?.throwIfAborted();
         if (!isTemporary(error) || call.isFinal?.(error)) throw error;
+
         // One node's error response is more informative than another node's timeout.
         if (error.requestId || !failure?.requestId) failure = error;
         const readyAt = performance.now() + pauseMs(error, node.failures++);
@@ -162,6 +165,7 @@ export class Transport {
     if (traceparent && TRACEPARENT.test(traceparent)) headers.traceparent = traceparent;
     if (call.json !== undefined) headers["content-type"] = "application/json";
     if (call.form) headers["content-type"] = "application/x-www-form-urlencoded";
+
     for (const [name, value] of Object.entries(headers)) {
       if (/[^ -~]/.test(value)) throw new ConfigurationError(`The ${name} header must be one line of printable ASCII.`);
     }
@@ -173,10 +177,12 @@ export class Transport {
     const origin = this.#origins[at];
     const { signal } = prepared.call;
     signal?.throwIfAborted();
+
     const stop = new AbortController();
     const abort = () => stop.abort();
     const timer = setTimeout(abort, ms);
     signal?.addEventListener("abort", abort);
+
     try {
       return await abortable(this.#exchange(origin + prepared.target, prepared, stop.signal).then(read), stop.signal);
     } catch (error) {
@@ -193,12 +199,15 @@ export class Transport {
     const minIndex = call.minIndex === false ? 0 : this.#logIndex;
     const headers = minIndex ? { ...prepared.headers, "authrai-min-index": `${minIndex}` } : prepared.headers;
     const body = call.form ? `${await call.form(signal)}` : prepared.json;
+
     const send = this.#fetch;
     const response = await send(url, { method: call.method, headers, body, signal, redirect: "manual" });
     this.#logIndex = Math.max(this.#logIndex, Number(response.headers.get("authrai-log-index")) || 0);
     if (response.ok) return response;
+
     const error = errorOf(response, await response.text());
     if (!minIndex || error.code !== "index_unknown") throw error;
+
     // The cluster was restored or replaced, so the index belongs to a log that is gone.
     this.#logIndex = 0;
     return this.#exchange(url, prepared, signal);

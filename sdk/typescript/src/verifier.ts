@@ -153,6 +153,7 @@ export class Verifier {
     const { max_staleness: _, ...conditions } = this.#conditions;
     const call = { tool, arguments: toolArguments(args), required_scope: query.scope };
     const ids = { attempt_id: crypto.randomUUID(), call_id: options.callId, approval_id: options.approvalId };
+
     return this.#calls.decide(query.token, { ...call, ...conditions, ...ids }, options).catch((error) => {
       throw asUnavailable(error, [InvalidToken, InsufficientScope, InvalidRequest]);
     });
@@ -187,6 +188,7 @@ export class Verifier {
     const json = { ...this.#bodyOf(query), ...more };
     const { signal, traceparent } = options;
     const call = { path: "/v1/tokens/consume", json, signal, traceparent, timeoutMs: this.#writeTimeoutMs };
+
     const { body, requestId } = await this.#post(call).catch((error) => {
       // All other fields were validated already.
       if (!(error instanceof InvalidRequest)) throw asUnavailable(error);
@@ -204,12 +206,14 @@ export class Verifier {
   async consumeCall(headers: RequestHeaders, scope: RequiredScope, tool: string, args: unknown): Promise<Caller> {
     const token = bearerToken(headerOf(headers, "authorization"));
     if (!token) throw new InvalidToken("missing");
+
     let details: Details;
     try {
       details = toolDetails(tool, args as object, headerOf(headers, CALL_ID_HEADER));
     } catch {
       throw new InvalidToken("wrong_details");
     }
+
     return this.consume(token, scope, details, { traceparent: headerOf(headers, "traceparent") }).catch((error) => {
       if (!(error instanceof InvalidToken) || error.reason !== "wrong_details") throw error;
       const compared = Object.entries(Object(args)).map(([name, value]) => `${name}: ${typeof value}`);
@@ -235,6 +239,7 @@ export class Verifier {
       const { results } = Object(body);
       if (!Array.isArray(results) || results.length !== batch.length)
         throw unexpectedResponse("a list of verdicts", requestId);
+
       batch.forEach(({ query, resolve, reject }, at) => {
         try {
           resolve(this.#callerOf(query, results[at], requestId));
@@ -275,6 +280,7 @@ export class Verifier {
       const hint = verdict.reason === "wrong_target" ? `This service's resource is ${this.service}.` : "";
       throw new InvalidToken(verdict.reason, { requestId }, hint);
     }
+
     if (isValidVerdict(result, this.#conditions)) return new Caller(query.token, result);
     throw unexpectedResponse("a verdict on this token", requestId);
   }
@@ -296,10 +302,12 @@ function conditionsOf({ service, organization, environment = "live", maxStalenes
   if (environment !== "live" && environment !== "test") {
     throw new ConfigurationError('The environment must be "live" or "test".');
   }
+
   const seconds = maxStaleness ?? 0;
   if (!Number.isInteger(seconds) || seconds < 0 || seconds > STALENESS_MAX_S) {
     throw new ConfigurationError(`maxStaleness must be a whole number of seconds, from 0 to ${STALENESS_MAX_S}.`);
   }
+
   return { target_service: service, organization_id: organization, environment, max_staleness: seconds || undefined };
 }
 
@@ -309,6 +317,7 @@ function queryOf(presented: Presented, wanted: RequiredScope, options: CallOptio
     throw new ConfigurationError("Pass multiple scopes as one array.");
   }
   options.signal?.throwIfAborted();
+
   const token = presented instanceof Token ? presented.text : presented;
   if (!token) throw new InvalidToken("missing");
   if (typeof token !== "string" || token.length > TOKEN_MAX_CHARS || FOREIGN.test(token)) {

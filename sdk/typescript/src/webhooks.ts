@@ -30,6 +30,7 @@ export function verifyWebhook(
   if (typeof body !== "string" && !ArrayBuffer.isView(body)) {
     throw new ConfigurationError("body must be the raw request body (a string or bytes), not parsed JSON.");
   }
+
   const pairs = Symbol.iterator in headers ? [...(headers as Headers)] : Object.entries(headers);
   const texts = Object.fromEntries(pairs.map(([name, value]) => [name, [value].flat().join(" ")]));
   try {

@@ -14,6 +14,7 @@ export function watched(response: Response, signal: AbortSignal | undefined): Re
     const silence = new Promise<never>((_, reject) => {
       timer = setTimeout(reject, IDLE_TIMEOUT_MS, { code: "silence" });
     });
+
     try {
       const { done, value } = await Promise.race([reader.read(), silence]);
       if (done) controller.close();
@@ -26,6 +27,7 @@ export function watched(response: Response, signal: AbortSignal | undefined): Re
       clearTimeout(timer);
     }
   };
+
   // With no buffer, reads and timers run only while the caller is waiting for a chunk.
   const body = new ReadableStream({ pull, cancel: () => reader.cancel().catch(() => {}) }, { highWaterMark: 0 });
   return new Response(body, response);

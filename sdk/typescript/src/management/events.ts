@@ -47,6 +47,7 @@ async function* eventsOf(
         yield;
       }
     }
+
     await sleep((RECONNECT_PAUSE_MS * (1 + Math.random())) / 2, call.signal);
   }
 }
@@ -59,7 +60,8 @@ async function* messagesOf(response: Response): AsyncGenerator<Record<string, st
     for await (const piece of response.body ?? []) {
       const messages = (rest + decoder.decode(piece, { stream: true })).split("\n\n");
       rest = messages.pop() ?? "";
-      for (const message of messages) yield Object.fromEntries(message.split("\n").map((it) => it.split(/: ?(.*)/s)));
+      for (const message of messages)
+        yield Object.fromEntries(message.split("\n").map((line) => line.split(/: ?(.*)/s)));
     }
   } catch (error) {
     if (!(error instanceof Unavailable)) throw error;

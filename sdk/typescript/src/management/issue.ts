@@ -33,6 +33,7 @@ async function collect(transport: Transport, first: Call, pending: ApprovalRequi
       if (isTemporary(error) && new Date() < pending.expiresAt) continue;
       if (!(error instanceof ApprovalRequired)) throw error;
       if (error.approvalId === pending.approvalId) continue;
+
       // The first approval ended between polls. Passing its id makes the node report why.
       call = { ...first, json: { ...Object(first.json), approval_id: pending.approvalId } };
     }

@@ -34,6 +34,7 @@ export function callOf(operation: Operation, options: CreateOptions = {}): Call 
   const { method, retry, params } = operation;
   const { signal, traceparent, timeoutMs, idempotencyKey = true } = options;
   if (!idempotencyKey) throw new ConfigurationError("idempotencyKey is empty. Omit it to get a random one.");
+
   const ids = [...(operation.ids ?? [])];
   return {
     method,
