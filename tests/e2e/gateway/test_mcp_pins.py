@@ -45,6 +45,22 @@ def test_add_proposes_the_read_scope_only_for_tools_marked_read_only(gateway, up
     assert registered(gateway, url) == scopes
 
 
+def test_add_sends_the_session_id_once_to_a_server_that_echoes_it(gateway, upstream):
+    def serve(request):
+        if request.json.get("method") != "tools/list":
+            return upstream.serve_mcp(request)
+        is_last = "cursor" in request.json.get("params", {})
+        page = {"tools": [PUT]} if is_last else {"tools": [GET], "nextCursor": "2"}
+        request.reply(request.result(page), headers={"Mcp-Session-Id": request.headers["Mcp-Session-Id"]})
+
+    upstream.handler = serve
+    gateway.add("files", upstream.url)
+
+    assert upstream.methods()[-3:] == ["tools/list", "tools/list", "DELETE"]
+    sent = [request.headers.get_all("Mcp-Session-Id") for request in upstream.requests[-3:]]
+    assert sent == [[sent[0][0]]] * 3
+
+
 def test_a_change_reaches_a_model_only_after_pin_and_a_reload(gateway, upstream):
     url = gateway.add("files", upstream.url)
     client = Client(url, gateway.token(url))

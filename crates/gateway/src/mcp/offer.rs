@@ -219,7 +219,7 @@ impl Client {
     ) -> Result<Received, Rejection> {
         let response = self.send(method, message).await?;
         if let Some(id) = response.headers().get(SESSION) {
-            self.headers.append(SESSION, id.clone());
+            self.headers.insert(SESSION, id.clone());
         }
 
         let read = tokio::time::timeout(self.endpoint.timeout, self.read(response)).await;
