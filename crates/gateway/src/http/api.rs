@@ -129,7 +129,8 @@ impl Api {
         headers.extend(exchange.identity().await?);
 
         let call = arguments.call(&operation.name);
-        admit(exchange.decide(&operation.name, &operation.settings.scope, call).await?)?;
+        let decision = exchange.decide(&operation.name, &operation.settings.scope, call).await?;
+        admit(decision)?;
         drop(arguments);
 
         let outgoing =
@@ -145,8 +146,8 @@ impl Api {
         Ok(response)
     }
 
-    /// Returns the operation for a request, with the values of its path variables. A hidden one
-    /// keeps its route, so that its requests cannot reach a broader one.
+    /// Finds the matching operation and its path variables. Hidden operations match too, so that
+    /// their requests cannot fall through to a broader route.
     fn find(
         &self,
         method: &Method,
@@ -190,9 +191,12 @@ impl Api {
             segments.iter().map(|segment| segment.to_uppercase().to_lowercase()).collect();
         let (last, parents) = folded.split_last()?;
 
-        let dots = last.match_indices('.').map(|(at, _)| at).filter(|at| *at > 0).take(DOTS_MAX);
-        let mut paths: Vec<_> =
-            dots.map(|end| [parents, &[last[..end].to_owned()]].concat()).collect();
+        let mut paths: Vec<_> = last
+            .match_indices('.')
+            .filter(|(dot, _)| *dot > 0)
+            .take(DOTS_MAX)
+            .map(|(dot, _)| [parents, &[last[..dot].to_owned()]].concat())
+            .collect();
         paths.push(folded);
 
         self.operations.iter().find(|operation| {
@@ -237,7 +241,8 @@ impl Api {
                     links.location(&text)
                 };
 
-                // A client may fetch the URL with its token, but the call itself has not failed.
+                // Rename headers with cross-origin URLs, where a client might send its token.
+                // Rejecting the response would make a completed call look failed.
                 let name = match name {
                     "location" if !is_followed && links.is_foreign(&text) => "x-authrai-location",
                     "content-location" if links.is_foreign(&text) => "x-authrai-content-location",
@@ -330,7 +335,7 @@ fn unlisted(upstream: &str, method: &Method, path: &str) -> Rejection {
     Rejection::new(StatusCode::FORBIDDEN, "operation_not_listed", detail)
 }
 
-/// Turns any decision but `allowed` into an error status, since clients take a 2xx for success.
+/// Maps every decision except `allowed` to an error status, since clients treat 2xx as success.
 fn admit(decision: Decision) -> Result<(), Rejection> {
     Err(match decision {
         Decision::Allowed { .. } => return Ok(()),

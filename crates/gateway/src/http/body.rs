@@ -1,4 +1,4 @@
-//! The body that an operation takes, in each of its media types.
+//! Parses and validates request bodies for each supported media type.
 
 use authrai_token::verbatim::compact;
 use axum::http::{HeaderMap, header};
@@ -15,7 +15,7 @@ use crate::{
     schema::Schema,
 };
 
-/// What an operation's body must be.
+/// The media types and schema that an operation accepts.
 pub struct BodyShape {
     /// Never empty. The first is assumed if a request states none.
     types: Vec<DeclaredType>,
@@ -124,12 +124,12 @@ impl BodyShape {
         self.types.iter().any(|declared| declared.format == format)
     }
 
-    /// Returns the schema of its form, if it can be one.
+    /// Returns the schema if the operation accepts a form.
     pub fn form(&self) -> Option<&Schema> {
         if self.has(Format::Form) { self.schema.as_ref() } else { None }
     }
 
-    /// Returns whether the caller chooses the media type, which rules then see.
+    /// Returns whether several media types are accepted. If so, rules see which one was sent.
     pub fn has_several_types(&self) -> bool {
         self.types.len() > 1
     }

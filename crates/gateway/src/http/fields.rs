@@ -1,7 +1,7 @@
 //! Reads the pairs of a query or form as the JSON object that rules see.
 //!
-//! Servers disagree about repeated names and brackets. Each value therefore has only the spellings
-//! that its operation declares, and no two pairs may set the same one.
+//! Servers disagree about repeated names and brackets, so only the notations that an operation
+//! declares are accepted, and no two pairs may set the same value.
 
 use std::collections::HashMap;
 
@@ -34,14 +34,14 @@ pub enum ArrayStyle {
     Commas,
 }
 
-/// Returns the schema of an object that can have only these names, each with a string.
+/// Returns the schema of a closed object with these string properties.
 pub fn object_of_strings<'a>(names: impl IntoIterator<Item = &'a str>) -> Value {
     let properties: Value =
         names.into_iter().map(|name| (name, json!({"type": "string"}))).collect();
     json!({"type": "object", "properties": properties, "additionalProperties": false})
 }
 
-/// Checks that no declared name is a part of another. An error is a clause about the operation.
+/// Checks that no declared name is nested in another, as `a[b]` is in `a`.
 pub fn check_names(schema: &Schema) -> Result<(), String> {
     let root = schema.place();
     for name in root.names() {
@@ -90,7 +90,7 @@ enum FieldError {
     Repeated,
     Style(ArrayStyle),
     OutOfSequence,
-    /// Servers disagree about it. Continues a sentence that starts with its name.
+    /// Servers would parse the pair differently. Holds the message that follows its name.
     Ambiguous(&'static str),
     /// The value has the wrong type. Holds the expected type as a noun phrase.
     Not(&'static str),
@@ -165,9 +165,13 @@ impl<'a> Reader<'a> {
             if rest.is_empty() {
                 check_item(pair.text())?;
             }
-            let index = key.parse().ok().filter(|_| is_integer(key));
+
             let items = self.items(slot, path, ArrayStyle::Indexed)?;
-            let slot = item(items, index.ok_or(FieldError::OutOfSequence)?)?;
+            if !is_integer(key) {
+                return Err(FieldError::OutOfSequence);
+            }
+            let index = key.parse().map_err(|_| FieldError::OutOfSequence)?;
+            let slot = item(items, index)?;
             self.insert(slot, &place.item(), pair, offset)
         } else if place.has_type("object") || (path.contains('[') && place.is_untyped()) {
             self.insert(member(slot, key)?, &place.member(key), pair, offset)
@@ -197,7 +201,7 @@ impl<'a> Reader<'a> {
         self.append(items, &place.item(), pair.text())
     }
 
-    /// Adds the items in one value. Spring, GitLab and others split it at its commas.
+    /// Appends a value's comma-separated items. Spring, GitLab and others split values this way.
     fn append(
         &mut self,
         items: &mut Vec<Verbatim<'a>>,
@@ -320,7 +324,7 @@ fn is_integer(text: &str) -> bool {
     is_decimal(text) && !text.contains('.')
 }
 
-/// Some servers read `010` as 8, and `1e3` as 1.
+/// Accepts only plain decimal notation. Some servers read `010` as 8, and `1e3` as 1.
 fn is_decimal(text: &str) -> bool {
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, "0"));

@@ -1,6 +1,6 @@
-//! What the gateway knows about request headers, as lowercase patterns in which `*` matches any text.
+//! Well-known request headers, as lowercase patterns with `*` wildcards.
 
-/// Forwarded unseen by rules, since they only select a representation or add a precondition.
+/// Forwarded but not shown to rules, since they only select a representation or add a precondition.
 pub const FORWARDED: &[&str] = &[
     "accept",
     "accept-charset",
@@ -24,7 +24,7 @@ pub const FORWARDED: &[&str] = &[
     "stripe-version",
     "x-ms-version",
     "x-restli-protocol-version",
-    // Constants by which an API tells its clients from forged requests.
+    // Constant headers for CSRF protection.
     "kbn-xsrf",
     "x-atlassian-token",
     "x-requested-with",
@@ -134,7 +134,7 @@ pub const IGNORED: &[&str] = &[
     "x-correlation-id",
     "x-datadog-*",
     "x-request-id",
-    // The telemetry of clients.
+    // Client telemetry.
     "amz-sdk-*",
     "anthropic-dangerous-direct-browser-access",
     "kubectl-*",

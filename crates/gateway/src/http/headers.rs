@@ -1,4 +1,4 @@
-//! Sorts a call's headers: each is forwarded, known to be irrelevant, or rejected.
+//! Classifies each request header as forwarded, ignored or rejected.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub struct HeaderPolicy {
     has_accounts: bool,
 }
 
-/// The headers of a call that matter.
+/// The request headers that remain after filtering.
 #[derive(Default)]
 pub struct Headers {
     pub forwarded: HeaderMap,
@@ -67,7 +67,7 @@ impl HeaderPolicy {
         policy.forwarding(&upstream.forward_headers)
     }
 
-    /// Adds the names of a `forward_headers`.
+    /// Adds the headers listed in a `forward_headers` setting.
     pub fn forwarding(mut self, names: &[String]) -> Result<Self, String> {
         for name in names {
             let header = self
@@ -99,7 +99,7 @@ impl HeaderPolicy {
         Ok(name)
     }
 
-    /// Sorts the headers of a request that was made with `token`.
+    /// Classifies a request's headers. `token` is the caller's, and is never forwarded.
     pub fn sort(&self, incoming: &HeaderMap, token: &str) -> Result<Headers, Rejection> {
         let mut headers = Headers::default();
         for (name, value) in incoming.iter().filter(|(name, _)| *name != header::AUTHORIZATION) {
@@ -147,7 +147,7 @@ impl HeaderPolicy {
         if is_among(&self.declared, name) {
             return Ok(Treatment::Argument);
         }
-        // Ignoring a header that is known to matter takes its exact name, not a wildcard.
+        // Only an exact name in `ignore_headers` overrides the checks below. A wildcard does not.
         if is_among(CONSUMED, name) || self.ignored.iter().any(|ignored| ignored == name) {
             return Ok(Treatment::Ignore);
         }
@@ -199,7 +199,8 @@ impl HeaderPolicy {
     }
 }
 
-/// The upstream's secret could not be masked in a response in UTF-16.
+/// Returns whether a header requests only ASCII-compatible charsets. Masking would miss the secret
+/// in a UTF-16 response.
 fn accepts_only_ascii_charsets(name: &HeaderName, value: &str) -> bool {
     let is_list = name == header::ACCEPT_CHARSET;
     if !is_list && name != header::ACCEPT {

@@ -20,7 +20,7 @@ pub fn has_key(headers: &HeaderMap) -> bool {
     headers.keys().any(is_key)
 }
 
-/// Replaces each key with a hash of the key and its owner, which every replica computes alike.
+/// Replaces each key with a hash of the key and its owner. The hash is the same on every replica.
 pub fn scope_to(caller: &Caller, headers: &mut HeaderMap) {
     // Hashing an empty value would give unrelated requests the same key.
     for (_, key) in headers.iter_mut().filter(|(name, key)| is_key(name) && !key.is_empty()) {

@@ -3,7 +3,7 @@
 
 use url::Url;
 
-/// The relations between the pages of one list (RFC 8288).
+/// Pagination link relations (RFC 8288).
 const PAGES: [&str; 5] = ["next", "prev", "previous", "first", "last"];
 
 /// Maps URLs in the response to one request.
@@ -26,12 +26,12 @@ impl Links<'_> {
         Some(self.public_url(self.relative_path(&url)?, &url))
     }
 
-    /// Returns whether a URL leads to another origin than the upstream's.
+    /// Returns whether a URL's origin differs from the upstream's.
     pub fn is_foreign(&self, reference: &str) -> bool {
         self.requested.join(reference).is_ok_and(|url| url.origin() != self.base.origin())
     }
 
-    /// Rewrites a `Link` header, dropping the links that [`Links::location`] does.
+    /// Rewrites a `Link` header, dropping any link that [`Links::location`] rejects.
     ///
     /// A pagination link keeps the requested path if its own path is not listed, or if it points
     /// to another origin, where clients would send their token. GitHub, for example, links from
@@ -72,7 +72,8 @@ impl Links<'_> {
             .filter(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// The gateway adds the base URL's own query to each request, so callers neither see nor send it.
+    /// Builds the caller-facing URL. Omits the base URL's query, which the gateway adds to each
+    /// request itself.
     fn public_url(&self, path: &str, with_query_of: &Url) -> String {
         let base_pairs: Vec<_> = raw_pairs(self.base).collect();
         let pairs: Vec<_> =
@@ -97,8 +98,8 @@ fn raw_pairs(url: &Url) -> impl Iterator<Item = &str> {
     url.query().unwrap_or_default().split('&')
 }
 
-/// Keeps the parameters that every client reads alike. An escape, an open quote or a quoted
-/// delimiter could hide a relation from the gateway, or attach it to another URL.
+/// Drops ambiguous parameters. An escape, an unclosed quote or a quoted delimiter could hide a
+/// relation from the gateway, or attach it to another URL.
 fn plain_parameters(parameters: &str) -> String {
     let mut kept = String::new();
     for parameter in parameters.trim_end_matches([',', ' ']).split(';').skip(1).map(str::trim) {

@@ -82,12 +82,12 @@ pub struct Matched<'a> {
     pub token: &'a str,
 }
 
-/// A valid request, as a node decides it and as the upstream receives it.
+/// A validated request: the arguments to authorize, and the headers and body to forward.
 pub struct Prepared {
     pub arguments: Arguments,
     pub headers: HeaderMap,
     pub body: Option<String>,
-    /// Whether the token came outside `Authorization`, the only place that clients clear when they
+    /// Whether the token was sent outside `Authorization`. Clients strip only that header when they
     /// follow a redirect.
     pub has_stray_token: bool,
 }
@@ -243,7 +243,8 @@ impl Operation {
         })
     }
 
-    /// Many frameworks merge the query and the body into one set of parameters.
+    /// Rejects method overrides, and query parameters smuggled in the body. Many frameworks merge
+    /// the query and the body.
     fn check_parameters(&self, query: &[Pair], body: &[String]) -> Result<(), Rejection> {
         let mut names = query.iter().map(|pair| &pair.name).chain(body);
         if names.any(|name| name == "_method") {
@@ -384,7 +385,7 @@ fn common_name<'a>(
     body.map(|name| root_of(name)).find(|name| !query.is_empty() && query.contains(&folded(name)))
 }
 
-/// A URL has no types, so its `5` equals both `5` and `"5"` in a body.
+/// Compares values loosely. URLs are untyped, so `5` in a URL matches both `5` and `"5"` in a body.
 fn is_same_value(left: &Verbatim<'_>, right: &Verbatim<'_>) -> bool {
     left == right || text_of(left).is_some_and(|text| text_of(right) == Some(text))
 }

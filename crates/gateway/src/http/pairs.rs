@@ -1,4 +1,4 @@
-//! The pairs of a query or form (URL standard, section 5), which are forwarded in one encoding.
+//! Parses query and form pairs (URL standard, section 5), and re-encodes them canonically.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
@@ -22,10 +22,10 @@ impl Pair {
     }
 }
 
-/// Decodes the pairs of a `kind`, which is `query` or `form`.
+/// Decodes a query or form. `kind` names it in error messages.
 ///
 /// # Errors
-/// A sentence, if servers could split or decode the text differently.
+/// If servers could split or decode the text differently.
 pub fn parse(kind: &str, text: &str) -> Result<Vec<Pair>, String> {
     if text.contains([';', '\0']) || text.contains("%00") {
         return Err(format!("The {kind} must not contain %00, or a semicolon other than %3B."));

@@ -25,7 +25,7 @@ impl Target {
     /// Decodes a path, which is empty or starts with a slash, and a query.
     ///
     /// # Errors
-    /// A sentence, if a segment or the query is ambiguous, or the text is not UTF-8.
+    /// If a segment or the query is ambiguous, or the text is not UTF-8.
     pub fn parse(path: &str, query: &str) -> Result<Self, String> {
         let slashes = ["/", "%2f", "%2F"].into_iter().flat_map(|slash| path.matches(slash));
         if path.len() > PATH_MAX_BYTES || slashes.count() > SEGMENTS_MAX {

@@ -12,7 +12,7 @@ use crate::rejection::quote;
 const METHODS: [&str; 8] = ["get", "head", "options", "post", "put", "patch", "delete", "trace"];
 /// Several times what GitHub's document needs.
 const YAML_NODES_MAX: usize = 4_000_000;
-/// Maximum references that lead to one value.
+/// Maximum length of a reference chain.
 pub const REFERENCES_MAX: usize = 32;
 /// Leaves room for the number that distinguishes operations with the same ID.
 const NAME_MAX_BYTES: usize = TOOL_MAX_BYTES - 8;

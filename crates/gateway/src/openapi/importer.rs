@@ -281,7 +281,7 @@ impl Listed {
         self.route.ties_with(route)
     }
 
-    /// Returns whether this entry matches requests that the upstream would give to `route`.
+    /// Returns whether this entry matches requests that the upstream would dispatch to `route`.
     fn admits(&self, route: &Route) -> bool {
         self.route.overlaps(route) && self.route.specificity() <= route.specificity()
     }
@@ -303,7 +303,7 @@ impl Listed {
         )
     }
 
-    /// Returns whether `route` takes requests from this entry's `{*name}`.
+    /// Returns whether `route` shadows part of this entry's `{*name}`.
     fn is_shadowed_by(&self, route: &Route) -> bool {
         self.is_catch_all
             && self.route.overlaps_start_of(route)

@@ -31,7 +31,7 @@ pub struct Request<'a> {
     pub notes: Vec<String>,
 }
 
-/// A name in the query.
+/// A query parameter.
 struct Field<'a> {
     /// `None` if the gateway cannot parse its values, which rules then see as strings.
     schema: Option<&'a Value>,
@@ -119,7 +119,7 @@ impl<'a> Request<'a> {
         Ok(())
     }
 
-    /// Makes each of an object's properties a name in the query.
+    /// Adds each of an object's properties as a query parameter.
     fn add_properties(&mut self, object: &'a Value, encodings: &'a Value, is_required: bool) {
         for (name, schema) in members(&object["properties"]) {
             let is_required = is_required && items(&object["required"]).contains(&json!(name));
@@ -221,7 +221,7 @@ fn is_implied(header: &str) -> bool {
     name.is_ok_and(|name| IMPLIED_HEADERS.contains(&name.as_str()) || idempotency::is_key(&name))
 }
 
-/// Returns the media type object that rules can read best, with its format.
+/// Picks a media type, preferring JSON, then forms, then text.
 fn preferred(content: &Value) -> Option<(Format, &Value)> {
     [Format::Json, Format::Form, Format::Text].into_iter().find_map(|format| {
         let (_, media) = members(content).find(|(name, _)| format_of(name) == Some(format))?;
@@ -233,12 +233,12 @@ fn format_of(media_type: &str) -> Option<Format> {
     Format::of(&MediaType::parse(concrete(media_type))?)
 }
 
-/// Generators write `*/*` for a JSON body whose type the source code does not state.
+/// Maps `*/*` to JSON. Generators emit it when the source code declares no media type.
 fn concrete(media_type: &str) -> &str {
     if media_type == "*/*" { JSON } else { media_type }
 }
 
-/// Returns whether items are separated by spaces or pipes, at which the gateway does not split.
+/// Returns whether items are space- or pipe-delimited. The gateway does not split those.
 fn is_delimited(encoding: &Value) -> bool {
     text(&encoding["style"]).ends_with("Delimited") && encoding["explode"] != true
 }

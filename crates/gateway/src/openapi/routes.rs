@@ -44,7 +44,7 @@ impl Route {
                 .all(|(segment, other)| segment.overlaps(other))
     }
 
-    /// Of two overlapping routes, the gateway prefers the one for which this is greater.
+    /// Returns the route's rank. If two routes overlap, the gateway prefers the higher one.
     pub fn specificity(&self) -> Vec<usize> {
         self.segments.iter().map(Segment::specificity).collect()
     }

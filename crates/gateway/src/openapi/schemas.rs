@@ -11,7 +11,7 @@ use crate::{rejection::quote, schema::Schema};
 const DEPTHS: [usize; 6] = [20, 12, 8, 6, 4, 2];
 /// The approximate maximum size of a converted schema.
 const SCHEMA_MAX_BYTES: usize = 256 * 1024;
-/// What each subschema counts toward that size, besides its content.
+/// The fixed overhead charged per subschema.
 const SUBSCHEMA_BYTES: usize = 32;
 
 /// Keywords that hold plain values.

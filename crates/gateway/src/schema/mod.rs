@@ -41,9 +41,9 @@ impl Schema {
         let text = root.to_string();
         let has_references =
             REFERENCES.iter().any(|keyword| text.contains(&format!(r#""{keyword}":""#)));
-        if has_references
-            && text.matches(r#""$id":""#).count() > usize::from(root["$id"].is_string())
-        {
+        let has_nested_id =
+            text.matches(r#""$id":""#).count() > usize::from(root["$id"].is_string());
+        if has_references && has_nested_id {
             return Err("its schema has both references and a nested $id".to_owned());
         }
         check_chains(&root)?;
@@ -75,12 +75,12 @@ impl Schema {
         nested
     }
 
-    /// Returns the place of the whole value.
+    /// Returns the [`Place`] for the root value.
     pub fn place(&self) -> Place<'_> {
         Place::root(&self.root)
     }
 
-    /// Validates `value`, which errors call `name`. They never quote values.
+    /// Validates `value`. Errors refer to it as `name`, and never quote its content.
     pub fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
         check_names(&self.place(), value).map_err(|why| invalid(name, &why))?;
         if self.validator.is_valid(value) {
@@ -197,17 +197,10 @@ fn omit_nulls(place: &Place<'_>, value: &mut Value, nulls: Nulls) -> bool {
     has_omitted
 }
 
-/// Checks that every reference can be followed, and that the chains of subschemas that describe one
-/// value are short and few. Validation walks each of them recursively.
+/// Checks that every reference resolves, and limits the depth and number of subschema chains, since
+/// validation walks each one recursively.
 fn check_chains(root: &Value) -> Result<(), String> {
-    let mut level = vec![root];
-    let mut index = 0;
-    while let Some(&value) = level.get(index) {
-        level.extend(value.as_object().into_iter().flat_map(Map::values));
-        level.extend(value.as_array().into_iter().flatten());
-        index += 1;
-    }
-
+    let mut level = all_values(root);
     for _ in 0..limits::SUBSCHEMA_DEPTH_MAX {
         let tests = subschemas(&level, &["not", "if"]);
         let next = level.iter().flat_map(|schema| in_place(root, schema)).chain(tests);
@@ -224,7 +217,19 @@ fn check_chains(root: &Value) -> Result<(), String> {
     Err("its schema nests too many references and combinations".to_owned())
 }
 
-/// Removes keywords that are null, as Go servers write an empty list.
+/// Returns `root` and every value nested in it, breadth first.
+fn all_values(root: &Value) -> Vec<&Value> {
+    let mut values = vec![root];
+    let mut index = 0;
+    while let Some(&value) = values.get(index) {
+        values.extend(value.as_object().into_iter().flat_map(Map::values));
+        values.extend(value.as_array().into_iter().flatten());
+        index += 1;
+    }
+    values
+}
+
+/// Removes null keywords. Go servers serialize an empty list as null.
 fn remove_nulls(schema: &mut Value) {
     match schema {
         Value::Object(members) => {

@@ -12,7 +12,7 @@ pub const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 /// The schema that admits every value.
 static ANYTHING: Value = Value::Bool(true);
 
-/// Everything in a schema that may describe one value.
+/// The subschemas that may apply to one value.
 pub struct Place<'a> {
     root: &'a Value,
     /// The subschemas that the value's parent gives it.
@@ -60,8 +60,8 @@ impl<'a> Place<'a> {
         subschemas(&self.all, &["required"]).any(|required| required == name)
     }
 
-    /// Returns whether the caller may choose a member's value. A schema that fixes or forbids it is
-    /// a restriction, which `null` must not evade.
+    /// Returns whether the caller may choose a member's value. If the schema fixes or forbids the
+    /// member, sending `null` must not bypass that.
     pub fn is_choice(&self, name: &str) -> bool {
         let mut schemas = self.maps("properties").filter_map(|properties| properties.get(name));
         self.lists(name)
@@ -127,12 +127,12 @@ impl<'a> Place<'a> {
         Self::new(self.root, direct)
     }
 
-    /// Returns whether some alternative admits anything at `step`, and so at any depth below it.
+    /// Returns whether some alternative leaves the value at `step` unconstrained.
     fn is_open(&self, step: Step<'_>) -> bool {
         self.direct.iter().any(|schema| self.leaves_open(schema, step))
     }
 
-    /// Recurses only along the chains that were bounded when the schema was compiled.
+    /// The recursion is bounded by `check_chains`, which runs when the schema is compiled.
     fn leaves_open(&self, schema: &'a Value, step: Step<'_>) -> bool {
         if !self.own_keywords_leave_open(schema, step) {
             return false;
@@ -162,7 +162,8 @@ impl<'a> Place<'a> {
             && parts.all(|part| *part == true || part.as_object().is_some_and(Map::is_empty))
     }
 
-    /// Some generators describe a free-form nested object with an empty list of properties.
+    /// Returns whether `schema` lists properties. An empty list counts only at the root, because
+    /// some generators use one for free-form nested objects.
     fn has_list(&self, schema: &Value) -> bool {
         schema["properties"].as_object().is_some_and(|list| self.is_root || !list.is_empty())
     }
