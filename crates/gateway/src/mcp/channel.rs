@@ -43,7 +43,7 @@ pub struct Channel {
     seal: Seal,
 }
 
-/// The upstream's unread response, and the start of the caller's.
+/// The upstream's unread response, and the status and headers for the caller.
 struct Sent {
     head: Response,
     reply: Reply,
@@ -334,8 +334,8 @@ impl Sent {
     }
 }
 
-/// Finishes a request that may open a session, even if its caller hangs up. That session would
-/// otherwise be neither counted nor closed.
+/// Runs a request to completion even if the caller disconnects. Otherwise, a session that it opens
+/// would be neither counted nor closed.
 fn uncancelable<T: Send + 'static>(
     request: impl Future<Output = Result<T, Rejection>> + Send + 'static,
 ) -> impl Future<Output = Result<T, Rejection>> {

@@ -14,7 +14,7 @@ use serde_saphyr::{Span, Spanned};
 
 /// An entry of `tools/list`. It displays as compact JSON, or indented with `{:#}`.
 ///
-/// Equal definitions are written identically. To ignore order, compare [`Definition::value`].
+/// Equality compares the JSON text. To ignore member order, compare [`Definition::value`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Definition {
     json: String,

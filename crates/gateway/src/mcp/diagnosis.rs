@@ -3,7 +3,7 @@
 use authrai_token::verbatim::Verbatim;
 use axum::http::StatusCode;
 
-/// Members of a JSON error that would crowd its cause out of a short quotation.
+/// JSON error members that are omitted from quotes, to leave room for the cause.
 const BOILERPLATE: [&str; 8] =
     ["jsonrpc", "id", "type", "status", "instance", "timestamp", "traceId", "requestId"];
 
@@ -46,7 +46,8 @@ pub fn gist(body: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Unwraps a lone message. Anything else stays JSON, since even a member's name may be the cause.
+/// Extracts the message if it is the only member. Otherwise keeps the JSON, since member names may
+/// help explain the error.
 fn json_gist(json: Verbatim<'_>) -> String {
     let mut members = match json {
         Verbatim::Object(members) => members,

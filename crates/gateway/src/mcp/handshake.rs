@@ -8,7 +8,7 @@ use crate::mcp_names::VERSIONS;
 const RELAYED: [&str; 3] = ["protocolVersion", "resultType", "ttlMs"];
 const SERVER_KEY: &str = "io.modelcontextprotocol/serverInfo";
 
-/// What the tools file lets a server say about itself.
+/// The instructions and capabilities that the tools file allows a server to advertise.
 pub struct Handshake {
     pub instructions: Option<String>,
     /// The capabilities that are relayed, besides tools.

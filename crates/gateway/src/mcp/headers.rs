@@ -99,7 +99,7 @@ fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection
     if message.version().is_some_and(|in_body| version != Some(in_body)) {
         return Err(mismatch(&VERSION, "does not match the version in _meta"));
     }
-    // Clients detect the upstream's versions from its own response.
+    // Let the upstream negotiate the version, since clients rely on its response.
     if message.kind == Kind::Handshake {
         return Ok(());
     }

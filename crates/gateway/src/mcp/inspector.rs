@@ -1,7 +1,7 @@
 //! Checks the members of a result or error as it streams through.
 //!
-//! A server can ask the client for input, or send its user to a URL, through either. Rules would
-//! see none of that, so only a complete result or a plain error is relayed.
+//! A server can use either to request input from the client, or to send the user to a URL. That
+//! would bypass the rules, so only a complete result or a plain error is relayed.
 
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ pub struct Inspector {
     pub is_error: bool,
     /// Whether the result has `isError`.
     pub is_tool_error: bool,
-    /// The current top-level name, folded as the most lenient client folds it.
+    /// The current top-level name, normalized by [`Self::folded_token`].
     name: String,
     /// The start of the current name or scalar, without whitespace around it.
     token: Vec<u8>,
@@ -55,7 +55,7 @@ impl Inspector {
         Ok(())
     }
 
-    /// Go ignores case, and Pydantic also accepts `snake_case`.
+    /// Normalizes a name as lenient clients do: Go ignores case, and Pydantic accepts `snake_case`.
     fn folded_token(&self) -> String {
         let name: String = serde_json::from_slice(&self.token).unwrap_or_default();
         name.replace('_', "").to_uppercase().to_lowercase()

@@ -18,7 +18,7 @@ use crate::{
 
 const LOG_LEVEL_KEY: &str = "io.modelcontextprotocol/logLevel";
 
-/// A part of a server that is closed unless the tools file gives it a scope.
+/// A server feature that is disabled unless the tools file gives it a scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     Resources,
@@ -26,7 +26,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    /// Returns the method that is decided as a call, which is also that call's tool name.
+    /// Returns the feature's read method, which doubles as its tool name in decisions.
     pub const fn tool(self) -> &'static str {
         match self {
             Self::Resources => "resources/read",
@@ -34,7 +34,7 @@ impl Feature {
         }
     }
 
-    /// Returns the key that opens it in a tools file.
+    /// Returns the tools file key that enables the feature.
     pub const fn key(self) -> &'static str {
         match self {
             Self::Resources => "resources",
@@ -42,7 +42,7 @@ impl Feature {
         }
     }
 
-    /// Returns the JSON Schema of that call's arguments.
+    /// Returns the JSON Schema of the read method's arguments.
     pub fn input_schema(self) -> Value {
         match self {
             Self::Resources => {
@@ -95,7 +95,7 @@ const METHODS: [(&str, Kind, &[&str]); 17] = [
     ("resources/read", Kind::Read(Feature::Resources), &["uri"]),
     ("prompts/list", Kind::Browse(Feature::Prompts), &["cursor"]),
     ("prompts/get", Kind::Read(Feature::Prompts), &["name", "arguments"]),
-    // Completing a resource template needs the scope of resources instead.
+    // Completing a resource template requires the resources scope instead.
     ("completion/complete", Kind::Browse(Feature::Prompts), &["ref", "argument", "context"]),
 ];
 
@@ -108,7 +108,7 @@ pub struct Message {
     pub kind: Kind,
     /// An object.
     pub params: Value,
-    /// The parameter `arguments` as the caller wrote it, without whitespace. It is what is forwarded.
+    /// The `arguments` to forward: the caller's original JSON, without whitespace.
     pub arguments: Option<String>,
 }
 
@@ -117,8 +117,8 @@ pub struct Message {
 pub enum Incoming {
     /// A request or notification that the gateway allows.
     Message(Message),
-    /// A notification about a capability that the gateway strips, or an empty response. The
-    /// gateway relays no request that a response could belong to.
+    /// A notification for a stripped capability, or an empty response. No server request is ever
+    /// relayed, so no response is expected.
     Ignored,
 }
 

@@ -61,7 +61,8 @@ impl Offer {
         Self::fetch_from(Endpoint::new(config, name)?.with_account(token)?).await
     }
 
-    /// Like [`Offer::fetch`], for a server that is in no `gateway.yaml`. Errors call it `name`.
+    /// Like [`Offer::fetch`], for a server outside `gateway.yaml`. `name` is used in error
+    /// messages.
     ///
     /// # Errors
     /// As [`Offer::fetch`].
@@ -96,7 +97,7 @@ struct Received {
     body: Vec<u8>,
     /// An object with only that result or error, and with the secret masked.
     json: String,
-    /// The same, parsed.
+    /// The parsed form of `json`.
     message: Value,
 }
 

@@ -1,7 +1,7 @@
 //! Caps the sessions that each caller opens, since each takes memory or a process in the upstream.
 //!
-//! Many clients never close theirs, and others close them through another replica. At the cap, the
-//! caller's least recently used session therefore makes room, if it is idle or already gone.
+//! Many clients never close their sessions, and others close them through another replica. So at
+//! the cap, the caller's least recently used session is evicted if it is idle or already gone.
 
 use std::{
     collections::HashMap,
@@ -22,7 +22,7 @@ type ByCaller = HashMap<CallerKey, HashMap<HeaderValue, Arc<Session>>>;
 pub struct OpenSessions {
     limiter: Limiter<CallerKey>,
     by_caller: Mutex<ByCaller>,
-    /// How long a session must be idle before it is closed to make room.
+    /// How long a session must be idle before it can be evicted.
     idle_min: Duration,
 }
 
@@ -51,7 +51,7 @@ impl Times {
     }
 }
 
-/// Keeps a session from being closed to make room.
+/// Protects a session from eviction.
 pub struct InUse(Arc<Session>);
 
 impl Drop for InUse {
@@ -65,7 +65,7 @@ fn is_in_use(session: &Arc<Session>) -> bool {
 }
 
 impl OpenSessions {
-    /// `are_shared` if other replicas may be serving a session that looks idle here.
+    /// Set `are_shared` if other replicas may be serving a session that looks idle here.
     pub fn new(per_caller: usize, are_shared: bool) -> Self {
         Self {
             limiter: Limiter::new(limits::SESSIONS.per_key_at_most(per_caller)),
@@ -93,7 +93,7 @@ impl OpenSessions {
         self.make_room(caller, peer).await;
         let permit = self.limiter.enter(Arc::clone(caller)).map_err(|_| too_many())?;
 
-        // The token may have been revoked while the upstream took its time.
+        // The token may have been revoked while waiting for the upstream.
         let upstream = &exchange.upstream;
         upstream.authenticate(&upstream.verifier, exchange.caller.expose_token()).await?;
         Ok(permit)
@@ -106,7 +106,7 @@ impl OpenSessions {
 
         let mut has_ended = idle >= self.idle_min && peer.clone().close().await;
         if !has_ended && let Err(ProbeError::SessionEnded(status, _)) = peer.probe().await {
-            // The session may only be uninitialized, and still take room in the upstream.
+            // The session may just be uninitialized, and still hold resources in the upstream.
             has_ended = status == StatusCode::NOT_FOUND || peer.close().await;
         }
 
@@ -143,7 +143,7 @@ impl OpenSessions {
         }
     }
 
-    /// Forgets the sessions that have long been idle.
+    /// Stops tracking long-idle sessions.
     pub fn sweep(&self) {
         self.lock().retain(|_, sessions| {
             sessions.retain(|_, session| {

@@ -117,7 +117,7 @@ impl Peer {
         response.is_ok_and(|response| matches!(response.status().as_u16(), 200..=299 | 400 | 404))
     }
 
-    /// Sends a request whose failure leaves no call's outcome in doubt.
+    /// Sends one of the gateway's own requests. A failure does not affect any call's outcome.
     async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
         let endpoint = &self.endpoint;
         match timeout(limits::PROBE_TIMEOUT, endpoint.send(outgoing)).await {

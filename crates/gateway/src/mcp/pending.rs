@@ -1,5 +1,5 @@
-//! Remembers the calls that this replica has seen held. Repeating one may spend an approval, just
-//! as resuming it does, so the upstream is probed first.
+//! Tracks the calls that were held for approval on this replica. Retrying one may consume its
+//! approval, just like resuming it, so the upstream is probed first.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -26,7 +26,7 @@ struct Index {
 
 impl PendingCalls {
     pub fn contains(&self, caller: &CallerKey, call: &Message) -> bool {
-        // Most callers have none, and need not pay for hashing their arguments.
+        // Skip hashing the arguments in the common case, where the caller has no held calls.
         if !self.lock().by_caller.contains_key(caller) {
             return false;
         }
@@ -72,7 +72,7 @@ impl Index {
         self.by_caller.entry(Arc::clone(caller)).or_default().insert(hash, position);
     }
 
-    /// Returns the position of the call that must make room for the caller's next one.
+    /// Returns the position of the call to evict, if a limit has been reached.
     fn displaced_by(&self, caller: &CallerKey) -> Option<u64> {
         if let Some(calls) = self.by_caller.get(caller)
             && calls.len() >= limits::PENDING_CALLS_PER_CALLER

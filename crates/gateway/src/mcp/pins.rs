@@ -74,13 +74,13 @@ impl Pins {
         Ok(Self { tools, resources, prompts, instructions, definitions })
     }
 
-    /// Returns the first pins for what the upstream `name` offers, and a warning for each tool that
-    /// is rejected. Tools that are marked read-only get `NAME.read`, and the rest `NAME.write`.
+    /// Builds the initial pins for the upstream `name`, plus a warning per rejected tool. Read-only
+    /// tools get the scope `NAME.read`, and the rest get `NAME.write`.
     pub fn propose(name: &str, offer: Offer) -> (Self, Vec<String>) {
         let mut pins = Self { instructions: offer.instructions, ..Self::default() };
         let mut warnings = Vec::new();
 
-        // Which of two similar names is rejected must not depend on the server's order.
+        // Sort first, so that name collisions are resolved independently of the server's order.
         let mut by_name: Vec<_> = offer.tools.into_iter().enumerate().collect();
         by_name.sort_by(|(_, left), (_, right)| left.name().cmp(right.name()));
 
@@ -122,8 +122,8 @@ impl Pins {
         self.definitions.iter().rfind(|definition| definition.name() == tool).map(Definition::value)
     }
 
-    /// Returns the settings of every tool that has a line or a definition. One whose line has been
-    /// deleted is hidden, and has the write scope of the `upstream`.
+    /// Returns every tool's settings. A tool that has a definition but no entry under `tools` is
+    /// hidden, and gets the upstream's write scope.
     pub fn settings(&self, upstream: &str) -> BTreeMap<String, ToolSettings> {
         let mut settings = self.tools.clone();
         for definition in &self.definitions {
@@ -201,7 +201,7 @@ impl Pins {
     }
 }
 
-/// Returns the settings of a tool of `upstream` that nobody has reviewed.
+/// Returns the default settings for an unreviewed tool.
 pub fn withheld(upstream: &str) -> ToolSettings {
     ToolSettings { hidden: true, ..ToolSettings::new(format!("{upstream}.write")) }
 }
@@ -252,7 +252,7 @@ pub fn flow_list(items: &[String]) -> String {
     format!("[{}]", items.join(", "))
 }
 
-/// Escapes the invisible characters in YAML that has them only in double-quoted strings.
+/// Escapes invisible characters, which must occur only in double-quoted YAML strings.
 pub fn escape_invisible(yaml: &str) -> String {
     let mut escaped = String::with_capacity(yaml.len());
     for character in yaml.chars() {

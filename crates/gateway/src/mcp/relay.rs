@@ -100,8 +100,8 @@ impl Relay {
         self.reply.endpoint.mask(bytes.into())
     }
 
-    /// Returns more events, and the relay unless they are the last. If a request's stream fails,
-    /// the gateway responds itself, since the client would otherwise wait for its own timeout.
+    /// Returns the next events, plus the relay if more may follow. A stream failure becomes an
+    /// error event, so that the client does not have to wait for its own timeout.
     async fn next_events(mut self) -> Option<(Bytes, Option<Self>)> {
         match self.next().await {
             Ok(events) => Some((events?, Some(self))),
@@ -134,7 +134,7 @@ impl Relay {
         self.scan(&chunk)?;
         let notifications = self.take_notifications()?;
 
-        // A stream that no request opened has no response.
+        // A notification stream has no request, so any response on it is forged.
         let is_forged = self.envelope.id.is_null() && !self.scanner.is_waiting();
         if is_forged {
             return Ok(None);
@@ -153,7 +153,7 @@ impl Relay {
         Ok(())
     }
 
-    /// Handles the server's own messages so far, and returns those for the caller as events.
+    /// Handles buffered server messages, and returns the relayed notifications as events.
     fn take_notifications(&mut self) -> Result<String, Rejection> {
         let mut events = String::new();
         for json in self.scanner.take_messages() {
@@ -179,8 +179,7 @@ impl Relay {
         Ok(events)
     }
 
-    /// Responds on the caller's behalf. A caller whose token has expired could not, and would lose
-    /// its session.
+    /// Responds to a ping on the caller's behalf, so that the session survives token expiry.
     fn respond_to_ping(&mut self, id: Box<RawValue>) {
         self.pings += 1;
         self.pongs.retain(|pong| !pong.is_finished());
@@ -228,8 +227,8 @@ impl Relay {
     }
 }
 
-/// Reads the body of a response with an error status. Clients take no result from one, but they do
-/// act on its error.
+/// Reads and checks an error response's body. Clients ignore a `result` in it, but act on an
+/// `error`.
 pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let body = reply.start().await?;
     let endpoint = &reply.endpoint;
@@ -246,7 +245,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
         return Err(endpoint.with_quote(failed(&cause), &body));
     }
 
-    // Rewriting each member removes its escapes, and any case that a client would ignore.
+    // Reserialize each member to normalize escapes and letter case.
     for (name, value) in parsed.as_object().into_iter().flatten() {
         let mut scanner = Scanner::default();
         scanner.push(json!({folded(name): value}).to_string().as_bytes());

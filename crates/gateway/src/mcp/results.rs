@@ -1,7 +1,7 @@
 //! The responses that the gateway writes itself, as JSON-RPC messages.
 //!
-//! Whatever the model must act on is a tool result with `isError`, because hosts show that to it.
-//! The texts match the SDK adapters', through tests/vectors/call-results.json.
+//! Errors that the model must act on are tool results with `isError`, which hosts show to the
+//! model. tests/vectors/call-results.json keeps the messages in sync with the SDK adapters.
 
 use authrai_client::Decision;
 use axum::{http::StatusCode, response::Response};
@@ -12,7 +12,7 @@ use crate::rejection::{INVALID_ARGUMENTS, OUTCOME_UNKNOWN, Rejection};
 /// The tool that the gateway adds.
 pub const RESUME: &str = "authrai_resume";
 
-/// How to address a response to a request.
+/// The request details needed to build its JSON-RPC response.
 #[derive(Debug, Clone, Default)]
 pub struct Envelope {
     /// The request's ID, or null if it is unknown.

@@ -59,8 +59,8 @@ pub fn definition() -> Value {
 /// Returns the held call if it was already approved when this request arrived.
 ///
 /// # Errors
-/// Otherwise, after waiting for a decision. A request that has waited is never forwarded: its
-/// client may have timed out without closing the connection, and would not learn that the call ran.
+/// In all other cases, after waiting for a reviewer. A request that has waited is never forwarded:
+/// its client may have timed out without disconnecting, and would not learn that the call ran.
 pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Rejection> {
     let deadline = Instant::now() + limits::APPROVAL_WAIT;
     let mut held = look_up(exchange, id).await?;

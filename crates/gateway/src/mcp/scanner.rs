@@ -93,7 +93,7 @@ impl Scanner {
         self.inspector.is_error || self.inspector.is_tool_error
     }
 
-    /// Parses a complete response that nothing has been taken from.
+    /// Parses the complete response. Must not be used after [`Self::move_member`].
     pub fn response(&self) -> Option<Value> {
         if !self.is_complete() {
             return None;

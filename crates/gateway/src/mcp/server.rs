@@ -1,4 +1,4 @@
-//! Serves an MCP upstream: what each method needs before it is forwarded.
+//! Serves an MCP upstream: checks and dispatches each method.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,13 +39,13 @@ use crate::{
     upstream::may_request,
 };
 
-/// An MCP server's pinned tools and open features.
+/// An MCP server's pinned tools and enabled features.
 pub struct Server {
     /// The callable tools.
     tools: BTreeMap<String, Tool>,
     /// The names of all pinned tools, in the order of their definitions.
     pinned: Vec<String>,
-    /// The scopes of resources and prompts, unless they are closed.
+    /// The scopes for resources and prompts, or `None` if disabled.
     resources: Option<String>,
     prompts: Option<String>,
     handshake: Handshake,
@@ -194,7 +194,7 @@ impl Server {
         mut message: Message,
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
-        // Arguments can be long, so they are checked when they are validated.
+        // Arguments can be large, so they are searched for the token later, during validation.
         check_free_of_token(
             &message.params_json(|name| name != "arguments"),
             channel.exchange.caller.expose_token(),
@@ -268,7 +268,7 @@ impl Server {
         let Some(tool) = self.tools.get(name) else {
             let detail = format!("Unknown tool {}. Only listed tools can be called.", quote(name));
             let rejection = Rejection::new(StatusCode::OK, "unknown_tool", detail);
-            // A node knows these two as tools, and would allow them.
+            // These two are registered as tools, so a node would allow them.
             if [Feature::Resources.tool(), Feature::Prompts.tool()].contains(&name) {
                 return Err(rejection);
             }
@@ -322,7 +322,7 @@ impl Server {
         Ok(process)
     }
 
-    /// Returns a feature's scope, unless it is closed.
+    /// Returns a feature's scope, or an error if the feature is disabled.
     fn open(&self, feature: Feature, message: &Message) -> Result<&str, Rejection> {
         let why = "the upstream's tools file gives it no scope";
         self.scope_of(feature).ok_or_else(|| method_not_found(message.method, why))
@@ -332,7 +332,7 @@ impl Server {
         let can_use =
             |feature| self.scope_of(feature).is_some_and(|scope| exchange.caller.has_scope(scope));
 
-        // Tool changes are never relayed, but servers end a subscription to nothing at once.
+        // Tool changes are never relayed, but servers close an empty subscription immediately.
         let mut names = vec!["toolsListChanged"];
         if can_use(Feature::Resources) {
             names.extend(["resourcesListChanged", "resourceSubscriptions"]);
@@ -345,7 +345,7 @@ impl Server {
     }
 }
 
-/// What identifies a held call, besides its tool and arguments.
+/// The IDs of a held call that is being resumed.
 struct Resumed {
     approval_id: String,
     call_id: Option<String>,
@@ -391,7 +391,7 @@ async fn admit_call(
     Ok(process)
 }
 
-/// Returns the scope that opens a feature, unless it is closed or hidden.
+/// Validates and returns a feature's scope, or `None` if it is disabled or hidden.
 fn open_scope(
     feature: Feature,
     settings: Option<&ToolSettings>,

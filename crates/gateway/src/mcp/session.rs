@@ -23,7 +23,7 @@ use crate::{
     rejection::Rejection,
 };
 
-/// What a replica knows about its MCP callers. It survives a reload.
+/// A replica's MCP session state, which survives a reload.
 pub struct Sessions {
     key: Hmac<Sha256>,
     /// Whether the key is configured, so that other replicas may serve the same sessions.
@@ -84,14 +84,14 @@ impl Seal {
         self.key.clone().chain_update(binding.to_string())
     }
 
-    /// Returns the caller's form of an upstream's session ID.
+    /// Seals an upstream session ID for the caller.
     pub fn wrap(&self, id: &HeaderValue) -> Option<HeaderValue> {
         let id = id.to_str().ok()?;
         let tag = URL_SAFE_NO_PAD.encode(self.mac(id).finalize().into_bytes());
         format!("{tag}.{id}").try_into().ok()
     }
 
-    /// Returns the upstream's form of a request's session ID, if it has one.
+    /// Verifies and unseals the request's session ID, if any.
     ///
     /// # Errors
     /// A 404, which makes a client start a new session, if the ID is not this caller's.

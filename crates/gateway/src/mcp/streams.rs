@@ -34,7 +34,7 @@ pub struct Stream {
 /// Asks the task that reads a parked stream to send it back.
 type Claim = oneshot::Sender<oneshot::Sender<Stream>>;
 
-/// The parked streams, by the caller's form of their session ID. Clones share them.
+/// The parked streams, by sealed session ID. Shared between clones.
 #[derive(Clone, Default)]
 pub struct ParkedStreams(Arc<Mutex<HashMap<HeaderValue, Claim>>>);
 

@@ -26,7 +26,7 @@ use crate::{
     rejection::{Rejection, UNREACHABLE, quote},
 };
 
-/// A pool, as one owner may use it.
+/// One owner's handle to a process pool.
 #[derive(Clone)]
 pub struct Client {
     pub pool: Arc<Pool>,
@@ -105,7 +105,7 @@ impl Client {
             // The only other notification ends the handshake, which the supervisor has done.
             _ if message.id.is_null() => return Ok(empty(StatusCode::ACCEPTED)),
             (_, Some(in_use)) => in_use,
-            // A session is alive without a process, and a ping must not evict another's.
+            // Starting a process just for a ping could evict another session's process.
             ("ping", None) if headers.contains_key(SESSION) => {
                 return Ok(whole(r#"{"result":{}}"#.into()));
             }
@@ -228,7 +228,7 @@ fn not_modern(id: &Value, rejection: &Rejection) -> Response {
     response(StatusCode::BAD_REQUEST, JSON, body.to_string().into())
 }
 
-/// Returns a request's further messages. Without a response among them, its outcome is unknown.
+/// Streams a request's remaining messages. If no response arrives, the outcome is unknown.
 fn remaining(events: Events) -> impl Stream<Item = Bytes> {
     stream::unfold(events, |mut events| async move {
         match events.next().await {

@@ -4,14 +4,14 @@ use std::fmt::Write;
 
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// Turns JSON into exactly one line. A break inside it could start a second, undecided message.
+/// Frames JSON as a single line. An embedded line break could smuggle in a second message.
 pub fn frame(json: &str) -> String {
     let mut line = String::with_capacity(json.len() + 1);
     for character in json.chars() {
         match character {
             // JSON allows these only between tokens.
             '\r' | '\n' => line.push(' '),
-            // It allows these only in strings, and some readers split at them.
+            // These can occur only inside strings, where some readers treat them as line breaks.
             '\u{85}' | '\u{2028}' | '\u{2029}' => {
                 let _ = write!(line, "\\u{:04x}", u32::from(character));
             }

@@ -21,7 +21,8 @@ pub struct Listeners(Mutex<HashMap<Session, Queue>>);
 
 struct Queue {
     sender: UnboundedSender<Bytes>,
-    /// Separate from the process's budget, which responses need and every restart renews.
+    /// The memory budget. It is separate from the process's, which is needed for responses and
+    /// resets on every restart.
     room: Arc<Semaphore>,
 }
 

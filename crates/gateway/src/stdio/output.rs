@@ -42,14 +42,14 @@ pub struct Output<'a> {
 }
 
 impl Output<'_> {
-    /// Reads until the pipe is closed, but no faster than the caller.
+    /// Reads until the pipe is closed, with backpressure from the caller.
     pub async fn read(&self, stdout: ChildStdout) {
         let room = Arc::new(Semaphore::new(limits::LINE_MAX_BYTES));
         let mut lines = Lines::new(stdout, limits::LINE_MAX_BYTES);
 
         while let Some(line) = lines.next().await {
             let Line::Complete(mut line) = line else {
-                // It may have been any request's response.
+                // There is no way to tell which request the line was for, so fail them all.
                 let mebibytes = limits::LINE_MAX_BYTES >> 20;
                 let cause = format!("it sent a message of more than {mebibytes} MiB");
                 self.diagnostics.record("stdout", format!("[{cause}]").as_bytes());

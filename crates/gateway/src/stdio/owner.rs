@@ -1,4 +1,4 @@
-//! Whom a process serves.
+//! Process ownership, which isolates callers from each other.
 
 use authrai_client::Caller;
 
@@ -16,7 +16,8 @@ pub enum Owner {
     },
 }
 
-/// An agent and its subject. Limits ignore grants and tokens, since anyone can get more of those.
+/// The key for per-caller limits: an agent and its subject. It excludes grants and tokens, since a
+/// caller can always get more.
 pub type Share = String;
 
 impl Owner {

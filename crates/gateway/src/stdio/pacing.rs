@@ -1,4 +1,4 @@
-//! Spaces out an upstream's starts, and backs off after crashes.
+//! Rate-limits process starts, and backs off after crashes.
 //!
 //! A crash delays only its own caller, who may have provoked it.
 
@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{owner::Share, session::Session};
 use crate::limits;
 
-/// Who starts a process. Some legacy servers exit on `server/discover`, which must not delay the
-/// `initialize` that the host sends next.
+/// The backoff key. It includes the protocol generation because some legacy servers exit on
+/// `server/discover`, and that must not delay the host's fallback to `initialize`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Starter {
     share: Share,

@@ -1,4 +1,4 @@
-//! A process as its requests see it: who is using it, and which responses it owes.
+//! A process's shared state: its users and pending requests.
 
 use std::{
     collections::BTreeMap,
@@ -47,8 +47,8 @@ pub enum Input {
     Message(Value),
 }
 
-/// How the caller refers to a request. The process gets a fresh ID, so that no late response can be
-/// taken for that of another request.
+/// The caller's identifiers for a request. The process sees a fresh ID instead, so that a late
+/// response cannot be matched to the wrong request.
 #[derive(Default)]
 pub struct Labels {
     pub id: Value,
@@ -56,7 +56,7 @@ pub struct Labels {
     pub is_subscription: bool,
 }
 
-/// A request without a response.
+/// A request that is awaiting its response.
 pub struct Pending {
     pub labels: Labels,
     pub events: mpsc::UnboundedSender<Event>,
@@ -85,7 +85,7 @@ pub struct Process {
     state: Mutex<State>,
 }
 
-/// Keeps a process from being stopped for idleness, or to make room.
+/// Protects a process from idle shutdown and eviction.
 pub struct InUse {
     pub process: Arc<Process>,
 }
@@ -98,7 +98,7 @@ pub struct Events {
 }
 
 impl Process {
-    /// Returns a process for its first user, and the queue that [`Process::write`] takes.
+    /// Creates a process that is already in use, and the input queue for [`Process::write`].
     pub fn create(owner: Owner, session: Session) -> (InUse, mpsc::Receiver<Input>) {
         let (input, queue) = mpsc::channel(limits::PROCESS_QUEUE_MAX);
         let state =
@@ -171,7 +171,7 @@ impl Process {
         let _ = self.input.try_send(Input::Message(message));
     }
 
-    /// Cancels the request that has this ID at the process.
+    /// Cancels a request, given the ID that was sent to the process.
     pub fn cancel(&self, id: u64, reason: &str) {
         let Some(pending) = self.state().pending.remove(&id) else { return };
         let _ = pending.events.send(Event::Lost("it was then canceled".to_owned()));

@@ -1,4 +1,4 @@
-//! Which of its owner's processes a request is for, and the handshake that this process needs.
+//! Maps a request to a session, and to the handshake for that session's process.
 //!
 //! A session's ID contains its handshake. So a session costs nothing while it has no process, and
 //! outlasts any stop, crash or reload. Callers cannot forge one, because they only get it sealed.

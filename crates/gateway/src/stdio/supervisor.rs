@@ -154,7 +154,7 @@ impl Supervisor {
             return Ending::Silent;
         };
 
-        // A copy does not count as unread output.
+        // Copy the response to release its share of the unread output budget.
         let response =
             Bytes::copy_from_slice(&response[..response.len().min(limits::MESSAGE_MAX_BYTES)]);
         let message: Value = serde_json::from_slice(&response).unwrap_or_default();
@@ -181,7 +181,7 @@ impl Supervisor {
             return self.request("initialize", &params).await;
         }
 
-        // Some legacy servers ignore unknown methods. A ping tells them from those that start slowly.
+        // Some legacy servers ignore unknown methods. A ping distinguishes that from a slow start.
         let ignored = async {
             sleep(limits::DISCOVER_PATIENCE).await;
             self.request("ping", "{}").await;
@@ -196,7 +196,7 @@ impl Supervisor {
         }
     }
 
-    /// Returns the response to a request. If none can come, this waits until it is dropped.
+    /// Sends a request and returns its response. Never resolves if the response is lost.
     async fn request(&self, method: &str, params: &str) -> Bytes {
         if let Some(mut events) = self.process.request(method, params, Labels::default()).await {
             loop {
