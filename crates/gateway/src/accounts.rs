@@ -26,7 +26,7 @@ use crate::{
     upstream::{Upstream, transport},
 };
 
-/// Concurrent requests with one token wait for the same release.
+/// A cache entry. Its lock makes concurrent requests with the same token share one fetch.
 type Slot = Arc<tokio::sync::Mutex<Option<Account>>>;
 
 /// One upstream's personal accounts.
@@ -61,7 +61,7 @@ impl Accounts {
         })
     }
 
-    /// Returns a copy of `anonymous` that sends and masks the token of the caller's account.
+    /// Returns a copy of `anonymous` that authenticates with the caller's account token.
     pub async fn connect(
         &self,
         upstream: &Upstream,
@@ -137,7 +137,7 @@ impl Accounts {
         Arc::clone(slots.entry(caller.token_id.clone()).or_default())
     }
 
-    /// Forgets the tokens that may no longer be reused.
+    /// Evicts expired account tokens.
     pub fn sweep(&self) {
         self.lock().retain(|_, slot| {
             let Ok(slot) = slot.try_lock() else { return true };

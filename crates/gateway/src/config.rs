@@ -30,7 +30,7 @@ pub const LISTEN: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LO
 pub struct ConfigError(pub String);
 
 impl ConfigError {
-    /// Builds an error about the file, key or upstream `place`.
+    /// Builds an error prefixed with `place`: a file, key or upstream.
     pub(crate) fn at(place: impl Display, why: impl Display) -> Self {
         Self(format!("{place}: {why}"))
     }
@@ -131,7 +131,7 @@ pub struct UpstreamConfig {
     pub gateway_secret_env: Option<String>,
     /// The file with that secret.
     pub gateway_secret_file: Option<PathBuf>,
-    /// What the server speaks.
+    /// The server's protocol.
     #[serde(default)]
     pub protocol: ProtocolName,
     /// The variable with the server's API key.
@@ -140,7 +140,7 @@ pub struct UpstreamConfig {
     pub secret_file: Option<PathBuf>,
     /// The header that carries the key. Defaults to `Authorization`.
     pub secret_header: Option<String>,
-    /// The word before the key. Defaults to `Bearer` in `Authorization`, and to none elsewhere.
+    /// The authentication scheme. Defaults to `Bearer` for `Authorization`, and to none otherwise.
     pub secret_scheme: Option<String>,
     /// Fixed headers for every request, such as an API version.
     #[serde(default)]
@@ -169,7 +169,7 @@ pub struct UpstreamConfig {
     pub id: Option<String>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: Option<Value>,
-    /// The scopes of a token request that names none.
+    /// The default scopes for token requests.
     pub default_scope: Option<Vec<String>>,
     /// What the consent page says about each scope.
     #[serde(default, deserialize_with = "or_empty")]
@@ -344,7 +344,7 @@ impl Config {
     }
 }
 
-/// Reads the secret that the keys `{key}_env` and `{key}_file` name, if either is set.
+/// Reads the secret configured by `{key}_env` or `{key}_file`, if either is set.
 pub(crate) fn read_secret(
     folder: &Path,
     key: &str,
@@ -420,7 +420,7 @@ pub(crate) fn read(path: &Path, fix: &str) -> Result<String, ConfigError> {
 }
 
 pub(crate) fn parse_yaml<T: DeserializeOwned>(text: &str, path: &Path) -> Result<T, ConfigError> {
-    // A snippet could copy a secret that was pasted into the file to the log.
+    // Source snippets could leak a pasted secret into the log.
     let options = serde_saphyr::options! { with_snippet: false, strict_booleans: true };
     serde_saphyr::from_str_with_options(text, options)
         .map_err(|error| ConfigError::at(path.display(), error))
@@ -433,7 +433,7 @@ pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// Deserializes a list, or its only item.
+/// Deserializes either a list or a single item.
 pub(crate) fn one_or_many<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     deserializer: D,
 ) -> Result<Vec<T>, D::Error> {

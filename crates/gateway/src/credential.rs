@@ -1,9 +1,9 @@
 //! A request's token, which a node checks before anything is forwarded or returned.
 //!
-//! Limits and sessions need the caller before the body is read, but only a check after that point
-//! is current. So the gateway remembers whom each token belongs to, which never changes, and asks a
-//! node once per request: with the decision if the request is a call, and otherwise on its own.
-//! Verdicts are never cached.
+//! Limits and sessions need the caller's identity before the body is read, but a verdict from that
+//! early could be stale by the time the request is forwarded. So the gateway caches each token's
+//! caller, which never changes, and verifies the token later, once per request. For a call, that is
+//! part of the decision. Verdicts are never cached.
 
 use std::{
     collections::HashMap,
@@ -92,7 +92,7 @@ impl Credential {
         self.record(caller, |caller| Some(caller)).map(drop)
     }
 
-    /// Records a node's response to a request with the token. `caller` finds the caller in it.
+    /// Records the verdict in a node's response. `caller` extracts the caller from that response.
     pub fn record<T>(
         &self,
         response: Result<T, Error>,

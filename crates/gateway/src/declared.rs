@@ -1,4 +1,4 @@
-//! What a tools file declares about each tool, from which `authrai apply` defines the resource.
+//! Tool declarations from a tools file. `authrai apply` builds the resource from them.
 
 use std::collections::BTreeMap;
 

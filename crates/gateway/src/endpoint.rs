@@ -51,8 +51,8 @@ enum Transport {
     Stdio(stdio::Client),
 }
 
-/// Sends `HEAD` to the URL of the HTTP upstream `name`. Returns a warning if that rejects the
-/// secret, which some APIs do at their base URL whatever the secret is.
+/// Sends `HEAD` to the HTTP upstream `name`. A rejected secret is only a warning, because some APIs
+/// always return 401 at their base URL.
 ///
 /// # Errors
 /// If the upstream's URL, secret or CAs cannot be used, or it does not respond.
@@ -193,10 +193,11 @@ impl Endpoint {
         self.secrets().mask(bytes)
     }
 
-    /// Returns how many of a chunk's last bytes could start a secret that the next chunk completes.
+    /// Returns how many trailing bytes to hold back, in case a secret spans this chunk and the
+    /// next.
     ///
-    /// They are not compared with the secret, or the delay would let a caller who controls the
-    /// content guess it byte by byte. A complete line, such as an event, is never delayed.
+    /// The bytes are not compared with the secret, because the resulting delay would be a timing
+    /// oracle. A complete line, such as an event, is never held back.
     pub fn unmasked_end(&self, chunk: &[u8]) -> usize {
         // A process's messages are masked whole.
         let Transport::Http(remote) = &self.transport else { return 0 };
@@ -226,12 +227,12 @@ impl Endpoint {
         }
     }
 
-    /// Quotes something that the upstream said, without the secret.
+    /// Quotes text from the upstream, with secrets redacted.
     pub fn quote_text(&self, text: &str) -> String {
         quote(self.secrets().redact(&url_keys::mask(&self.url, text)).trim())
     }
 
-    /// Adds what the upstream said to a rejection, if it said anything.
+    /// Appends a quote from the upstream's response body, unless it is empty.
     pub fn with_quote(&self, rejection: Rejection, body: &[u8]) -> Rejection {
         if body.trim_ascii().is_empty() {
             return rejection;
@@ -258,7 +259,7 @@ impl Endpoint {
         self.logged(Rejection::new(StatusCode::BAD_GATEWAY, code, detail))
     }
 
-    /// Converts the failure of a request that has no effect, for `add` and `pin`.
+    /// Converts a rejection into an error for `add` and `pin`, whose requests have no side effects.
     pub fn setup_error(&self, rejection: Rejection) -> ConfigError {
         ConfigError(match rejection.data()["cause"].as_str() {
             Some(cause) if self.stdio().is_some() => format!(

@@ -1,4 +1,4 @@
-//! One request, on the path that every protocol shares: read, decide, forward.
+//! The request pipeline that all protocols share: read, decide, forward.
 
 use std::sync::Arc;
 
@@ -121,14 +121,15 @@ impl Exchange {
         Ok(bytes)
     }
 
-    /// Charges for the values that `bytes` expand to.
+    /// Charges the caller for the memory needed to parse `bytes`.
     pub fn charge_parsing(&mut self, bytes: &[u8]) -> Result<(), Rejection> {
         self.is_long |= bytes.len() > limits::SHORT_BODY_MAX_BYTES;
         let values = json::values_at_most(bytes).min(limits::BODY_JSON.values);
         self.charge(values * limits::VALUE_BYTES)
     }
 
-    /// Discards an oversized body, because many clients read no response until they have sent it.
+    /// Buffers the body. An oversized one is drained before it is rejected, because many clients
+    /// only read the response once they have finished sending.
     async fn collect(&mut self, body: Body, limit: BodyLimit) -> Result<Vec<u8>, Rejection> {
         let mut chunks = body.into_data_stream();
         let mut bytes = Vec::new();
@@ -205,15 +206,15 @@ impl Exchange {
         })
     }
 
-    /// Has a node record the denial of a tool that is hidden or not pinned. The caller gets
-    /// `rejection` whatever the node decides, unless its token is invalid.
+    /// Rejects a call to a hidden or unpinned tool, and reports it to a node for the audit log.
+    /// Returns `rejection` regardless of the node's decision, unless the token is invalid.
     pub async fn reject(mut self, tool: &str, rejection: Rejection) -> Rejection {
         if check_tool_name(tool).is_err() {
             return rejection;
         }
 
-        // Until the files are applied, the node may still allow the tool. It never admits or holds
-        // a call that names an approval which does not exist.
+        // The node may still allow the tool if `authrai apply` has not run yet. A nonexistent
+        // approval ID ensures that it neither admits nor holds the call.
         let arguments = json!({});
         let call = Call::new(tool, &arguments).approval_id(NO_SUCH_APPROVAL);
         match Box::pin(self.decide(tool, "", call)).await {
@@ -222,7 +223,7 @@ impl Exchange {
         }
     }
 
-    /// Returns the caller's call that has this approval, if any.
+    /// Looks up one of the caller's held calls by approval ID.
     pub async fn held_call(&self, approval_id: &str) -> Result<Option<HeldCall>, Rejection> {
         let _turn = self.turn(&self.shared.decisions).await?;
         let held = self.upstream.verifier.held_call(self.caller.expose_token(), approval_id).await;
@@ -238,7 +239,7 @@ impl Exchange {
         timeout(limits::NODE_TIMEOUT, turn).await.map_err(|_| unavailable())
     }
 
-    /// Checks that something may reach the upstream on the caller's behalf without a decision.
+    /// Verifies the token and applies the rate limit for requests that need no decision.
     pub async fn admit_undecided(&self) -> Result<(), Rejection> {
         Box::pin(self.credential.verify()).await?;
         self.shared.count_undecided(self.caller_key())

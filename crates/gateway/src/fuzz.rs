@@ -149,7 +149,7 @@ pub fn request(text: &[u8]) -> bool {
     for (name, value) in &prepared.headers {
         let value = value.to_str().expect("the value is ASCII");
         assert!(!value.contains(TOKEN));
-        // CGI servers read all punctuation in a name alike.
+        // CGI servers treat all punctuation in a header name as equivalent.
         if name.as_str().replace(|c: char| !c.is_ascii_alphanumeric(), "-") == "x-tenant" {
             assert_eq!(decided("headers").get("x-tenant"), Some(&Verbatim::String(value.into())));
         }
@@ -162,7 +162,7 @@ fn parse_header(line: &str) -> Option<(HeaderName, HeaderValue)> {
     Some((name.parse().ok()?, value.trim().parse().ok()?))
 }
 
-/// Checks that each pair is one of the values that rules see under its name, and none is left over.
+/// Asserts that the forwarded pairs match the decided values one to one.
 fn assert_same_pairs(decided: &Verbatim<'_>, encoded: &str) {
     let mut leaves = Vec::new();
     for (name, value) in decided.members() {

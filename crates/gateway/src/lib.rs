@@ -1,9 +1,9 @@
 //! `authrai gateway`: a reverse proxy that puts an unmodified MCP server or HTTP API under
 //! AuthRAI's sign-in, policies, budgets, approvals and audit log.
 //!
-//! The node decides; the gateway parses, asks and forwards. The upstream receives what the caller
-//! sent, or the call is rejected with the reason. Whatever rules, reviewers and the upstream could
-//! read differently is rejected.
+//! The gateway parses each call, sends it to a node for a decision, and forwards it. The upstream
+//! receives what the caller sent, or the call is rejected with the reason. Any input that rules,
+//! reviewers and the upstream could interpret differently is rejected.
 //!
 //! `router` finds a request's upstream, and `credential` its caller. [`mcp`] or [`http`] turns it into a
 //! call, `exchange` has a node decide it, and `reply` streams the response back.

@@ -50,15 +50,15 @@ authrai_sys::fair::capacities! {
 }
 /// Maximum tokens per upstream whose callers are remembered.
 pub const CALLERS_MAX: usize = 8_192;
-/// How long a token stays remembered without a verdict. A revoked one could otherwise use up its
-/// agent's limits with requests that never finish.
+/// How long a token's caller stays cached without a new verdict. Without this, a revoked token
+/// could exhaust its agent's limits with requests that never finish.
 pub const CALLER_TTL: Duration = Duration::from_secs(10);
 /// The default for `requests_per_caller`. A response that is not being read holds up to 1 MB, and
 /// about 3 MB of socket buffers, which also count against a container's memory limit.
 pub const REQUESTS_PER_CALLER: usize = 128;
 /// The default for `sessions_per_caller`.
 pub const SESSIONS_PER_CALLER: usize = 100;
-/// How long a session must be idle before it is closed to make room for its caller's next one.
+/// How long a session must be idle before its caller's next session can evict it.
 pub const SESSION_IDLE_MIN: Duration = Duration::from_secs(60);
 /// Replaces [`SESSION_IDLE_MIN`] when other replicas may be serving the session too.
 pub const SHARED_SESSION_IDLE_MIN: Duration = Duration::from_secs(600);
@@ -68,7 +68,7 @@ pub const UNCLOSABLE_SESSION_IDLE_MAX: Duration = Duration::from_secs(1_800);
 pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// The lowest default for `undecided_per_second`. Bursts can be twice as large.
 pub const UNDECIDED_PER_SECOND: usize = 100;
-/// How often the rates and sessions of idle callers are forgotten.
+/// How often the rate limits and sessions of idle callers are cleaned up.
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum calls that are remembered as awaiting approval.
 pub const PENDING_CALLS_MAX: usize = 64 * 1024;
@@ -120,14 +120,14 @@ pub const MESSAGE_MAX_BYTES: usize = 256 * 1024;
 pub const TOOL_LIST_MAX_BYTES: usize = 8 << 20;
 /// Maximum number of pages in an upstream's tool list.
 pub const TOOL_LIST_PAGES_MAX: usize = 500;
-/// Maximum backtracking steps for a schema's `pattern` with lookaround. Each can read the string.
+/// Maximum backtracking steps for a `pattern` with lookaround. Each step may scan the whole string.
 pub const BACKTRACK_MAX: usize = 1_000;
 /// Maximum nesting of subschemas that describe one value, through references. Validation recurses
 /// that deep for each level of the value.
 pub const SUBSCHEMA_DEPTH_MAX: usize = 16;
 /// Maximum number of subschema chains of any one length in a schema.
 pub const SUBSCHEMA_CHAINS_MAX: usize = 16 * 1024;
-/// A longer body is validated outside the runtime's threads.
+/// Bodies above this size are validated on a blocking thread.
 pub const SHORT_BODY_MAX_BYTES: usize = 2 * 1024;
 
 /// The largest invalid value whose error is explained. Finding the error, unlike checking for one,
@@ -173,13 +173,13 @@ pub const CALLER_START_INTERVAL: Duration = Duration::from_millis(100);
 pub const BACKOFF_MIN: Duration = Duration::from_millis(500);
 /// The maximum delay after repeated crashes.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// A request waits out a delay of up to this length. Otherwise, it is rejected.
+/// The longest backoff that a request waits for. Beyond that, it is rejected.
 pub const START_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a process that responds to pings may ignore `server/discover`.
 pub const DISCOVER_PATIENCE: Duration = Duration::from_secs(2);
 /// Maximum size of the parameters of `initialize`, which become part of a stdio session's ID.
 pub const HANDSHAKE_MAX_BYTES: usize = 1024;
-/// How many closed sessions an upstream remembers. An older one's caller could resume it.
+/// How many closed sessions are tracked per upstream. Older ones can be resumed by their callers.
 pub const CLOSED_SESSIONS_MAX: usize = 4_096;
 /// Maximum length of a line on standard output, and total size of a caller's unread messages.
 pub const LINE_MAX_BYTES: usize = 16 << 20;
@@ -189,9 +189,9 @@ pub const UNREAD_MESSAGE_MIN_BYTES: usize = 1024;
 pub const UNREAD_NOTIFICATIONS_MAX_BYTES: usize = 4 << 20;
 /// Maximum length of a line on standard error.
 pub const STDERR_LINE_MAX_BYTES: usize = 64 * 1024;
-/// How much of such a line is logged.
+/// How much of a line on standard error is logged.
 pub const LOGGED_LINE_MAX_CHARS: usize = 500;
 /// How many lines an upstream's processes may log.
 pub const LOGGED_LINES: Quota = Quota::per_minute(NonZeroU32::new(600).unwrap());
-/// How many of a process's last lines explain its failure.
+/// How many trailing lines of output are included in a process's failure report.
 pub const QUOTED_LINES_MAX: usize = 20;

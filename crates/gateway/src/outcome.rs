@@ -66,7 +66,7 @@ pub struct Facts {
     pub outcome: Outcome,
 }
 
-/// Reports one request when it is dropped, so that none goes unreported, however it ends.
+/// Logs and counts a request on drop, so that canceled requests are reported too.
 pub struct Report {
     upstream: Arc<Upstream>,
     span: Span,

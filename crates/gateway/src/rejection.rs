@@ -23,7 +23,7 @@ pub const UNAVAILABLE: &str = "authrai_unavailable";
 /// The call's arguments are invalid.
 pub const INVALID_ARGUMENTS: &str = "invalid_arguments";
 
-/// Why the gateway responds instead of the upstream.
+/// An error response from the gateway itself.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{detail}")]
 pub struct Rejection {

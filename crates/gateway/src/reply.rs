@@ -121,7 +121,7 @@ impl Reply {
         head
     }
 
-    /// Records that the upstream has responded in full. `is_error` is what its body says.
+    /// Records that the response is complete. `is_error` is set if its body reports an error.
     pub fn complete(&self, is_error: bool) {
         let has_failed = is_error || self.status() >= StatusCode::BAD_REQUEST;
         self.admission.report.facts().outcome =
@@ -193,8 +193,8 @@ impl Reply {
         chunk.map_err(|_| self.endpoint.silent())?
     }
 
-    /// Returns the start of the body, which is all of it unless it exceeds the read-ahead. It is
-    /// masked as a whole, in case the secret spans two of its chunks.
+    /// Reads the body up to the read-ahead limit. The result is masked as a whole, in case the
+    /// secret spans two chunks.
     pub async fn start(&mut self) -> Result<Bytes, Rejection> {
         let mut start = Vec::new();
         while start.len() <= limits::READ_AHEAD_BYTES

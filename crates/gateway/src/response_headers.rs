@@ -1,4 +1,4 @@
-//! Which of an upstream's response headers reach the caller: all but those listed here.
+//! Filters an upstream's response headers with a denylist.
 
 use axum::http::{HeaderMap, HeaderName, header};
 
@@ -8,7 +8,7 @@ pub const URL_HEADERS: [&str; 5] =
     ["location", "content-location", "link", "operation-location", "azure-asyncoperation"];
 
 const WITHHELD: &[&str] = &[
-    // They describe one connection or one framing (RFC 9110, section 7.6.1).
+    // Hop-by-hop and framing headers (RFC 9110, section 7.6.1).
     "connection",
     "content-length",
     "keep-alive",
@@ -16,12 +16,12 @@ const WITHHELD: &[&str] = &[
     "trailer",
     "transfer-encoding",
     "upgrade",
-    // They belong to the gateway's own session with the upstream.
+    // State of the gateway's own session with the upstream.
     "authentication-info",
     "authorization",
     "mcp-session-id",
     "www-authenticate",
-    // They would set policy for the gateway's origin.
+    // Policies that would apply to the gateway's origin.
     "accept-ch",
     "alt-svc",
     "clear-site-data",
@@ -38,7 +38,7 @@ const WITHHELD: &[&str] = &[
     "strict-transport-security",
     "timing-allow-origin",
     "x-frame-options",
-    // They would instruct a proxy or cache in front of the gateway.
+    // Instructions for a proxy or cache in front of the gateway.
     "edge-control",
     "surrogate-control",
     "x-lighttpd-send-file",

@@ -149,7 +149,7 @@ impl Route {
         sessions: &Arc<mcp::Sessions>,
         request: Request,
     ) -> Result<Response, Rejection> {
-        // Unread responses count too.
+        // Hold the permit until the caller has read the response.
         let permit = Arc::clone(&exchange.permit);
         let response = match &self.protocol {
             Protocol::Mcp(server) => Box::pin(server.serve(exchange, sessions, request)).await,

@@ -31,8 +31,8 @@ use crate::{
     upstream::{METADATA_PREFIX, Nodes},
 };
 
-/// Headers of every response. Caches must not keep it, browsers must not run an upstream's content
-/// on the gateway's origin, and nginx must not buffer a stream.
+/// Added to every response. They disable caching, stop browsers from running upstream content on
+/// the gateway's origin, and turn off nginx's buffering.
 const HARDENING: [(&str, &str); 4] = [
     ("cache-control", "private, no-store"),
     ("content-security-policy", "sandbox"),
@@ -53,7 +53,7 @@ pub struct Router {
     /// Whether the last probe found a ready node.
     pub has_node: AtomicBool,
     pub routes: ArcSwap<Routes>,
-    /// The time of the start, or of the last reload without errors.
+    /// The time of startup or of the last successful reload.
     pub loaded_at_ms: AtomicU64,
     pub shared: Arc<Shared>,
     pub sessions: Arc<mcp::Sessions>,

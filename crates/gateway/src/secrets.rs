@@ -1,4 +1,4 @@
-//! The secrets that an upstream has been given, and could quote back.
+//! Masks an upstream's secrets wherever it echoes them.
 
 use std::{fmt::Write, path::Path};
 
@@ -19,7 +19,9 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 
 /// Each form in which a secret is recognized, longest first.
 #[derive(Clone, Default)]
-pub struct Secrets(Vec<SecretString>);
+pub struct Secrets {
+    forms: Vec<SecretString>,
+}
 
 impl Secrets {
     /// Returns a setting's value, and adds it if it is secret. Relative paths start at `folder`.
@@ -80,16 +82,18 @@ impl Secrets {
         forms.extend(parts.filter(|part| part.len() >= limits::MASKED_MIN_BYTES).map(Into::into));
 
         for form in forms {
-            if !form.is_empty() && self.0.iter().all(|known| known.expose_secret() != form) {
-                self.0.push(form.into());
+            if !form.is_empty()
+                && self.forms.iter().all(|existing| existing.expose_secret() != form)
+            {
+                self.forms.push(form.into());
             }
         }
-        self.0.sort_by_key(|form| std::cmp::Reverse(form.expose_secret().len()));
+        self.forms.sort_by_key(|form| std::cmp::Reverse(form.expose_secret().len()));
     }
 
     /// Overwrites each copy of a secret, unless it is so short that it could be ordinary text.
     pub fn mask(&self, mut bytes: Bytes) -> Bytes {
-        for secret in self.0.iter().map(|secret| secret.expose_secret().as_bytes()) {
+        for secret in self.forms.iter().map(|secret| secret.expose_secret().as_bytes()) {
             if secret.len() < limits::MASKED_MIN_BYTES || memmem::find(&bytes, secret).is_none() {
                 continue;
             }
@@ -105,12 +109,12 @@ impl Secrets {
 
     /// Returns the length of the longest form, in bytes.
     pub fn longest(&self) -> usize {
-        self.0.first().map_or(0, |form| form.expose_secret().len())
+        self.forms.first().map_or(0, |form| form.expose_secret().len())
     }
 
-    /// Removes even the short secrets from text for a log or an error message.
+    /// Redacts all secrets, however short, from a log line or error message.
     pub fn redact(&self, text: &str) -> String {
-        let secrets = self.0.iter().map(ExposeSecret::expose_secret);
+        let secrets = self.forms.iter().map(ExposeSecret::expose_secret);
         secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "***"))
     }
 }
@@ -119,7 +123,7 @@ impl PartialEq for Secrets {
     /// Compares two configurations on a reload. No caller's input is involved.
     fn eq(&self, other: &Self) -> bool {
         let expose = ExposeSecret::expose_secret;
-        self.0.iter().map(expose).eq(other.0.iter().map(expose))
+        self.forms.iter().map(expose).eq(other.forms.iter().map(expose))
     }
 }
 

@@ -57,7 +57,7 @@ impl Shared {
         })
     }
 
-    /// Counts a request that reaches the upstream without a decision, which no node limits.
+    /// Rate-limits requests that are forwarded without a decision, since the nodes do not.
     pub fn count_undecided(&self, caller: &CallerKey) -> Result<(), Rejection> {
         self.undecided.check_key(caller).map_err(|_| {
             too_many(
@@ -66,7 +66,7 @@ impl Shared {
         })
     }
 
-    /// Forgets the rates of idle callers.
+    /// Evicts the rate limit state of idle callers.
     pub fn sweep(&self) {
         self.undecided.retain_recent();
         self.undecided.shrink_to_fit();

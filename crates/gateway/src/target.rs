@@ -1,4 +1,4 @@
-//! What an upstream's keys describe: a server at a URL, or a command.
+//! Determines from its configuration whether an upstream is a URL or a command.
 
 use crate::config::{ConfigError, ProtocolName, Setting, UpstreamConfig};
 

@@ -154,7 +154,7 @@ impl Upstream {
         let request = Request::new(Method::GET, path).access_token(caller.expose_token());
         let response = self.nodes.send(request).await.map_err(|error| self.rejection(&error))?;
         if response.status() != StatusCode::OK {
-            // If the token is to blame, the verification that follows says why.
+            // If the token is invalid, the verification that follows reports why.
             return Err(unavailable());
         }
 
