@@ -63,9 +63,9 @@ impl<'a> Arguments<'a> {
         Ok(Self(object))
     }
 
-    /// Returns a `call_id` that binds an approval to what the digest ignores, but a server may not:
-    /// the order of members below the top level, and how numbers are written. Returns `None` if only
-    /// one order is possible and all numbers are canonical.
+    /// Returns a `call_id` that binds an approval to nested member order and number notation. The
+    /// digest ignores both, but a server might not. Returns `None` if only one order is possible
+    /// and all numbers are canonical.
     pub fn order_id(&self) -> Option<String> {
         let mut top_level: Vec<_> = self.0.members().iter().collect();
         top_level.sort_unstable_by_key(|(name, _)| name);
@@ -88,6 +88,7 @@ impl<'a> Arguments<'a> {
                 Verbatim::Null | Verbatim::Bool(_) | Verbatim::String(_) => {}
             }
         }
+
         if !is_needed {
             return None;
         }

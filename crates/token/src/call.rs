@@ -120,8 +120,8 @@ fn check_call_id(id: &str, arguments: &Arguments<'_>) -> Result<(), String> {
         return Err(format!("must be 1 to {CALL_ID_MAX_BYTES} bytes without control characters"));
     }
 
-    // An agent could otherwise show a reviewer one order under the ID of another, and then use
-    // that approval at the gateway.
+    // Otherwise an agent could show the reviewer one member order, and use the approval at the
+    // gateway with another.
     if id.starts_with(ORDER_ID_PREFIX) && arguments.order_id().as_deref() != Some(id) {
         return Err(format!(
             "starts with {ORDER_ID_PREFIX} but belongs to other arguments; send them in \

@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde_json::Value;
 
-/// The most values and bytes that stay parsed while a call waits. A tree of small objects takes
-/// about a hundred times the memory of its JSON.
+/// Size limits for keeping a waiting call's arguments parsed. A tree of small objects takes about a
+/// hundred times the memory of its JSON.
 const PARSED_VALUES_MAX: usize = 512;
 const PARSED_MAX_BYTES: usize = 16 * 1024;
 
@@ -19,7 +19,7 @@ pub enum Visible {
     #[default]
     NotRecorded,
     Whole(Value),
-    /// A large value. It is parsed again, and only for as long as a condition needs it.
+    /// A large value, which is reparsed on demand.
     Unparsed {
         json: Arc<str>,
         /// The number of values in `json`, at any depth.
@@ -30,7 +30,7 @@ pub enum Visible {
 }
 
 impl Visible {
-    /// Parses `json`, which has this many `values`, if it is small.
+    /// Parses `json` if it is small. `values` is the number of values in it.
     pub(crate) fn of(json: &Arc<str>, values: usize) -> Self {
         if values <= PARSED_VALUES_MAX
             && json.len() <= PARSED_MAX_BYTES

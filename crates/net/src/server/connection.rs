@@ -188,7 +188,7 @@ impl<'a> Watchdog<'a> {
         Action::ShutDown
     }
 
-    /// A new connection's first request may be in transit, and would be lost.
+    /// Shuts down gracefully, unless the connection's first request may still be in transit.
     fn shut_down_unless_new(&self) -> Action {
         if self.state.is_new() { Action::Continue } else { Action::ShutDown }
     }
