@@ -101,7 +101,7 @@ def aliases_of(name: str, field: FieldInfo) -> list[str]:
     """Returns the names under which a request can send a field."""
     alias = field.validation_alias or field.alias or name
     choices = alias.choices if isinstance(alias, AliasChoices) else [alias]
-    return [str(alias.path[0]) if isinstance(alias, AliasPath) else alias for alias in choices]
+    return [str(choice.path[0]) if isinstance(choice, AliasPath) else choice for choice in choices]
 
 
 def _members(sent: dict[str, Any], model: Any) -> dict[str, Any]:

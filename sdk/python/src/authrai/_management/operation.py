@@ -70,7 +70,8 @@ def _query(values: Mapping[str, Any]) -> dict[str, Any]:
     """Flattens mappings: `metadata={"region": "eu"}` becomes `metadata.region=eu`."""
     query: dict[str, Any] = {}
     for name, value in values.items():
-        query |= (
-            {f"{name}.{key}": member for key, member in value.items()} if isinstance(value, dict) else {name: value}
-        )
+        if isinstance(value, dict):
+            query |= {f"{name}.{key}": member for key, member in value.items()}
+        else:
+            query[name] = value
     return query
