@@ -26,7 +26,7 @@ import { Caller, DecisionBadge, Reason, Reviewers, Value } from "./row";
 
 const BUDGETS_SHOWN = 3;
 
-const QUESTIONS: Record<Decision, string> = {
+const REASON_TITLES: Record<Decision, string> = {
   allowed: "Why it was allowed",
   denied: "Why it was denied",
   throttled: "Why it was throttled",
@@ -91,7 +91,7 @@ function Why({ call }: { call: Call }) {
   const { decision, reason, reviewed_by, policy_id, rule } = call;
   const isPlain = decision === "allowed" && !reason && reviewed_by.length === 0;
   return (
-    <Section title={QUESTIONS[decision]}>
+    <Section title={REASON_TITLES[decision]}>
       <div>{isPlain ? "The token had the scope, and no call rule stopped it." : <Reason call={call} />}</div>
       {policy_id && rule !== null && <Rule call={call} id={policy_id} index={rule} />}
     </Section>

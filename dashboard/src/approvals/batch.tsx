@@ -11,7 +11,7 @@ import { type Outcome, reportOfOutcome } from "./decisions";
 import { type Budget, BudgetName } from "./grounds";
 import { type Approval, Asks, Requested, Synopsis } from "./request";
 import { caveatOf } from "./review";
-import { useDeliberateClick } from "./sight";
+import { useDeliberateClick } from "./read-progress";
 
 /** More than this are not read, only scrolled past. */
 const BATCH_MAX = 25;

@@ -11,7 +11,7 @@ import { ApprovalMenu } from "./menu";
 import type { Recent } from "./recent";
 import { type Approval, Asks, Headline, Requested, requesterLabelOf } from "./request";
 import { Review } from "./review";
-import { useSight } from "./sight";
+import { useReadProgress } from "./read-progress";
 
 type Props = {
   approval: Approval;
@@ -27,8 +27,8 @@ type Props = {
 /** Must be keyed by the approval's ID, since it tracks how much of that request has been on screen. */
 export function RequestPane({ approval, isOpen, report, recent, takesFocus = false, onDecide }: Props) {
   const { id, summary, request, created_at, expires_at } = approval;
-  const sight = useSight();
-  const { scroller, content } = sight;
+  const progress = useReadProgress();
+  const { scroller, content } = progress;
 
   useLayoutEffect(() => {
     if (!takesFocus) return;
@@ -68,7 +68,7 @@ export function RequestPane({ approval, isOpen, report, recent, takesFocus = fal
         </div>
         <Grounds of={approval} recent={recent} />
       </div>
-      <Review of={approval} sight={sight} isOpen={isOpen} report={report} onDecide={onDecide} />
+      <Review of={approval} progress={progress} isOpen={isOpen} report={report} onDecide={onDecide} />
     </article>
   );
 }

@@ -9,7 +9,7 @@ import { Message } from "../ui/untrusted";
 import type { Decision, Report } from "./decisions";
 import { isTyping, useShortcuts } from "./keys";
 import type { Approval } from "./request";
-import { type Sight, useDeliberateClick } from "./sight";
+import { type ReadProgress, useDeliberateClick } from "./read-progress";
 
 /** Shows a shortcut inside its button, which announces it through `aria-keyshortcuts`. */
 export const Key = ({ children }: { children: ReactNode }) => (
@@ -95,7 +95,7 @@ function NoteForm({ verb, onSubmit, onCancel }: NoteProps) {
 
 type Props = {
   of: Approval;
-  sight: Sight;
+  progress: ReadProgress;
   /** Whether the request can still be decided. */
   isOpen: boolean;
   /** What has happened to the request, if it is more than waiting. */
@@ -103,21 +103,21 @@ type Props = {
   onDecide: (decision: Decision) => void;
 };
 
-export function Review({ of, sight, isOpen, report, onDecide }: Props) {
+export function Review({ of, progress, isOpen, report, onDecide }: Props) {
   const canDeny = useCanDeny(of) && isOpen;
   const canApprove = of.cannot_approve === null && isOpen;
   const [noting, setNoting] = useState<Decision["verb"]>();
   const [ignored, setIgnored] = useState<string>();
 
   function approve(note: string, isByKey: boolean) {
-    if (canApprove && !sight.reveal({ isByKey })) flushSync(() => onDecide({ verb: "approve", note }));
+    if (canApprove && !progress.reveal({ isByKey })) flushSync(() => onDecide({ verb: "approve", note }));
   }
 
   /** Returns whether a keystroke was meant for this request. Says why if it was not. */
   function accepts(event: KeyboardEvent): boolean {
     if (event.repeat || noting) return false;
 
-    if (sight.predates(event)) {
+    if (progress.predates(event)) {
       setIgnored("You pressed that key before this request appeared, so it was ignored.");
       return false;
     }
@@ -129,16 +129,16 @@ export function Review({ of, sight, isOpen, report, onDecide }: Props) {
     return true;
   }
 
-  useShortcuts(sight.scroller, {
+  useShortcuts(progress.scroller, {
     a: (event) => accepts(event) && approve("", true),
     c: (event) => accepts(event) && canApprove && setNoting("approve"),
     d: (event) => accepts(event) && canDeny && setNoting("deny"),
   });
-  const approveClick = useDeliberateClick((event: MouseEvent) => sight.predates(event) || approve("", false));
+  const approveClick = useDeliberateClick((event: MouseEvent) => progress.predates(event) || approve("", false));
 
   function closeNote() {
     setNoting(undefined);
-    sight.scroller.current?.focus({ preventScroll: true });
+    progress.scroller.current?.focus({ preventScroll: true });
   }
 
   function submitNote(note: string) {
@@ -148,7 +148,7 @@ export function Review({ of, sight, isOpen, report, onDecide }: Props) {
 
   const caveat = isOpen && (of.cannot_approve ?? caveatOf(of));
   return (
-    <div className="review" data-more={(isOpen && sight.hasMore) || undefined}>
+    <div className="review" data-more={(isOpen && progress.hasMore) || undefined}>
       <div role="status" className="remarks">
         {report && (
           <Text data-tone={report.tone}>
@@ -161,7 +161,7 @@ export function Review({ of, sight, isOpen, report, onDecide }: Props) {
           </Text>
         )}
         {isOpen && ignored && <Text data-tone="neutral">{ignored}</Text>}
-        {canApprove && sight.hasMore && <Text data-tone="waiting">This request continues below.</Text>}
+        {canApprove && progress.hasMore && <Text data-tone="waiting">This request continues below.</Text>}
       </div>
       {isOpen && noting && <NoteForm verb={noting} onSubmit={submitNote} onCancel={closeNote} />}
       {(canDeny || canApprove) && !noting && (
@@ -184,13 +184,13 @@ export function Review({ of, sight, isOpen, report, onDecide }: Props) {
           </Button>
           {canApprove && (
             <Button
-              variant={sight.hasMore ? "default" : "filled"}
+              variant={progress.hasMore ? "default" : "filled"}
               aria-keyshortcuts="a"
-              leftSection={sight.hasMore && <IconArrowDown size={16} aria-hidden />}
+              leftSection={progress.hasMore && <IconArrowDown size={16} aria-hidden />}
               rightSection={<Key>A</Key>}
               {...approveClick}
             >
-              {sight.hasMore ? "Read on" : "Approve"}
+              {progress.hasMore ? "Read on" : "Approve"}
             </Button>
           )}
         </div>

@@ -21,7 +21,7 @@ import { visible } from "../ui/untrusted";
 export type Budget = Schema<"Budget">;
 
 const SHOWN = 5;
-/** An agent's or person's page answers what they spent, so it shows more of the budgets that they spent from. */
+/** The higher limit on an agent's or person's page, for budgets that they have spent from. */
 const SPENT_SHOWN = 25;
 
 /** Who would share a budget that nothing was spent from. */

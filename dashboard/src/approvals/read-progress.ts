@@ -23,7 +23,7 @@ function isUncovered(element: HTMLElement) {
 }
 
 /** Watches `content`, which scrolls inside `scroller`. */
-export function useSight() {
+export function useReadProgress() {
   const scroller = useRef<HTMLDivElement>(null);
   const content = useRef<HTMLDivElement>(null);
   const seen = useRef({ since: 0, hasTop: false, depth: 0 });
@@ -87,7 +87,7 @@ export function useSight() {
   return { scroller, content, hasMore, reveal, predates };
 }
 
-export type Sight = ReturnType<typeof useSight>;
+export type ReadProgress = ReturnType<typeof useReadProgress>;
 
 /** Returns the props of a button that ignores double clicks, a held key, and clicks right after it appeared. */
 export function useDeliberateClick(onClick: (event: MouseEvent) => void) {
