@@ -17,15 +17,15 @@ export const namesakesKey = (id: string, name: string) => [
 /** Caches the names in a response: its `names` map and the names of the returned objects. */
 export function cacheNames(response: unknown) {
   type Named = { id?: unknown; name?: unknown; kind?: unknown };
-  const {
-    names = {},
-    data,
-    ...own
-  } = (response instanceof Object ? response : {}) as { names?: object; data?: unknown };
+  const body = (response instanceof Object ? response : {}) as { names?: object; data?: unknown };
+  const { names = {}, data, ...own } = body;
   const returned: Named[] = Array.isArray(data) ? data : [own];
+
   // A search returns a tool with its resource's ID.
   const objects = returned.filter(({ kind }) => kind !== "tool");
-  for (const [id, name] of [...Object.entries(names), ...objects.map((it) => [it.id, it.name])]) {
+  const entries = [...Object.entries(names), ...objects.map(({ id, name }) => [id, name])];
+
+  for (const [id, name] of entries) {
     if (typeof id !== "string" || typeof name !== "string") continue;
     cache.setQueryData(["name", id], name);
     cache.setQueryData<string[]>(namesakesKey(id, name), (ids = []) => (ids.includes(id) ? undefined : [...ids, id]));

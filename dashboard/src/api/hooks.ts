@@ -45,7 +45,9 @@ type ShortList = "/v1/api-keys" | "/v1/domains" | "/v1/policies" | "/v1/resource
 
 /** Fetches every page of a short list. */
 export async function getAll<Path extends ShortList>(path: Path) {
-  const [data, names]: [unknown[], Record<string, string>] = [[], {}];
+  const data: unknown[] = [];
+  const names: Record<string, string> = {};
+
   let starting_after: string | undefined;
   do {
     const page = await get<ShortList>(path, { query: { limit: PAGE_MAX, starting_after } });
@@ -53,6 +55,7 @@ export async function getAll<Path extends ShortList>(path: Path) {
     Object.assign(names, page.names);
     starting_after = page.next_starting_after ?? undefined;
   } while (starting_after);
+
   return { data, names } as ResponseBody<Path> extends { data: infer Items }
     ? { data: Items; names: typeof names }
     : never;

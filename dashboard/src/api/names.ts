@@ -13,6 +13,7 @@ let open: { ids: string[]; found: Promise<ResponseBody<"/v1/search">> } | undefi
 async function search(ids: string[]) {
   await new Promise((resolve) => setTimeout(resolve, BATCH_WAIT_MS));
   if (open?.ids === ids) open = undefined;
+
   const found = await get("/v1/search", { query: { q: ids.join(","), limit: BATCH_MAX } });
   cacheNames(found);
   return found;
@@ -24,8 +25,9 @@ async function lookUp(id: string) {
     open = { ids, found: search(ids) };
   }
   open.ids.push(id);
+
   const { data, names } = await open.found;
-  const { name, detail } = data.find((it) => it.id === id) ?? {};
+  const { name, detail } = data.find((result) => result.id === id) ?? {};
   return { name: names[id] ?? name, detail };
 }
 

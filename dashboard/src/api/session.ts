@@ -54,9 +54,11 @@ export type Need = Permission | "everything" | Identity["kind"] | Schema<"Enviro
 /** Returns a function that tests whether the caller meets a requirement. Operators can also read audit logs. */
 export function useCan(): (need: Need) => boolean {
   const { kind, permissions, environment } = useIdentity();
-  const usable = permissions.filter((it) => environment === "live" || PERMISSIONS[it] !== "live");
+  const usable = permissions.filter((permission) => environment === "live" || PERMISSIONS[permission] !== "live");
+
   const all: (Need | null)[] = [kind, environment, ...usable];
   if (kind === "operator_key") all.push("audit:read");
   if (ADMINISTRATIVE.every((name) => usable.includes(name))) all.push("everything");
+
   return (need) => all.includes(need);
 }

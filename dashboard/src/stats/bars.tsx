@@ -5,11 +5,11 @@ import { number } from "../ui/format";
 import type { Stats } from "./stats";
 
 const format = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat("en-GB", options).format;
-const [day, clock] = [
-  { day: "numeric", month: "short" },
-  { hour: "2-digit", minute: "2-digit" },
-] as const;
-const [asDay, asClock, asMoment] = [format(day), format(clock), format({ ...day, ...clock, second: "2-digit" })];
+const day = { day: "numeric", month: "short" } as const;
+const clock = { hour: "2-digit", minute: "2-digit" } as const;
+const asDay = format(day);
+const asClock = format(clock);
+const asMoment = format({ ...day, ...clock, second: "2-digit" });
 const compact = new Intl.NumberFormat("en", { notation: "compact" });
 
 /** Candidate intervals between axis labels, which fall on round local times. */

@@ -18,12 +18,13 @@ export const GROUPS_MAX = 500;
 /** The overview's counts. Its panels share this one request. */
 export const BY_AGENT = { group_by: "agent", order_by: "calls", limit: GROUPS_MAX } as const;
 
-export const callsOf = (it: Counts) => it.calls_allowed + it.calls_held + it.calls_denied + it.calls_throttled;
-export const blockedCallsOf = (it: Counts) => it.calls_denied + it.calls_throttled;
+export const callsOf = (counts: Counts) =>
+  counts.calls_allowed + counts.calls_held + counts.calls_denied + counts.calls_throttled;
+export const blockedCallsOf = (counts: Counts) => counts.calls_denied + counts.calls_throttled;
 
 /** Overrides some counts everywhere, since the charts draw only `issued` and `denied`. */
-export function mapCounts(stats: Stats, map: (it: Counts) => Partial<Counts>): Stats {
-  const mapped = <Own extends Counts>(it: Own) => ({ ...it, ...map(it) });
+export function mapCounts(stats: Stats, map: (counts: Counts) => Partial<Counts>): Stats {
+  const mapped = <Own extends Counts>(counts: Own) => ({ ...counts, ...map(counts) });
   return { ...stats, totals: mapped(stats.totals), series: stats.series.map(mapped), groups: stats.groups.map(mapped) };
 }
 
@@ -95,7 +96,11 @@ export function useChartStats(filter: StatsFilter, period: Period) {
   return zoom && !zoomed.isPending ? zoomed : whole;
 }
 
-const RANKINGS = { issued: (it: Counts) => it.issued, denied: (it: Counts) => it.denied, calls: callsOf };
+const RANKINGS = {
+  issued: (counts: Counts) => counts.issued,
+  denied: (counts: Counts) => counts.denied,
+  calls: callsOf,
+};
 
 /**
  * Loads 7-day counts for all rows of a list in one request. `of` formats one row's count, or the `part` of it.
@@ -108,11 +113,15 @@ export function useCounts(
   const { data, isError, isEnabled } = useStats({ group_by, order_by, limit: PAGE_MAX }, "7d", { extra: "the counts" });
   const of = (key: string) => {
     if (isError || !data) return isError ? "unknown" : "…";
+
     const { groups, groups_total } = data;
+    const own = groups.find((group) => group.key === key);
+    if (own) return number(part(own));
+
+    // A truncated response omits only groups that rank below its last one.
     const last = groups.length < groups_total ? groups.at(-1) : undefined;
     const least = last ? RANKINGS[order_by](last) : 0;
-    const own = groups.find((group) => group.key === key);
-    return own || !least ? number(own ? part(own) : 0) : `at most ${number(least)}`;
+    return least ? `at most ${number(least)}` : number(0);
   };
   return isEnabled && { of };
 }

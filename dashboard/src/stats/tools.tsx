@@ -13,7 +13,7 @@ const COUNTS = {
 
 /** Returns a column per outcome. A tool that is missing from an incomplete response is not shown as zero. */
 export function countColumns({ groups, groups_total }: Stats): Column<{ name: string }>[] {
-  const byTool = new Map(groups.map((it) => [it.key, it]));
+  const byTool = new Map(groups.map((group) => [group.key, group]));
   return Object.entries(COUNTS).map(([title, field]) => ({
     title,
     end: true,

@@ -52,10 +52,12 @@ export function confirmBulk<Item extends Named>(bulk: Bulk<Item>) {
 function BulkDialog<Item extends Named>(props: Bulk<Item>) {
   const { action, noun, load } = props;
   const run = useRun(props);
+
   // The result is static, so a refresh cannot change what the user is confirming.
   const queryFn = async ({ signal }: { signal: AbortSignal }) => ({ items: await load(signal) });
   const selected = useQuery({ queryKey: ["selection", useId()], queryFn, staleTime: "static", gcTime: 0 });
   if (run.items.length) return <Run {...props} {...run} />;
+
   return (
     <Loaded query={selected} what={`the selected ${noun}s`} height={160}>
       {({ items }) => <Preview action={action} noun={noun} selected={items} onConfirm={run.start} />}
@@ -96,7 +98,7 @@ type PreviewProps<Item> = Pick<Bulk<Item>, "action" | "noun"> & {
 
 function Preview<Item extends Named>({ action, noun, selected, onConfirm }: PreviewProps<Item>) {
   const [typed, setTyped] = useState("");
-  const items = selected.filter((it) => !action.skip(it));
+  const items = selected.filter((item) => !action.skip(item));
   const needsTyping = action.isPermanent && items.length > 1;
   return (
     <Stack gap="md">
@@ -148,28 +150,31 @@ function useRun<Item extends Named>({ action, onDone }: Bulk<Item>) {
   const [, setOutcomes] = useState(0);
   const [isRunning, setRunning] = useState(false);
   const stopper = useRef<AbortController>(undefined);
+
   const onOutcome = (item: Item, error?: Error) => {
     if (error) errors.set(item, error);
     else succeeded.add(item);
     setOutcomes((count) => count + 1);
   };
+
   const start = async (items: Item[]) => {
     setItems(items);
     stopper.current = new AbortController();
     errors.clear();
     setRunning(true);
-    const options = { request: action.request, onOutcome };
-    await sendEach(
-      items.filter((it) => !succeeded.has(it)),
-      { ...options, signal: stopper.current.signal },
-    );
+
+    const remaining = items.filter((item) => !succeeded.has(item));
+    await sendEach(remaining, { request: action.request, onOutcome, signal: stopper.current.signal });
+
     setRunning(false);
     if (succeeded.size === items.length) onDone();
     await refresh();
   };
+
   const stop = () => stopper.current?.abort();
   useEffect(() => () => stopper.current?.abort(), []);
   useKeepOpen(isRunning);
+
   return { items, done: succeeded.size, errors, isRunning, start, stop };
 }
 
@@ -194,7 +199,7 @@ function Run<Item extends Named>(props: Bulk<Item> & ReturnType<typeof useRun<It
   return (
     <Stack gap="md">
       {done > 0 && action.report(count(done, noun))}
-      {groupBy(items, (it) => errors.get(it)?.message).map(([message, failed]) => (
+      {groupBy(items, (item) => errors.get(item)?.message).map(([message, failed]) => (
         <Alert
           key={message}
           color="red"

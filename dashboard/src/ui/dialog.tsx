@@ -61,13 +61,13 @@ function useGuard(kind: Guard["kind"], test: () => boolean) {
   useEffect(() => {
     const guard = { kind, dialog, applies: () => applies() };
     update({ guards: [...state.guards, guard] });
-    return () => update({ guards: state.guards.filter((it) => it !== guard) });
+    return () => update({ guards: state.guards.filter((other) => other !== guard) });
   }, [kind, dialog]);
 }
 
 /**
  * Asks before the user leaves this page or dialog, if `isDirty` returns true at that moment. Navigation with
- * `ignoreBlocker` skips the question.
+ * `ignoreBlocker` skips the prompt.
  */
 export const useUnsaved = (isDirty: () => boolean) => useGuard("edits", isDirty);
 
@@ -75,7 +75,7 @@ export const useUnsaved = (isDirty: () => boolean) => useGuard("edits", isDirty)
 export const useKeepOpen = (isRunning: boolean) => useGuard("work", () => isRunning);
 
 const isGuarded = (kind: Guard["kind"], dialog?: number) =>
-  state.guards.some((it) => it.kind === kind && it.dialog === dialog && it.applies());
+  state.guards.some((guard) => guard.kind === kind && guard.dialog === dialog && guard.applies());
 
 const isLocked = (dialog?: Dialog) => dialog !== undefined && (dialog.isSecret || isGuarded("work", dialog.id));
 
@@ -84,6 +84,7 @@ const hasEdits = (dialog?: Dialog) => dialog !== undefined && isGuarded("edits",
 async function confirmDiscard(): Promise<boolean> {
   const focused = document.activeElement as HTMLElement | null;
   const discards = await new Promise<boolean>((respond) => update({ respond }));
+
   update({ respond: undefined });
   if (!discards) focused?.focus();
   return discards;
@@ -102,6 +103,7 @@ const blockerFn: BlockerFn = async ({ action }) => {
   const isByUser = !["PUSH", "REPLACE"].includes(action) || document.activeElement?.closest("[role=dialog] a");
   const closes = isByUser && dialog && !isLocked(dialog);
   if ((isGuarded("edits") || (closes && hasEdits(dialog))) && !(await confirmDiscard())) return true;
+
   if (closes) closeDialog();
   return false;
 };
@@ -117,10 +119,12 @@ export function Dialogs() {
   const { dialogs, closed, guards, respond } = useSyncExternalStore(subscribe, () => state);
   const { history } = useRouter();
   const isTest = useIdentity().environment === "test";
+
   const mayBlock = dialogs.length + guards.length > 0;
   useEffect(() => (mayBlock ? history.block({ blockerFn, enableBeforeUnload }) : undefined), [mayBlock, history]);
   // The next session must not see this one's secrets.
   useEffect(() => () => update({ dialogs: [], closed: undefined, respond: undefined }), []);
+
   const { id, title, children, size, isSecret } = dialogs[0] ?? closed ?? {};
   return (
     <>

@@ -107,7 +107,8 @@ type PageOptions<Path extends ListPath> = {
   every?: GetOptions["every"];
 };
 
-const hashOf = (text: string) => [...text].reduce((hash, it) => (hash * 31 + it.charCodeAt(0)) % 1_679_609, 0);
+const hashOf = (text: string) =>
+  [...text].reduce((hash, character) => (hash * 31 + character.charCodeAt(0)) % 1_679_609, 0);
 
 /**
  * Returns the cursor of a list's current page. The cursors that lead to it are stored in the URL, under a name derived
@@ -148,6 +149,7 @@ export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
   const { path, params, what, size = 25, every = EVERY.often } = options;
   const list = JSON.stringify([path, params]);
   const { cursor, pagerOf } = useCursors(list);
+
   const own = (params as { query?: object } | undefined)?.query;
   const query = {
     ...((path as string) === "/v1/audit" && { order: "desc" }),
@@ -156,6 +158,7 @@ export function usePage<Path extends ListPath>(options: PageOptions<Path>) {
     starting_after: cursor,
   };
   const page = useGet(path, { ...params, query } as never, { every });
+
   return { page, pager: pagerOf((page.data ?? {}) as Partial<Paged<unknown>>, what), list, cursor };
 }
 
@@ -181,7 +184,7 @@ export function Pages<Path extends ListPath>(
         const { data, has_more } = response as Paged<ItemOf<Path>>;
         if (!data.length && !pager) return empty;
         return (
-          <div className="paged" ref={(it) => void (it && heights.set(list, it.offsetHeight))}>
+          <div className="paged" ref={(element) => void (element && heights.set(list, element.offsetHeight))}>
             {data.length ? (
               children(data, response as Paged<unknown>)
             ) : (

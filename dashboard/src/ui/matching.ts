@@ -15,7 +15,7 @@ export function matches(text: string, query: string) {
 export const filterOptions: OptionsFilter = ({ options, search, limit }) => {
   const isMatch = ({ label, value }: ComboboxItem) => matches(`${label} ${value}`, search);
   return options
-    .map((it) => ("items" in it ? { ...it, items: it.items.filter(isMatch) } : it))
-    .filter((it) => ("items" in it ? it.items.length > 0 : isMatch(it)))
+    .map((option) => ("items" in option ? { ...option, items: option.items.filter(isMatch) } : option))
+    .filter((option) => ("items" in option ? option.items.length > 0 : isMatch(option)))
     .slice(0, limit);
 };

@@ -30,20 +30,24 @@ const Option = ({ of }: { of?: Schema<"SearchResult"> }) =>
 function useSearchOptions(kinds: Kind | Kind[], chosen: string[]) {
   const [typed, setTyped] = useState("");
   const [isOpen, setOpen] = useState(false);
+
   const names = useQueries({ queries: chosen.map(nameQuery) });
   const nameAt = (id: string, index: number) => names[index]?.data ?? shortened(id);
   const owners = useQueries({
     queries: chosen.map((id, index) => ({ ...detailQuery(id), enabled: isAmbiguous(id, nameAt(id, index)) })),
   });
   const labels = new Map(chosen.map((id, index) => [id, labelOf(id, nameAt(id, index), owners[index]?.data)]));
+
   const [q] = useDebouncedValue([...labels.values()].includes(typed) ? "" : typed.trim(), 200);
   // Search accepts one kind or all kinds. Given several, list the first until the user types.
   const all = [kinds].flat();
   const kind = q && all.length > 1 ? undefined : all[0];
   const found = useGet("/v1/search", { query: { kind, q: q || undefined } }, { enabled: isOpen, every: EVERY.never });
-  const offered = found.data?.data.filter((it) => all.includes(it.kind)) ?? [];
-  const results = new Map(offered.map((it) => [it.id, it]));
+
+  const offered = found.data?.data.filter((result) => all.includes(result.kind)) ?? [];
+  const results = new Map(offered.map((result) => [result.id, result]));
   for (const { id, name, detail } of offered) labels.set(id, labelOf(id, name, detail));
+
   const none = found.data?.truncated ? "Type more of the name." : "No matches.";
   return {
     searchable: true,

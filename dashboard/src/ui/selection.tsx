@@ -27,6 +27,7 @@ type Props<Path extends ListPath> = PagesProps<Path> & {
 async function loadAll<Item>({ path, params }: PagesProps<ListPath>, signal: AbortSignal) {
   const items: Item[] = [];
   const own = (params as { query?: object } | undefined)?.query;
+
   let starting_after: Paged<Item>["next_starting_after"];
   do {
     signal.throwIfAborted();
@@ -35,6 +36,7 @@ async function loadAll<Item>({ path, params }: PagesProps<ListPath>, signal: Abo
     items.push(...(page.data as Item[]));
     starting_after = page.next_starting_after;
   } while (starting_after);
+
   return items;
 }
 
@@ -59,7 +61,7 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
   const select = (selection: Selection) => setState({ list, ...selection });
   const isSelected = ({ id }: Item) => isAll !== ids.includes(id);
   const toggle = ({ id }: Item) =>
-    select({ isAll, ids: ids.includes(id) ? ids.filter((it) => it !== id) : [...ids, id] });
+    select({ isAll, ids: ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id] });
 
   const withCheckboxes = (first: Column<Item>, items: Item[]): Column<Item> => ({
     ...first,
@@ -87,10 +89,12 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
   const bar = (items: Item[], { total, searched }: Paged<unknown>) => {
     const chosen = items.filter(isSelected);
     if (!isAll && !chosen.length) return null;
+
     const all = totalOf({ total: total ?? 0, searched }, noun, what);
     const load = async (signal: AbortSignal) =>
       isAll ? (await loadAll<Item>(props as PagesProps<ListPath>, signal)).filter(isSelected) : chosen;
     const run = (action: BulkAction<Item>) => confirmBulk({ action, noun, load, onDone: () => select(NOTHING) });
+
     return (
       <section className="selection" aria-label="Selection">
         <Group gap={4}>
@@ -108,15 +112,15 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
           </Button>
         </Group>
         <Group gap="xs">
-          {actions.map((it) => (
+          {actions.map((action) => (
             <Button
-              key={it.verb}
+              key={action.verb}
               size="xs"
               variant="default"
-              c={it.isPermanent ? "var(--bad)" : undefined}
-              onClick={() => run(it)}
+              c={action.isPermanent ? "var(--bad)" : undefined}
+              onClick={() => run(action)}
             >
-              {it.verb}…
+              {action.verb}…
             </Button>
           ))}
         </Group>
@@ -128,7 +132,9 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
     <Pages {...props}>
       {(rows, page) => {
         const items = rows as Item[];
-        const shown = columns.map((it, index) => (index || !actions.length ? it : withCheckboxes(it, items)));
+        const shown = columns.map((column, index) =>
+          index || !actions.length ? column : withCheckboxes(column, items),
+        );
         return (
           <>
             <DataTable label={what} items={items} columns={shown} keyOf={({ id }) => id} />

@@ -13,7 +13,9 @@ export type Field = { value: unknown; path: string; format: string; argument: st
 function fieldOf(subject: object, placeholder: string): Field {
   const [path = "", kind = ""] = placeholder.split(":");
   const [format = "", ...rest] = kind.split(" ");
-  const value = path.split(".").reduce<unknown>((it, key) => (it as Record<string, unknown> | null)?.[key], subject);
+  const value = path
+    .split(".")
+    .reduce<unknown>((parent, key) => (parent as Record<string, unknown> | null)?.[key], subject);
   return { value, path, format, argument: rest.join(" ") };
 }
 
@@ -33,6 +35,7 @@ export function fill(
     [...text.matchAll(PLACEHOLDER)]
       .map(([, placeholder = ""]) => fieldOf(subject, placeholder))
       .every((field) => isPresent(field) && !isMissing?.(field));
+
   const shown = (field: Field) => {
     const { value, format, argument } = field;
     if (format === "if" || format === "is") return null;
@@ -47,6 +50,7 @@ export function fill(
       );
     return format === "words" ? <Untrusted text={words([value].flat().join(", "))} /> : show(field);
   };
+
   const text = template.replace(ALTERNATIVES, (_, all: string) => all.split("|").find(isComplete) ?? "");
   // After the split, placeholders are at the odd indexes.
   const parts = text.split(PLACEHOLDER).map((part, index) => (index % 2 ? shown(fieldOf(subject, part)) : part));
