@@ -36,6 +36,7 @@ async function rulesOf(id: string, seq: number, log: Log, canRead: boolean) {
   const deleted = (error: unknown) => (hasStatus(error, 404) ? null : Promise.reject(error));
   const saved = canRead ? await get("/v1/policies/{id}", { path: { id } }).catch(deleted) : undefined;
   const now = saved && ({ ...saved, rules: (await latestRulesOf(id, log)) ?? saved.rules } as Policy);
+
   const query = {
     ...log,
     about: id,
@@ -45,10 +46,11 @@ async function rulesOf(id: string, seq: number, log: Log, canRead: boolean) {
   };
   const before = await get("/v1/audit", { query: { ...query, order: "desc" } });
   const { name } = (before.data[0]?.data ?? {}) as { name?: string };
-  const earlier = before.data.map((it) => rulesAt(it, "to")).find(Boolean);
+  const earlier = before.data.map((change) => rulesAt(change, "to")).find(Boolean);
   if (earlier) return { past: earlier, now, oldName: name };
+
   const after = await get("/v1/audit", { query });
-  const later = after.data.map((it) => rulesAt(it, "from")).find(Boolean);
+  const later = after.data.map((change) => rulesAt(change, "from")).find(Boolean);
   return { past: later ?? (after.has_more ? undefined : now?.rules), now, oldName: name };
 }
 
@@ -71,8 +73,9 @@ function verdictOf(event: Stopped, rule: Rule | undefined): string {
   const error = event.data.evaluation_error;
   if (error) return `could not be evaluated, and therefore matched: ${error.detail}.`;
   if (event.event === "approval.requested") return "held this request for approval.";
-  const wait = event.data.retry_after;
   if (event.data.reason !== "policy_throttled") return DENIALS[rule?.effect ?? "deny"];
+
+  const wait = event.data.retry_after;
   const verdict = rule?.cost ? "denied this call for exceeding its budget." : "had reached its limit.";
   return wait === undefined ? verdict : `${verdict} The agent could retry after ${duration(wait)}.`;
 }
@@ -85,10 +88,11 @@ function ruleStatusNote(old: Rule | undefined, present: Rule | undefined, now: P
     return present
       ? "This is the current rule. The log does not show what it was at the time."
       : "The log no longer has this rule.";
+
   const then = "This is the rule as it was at the time.";
   if (now === undefined) return then;
   if (now === null) return `${then} The policy has since been deleted.`;
-  if (!now.rules.some((it) => textOf(it) === textOf(old))) return `${then} It has since changed.`;
+  if (!now.rules.some((rule) => textOf(rule) === textOf(old))) return `${then} It has since changed.`;
   return `${then} ${now.is_active ? "It still applies." : "The policy is now inactive."}`;
 }
 
@@ -102,7 +106,8 @@ function DecidingRule({ event, policy, index, log }: { event: Stopped; policy: s
   return (
     <Loaded query={rules} what="the rule">
       {({ past, now, oldName }) => {
-        const [old, present] = [past?.[index], now?.rules[index]];
+        const old = past?.[index];
+        const present = now?.rules[index];
         const rule = old ?? present;
         return (
           <Stack gap="xs">
@@ -145,6 +150,7 @@ export function Cause({ event, log }: { event: Stopped; log: Log }) {
   const { agent_id, data } = event;
   const { policy_id, rule } = data.evaluation_error ?? { policy_id: event.policy_id, rule: data.rule };
   const explanation = isDenial(event) && REASONS[event.data.reason];
+
   const { scope, target_service, tool } = data;
   const ttl = "ttl" in data && !tool ? String(data.ttl) : undefined;
   const search = { agent_id, scope: scope.join(" "), target_service, tool, ttl };
@@ -153,6 +159,7 @@ export function Cause({ event, log }: { event: Stopped; log: Log }) {
       Simulate a similar request
     </Link>
   );
+
   return (
     <Panel title={isDenial(event) ? "Why it was denied" : "Why it needed approval"} action={!explanation && retry}>
       {!explanation && policy_id && rule !== null ? (

@@ -30,7 +30,8 @@ function RuleChanges({ from, to }: { from: Rule[]; to: Rule[] }) {
     const others = new Set(other.map(textOf));
     return own.filter((rule) => !others.has(textOf(rule)));
   };
-  const [removed, added] = [only(from, to), only(to, from)];
+  const removed = only(from, to);
+  const added = only(to, from);
   const isReordered = !removed.length && !added.length;
   const kept = isReordered ? 0 : to.length - added.length;
   const side = (rules: Rule[]) => (

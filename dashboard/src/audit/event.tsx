@@ -29,9 +29,11 @@ function detailsOf(event: AuditEvent): object {
   const data: Record<string, unknown> = Object.fromEntries(entries);
   const subject = data.subject === event.agent_id ? undefined : data.subject;
   const reason = isDenial(event) ? undefined : data.reason;
+
   const { agent_id, token_id, policy_id } = event;
   if (isDenial(event) && data.reason === "summarized")
     return { agent_id, count: data.count, first_at: data.first_at, last_at: data.last_at };
+
   const { tool, scope, target_service } = data;
   // A call that gets no token has a lifetime of 0.
   const ttl = data.ttl || undefined;
@@ -43,6 +45,7 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
   const { intent, rules } = event.data as { intent?: string | null; rules?: Rule[] };
   const changes = changesOf(event);
   const details = detailsOf(event);
+
   const actions = (
     <>
       <Button
@@ -61,6 +64,7 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
       />
     </>
   );
+
   const facts = {
     When: (
       <>
@@ -92,11 +96,13 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
     ),
     Hash: <Id id={hash} />,
   };
+
   const around = (
     <Link to="/audit" search={{ ...log, to: new Date(Date.parse(at) + 1).toISOString() }}>
       Earlier events
     </Link>
   );
+
   return (
     <Page
       title={`Event ${number(seq)}`}
@@ -132,7 +138,7 @@ export function EventPage({ event, log }: { event: AuditEvent; log: Log }) {
             <RuleRows rules={rules} />
           </Panel>
         )}
-        {Object.values(details).some((it) => (it ?? null) !== null) && (
+        {Object.values(details).some((value) => (value ?? null) !== null) && (
           <Panel title="Details">
             <Fields data={details} />
           </Panel>

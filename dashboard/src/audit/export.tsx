@@ -24,6 +24,7 @@ export function Export({ filter, log }: { filter: EventFilter; log: Log }) {
   const [format, setFormat] = useState<Format>("jsonl");
   const isFiltered = Object.values(filter).some(Boolean);
   const name = FORMATS[format][2];
+
   // A plain link could not send the environment header.
   const action: Action<Blob> = (api) =>
     api.GET("/v1/audit/export", { params: { query: { ...filter, ...log, format } }, parseAs: "blob" });
@@ -35,19 +36,22 @@ export function Export({ filter, log }: { filter: EventFilter; log: Log }) {
         headers = result.response.headers;
         return result;
       });
+
       const first = Number(headers.get("AuthRAI-First-Seq"));
       const receipt = first > 1 && !isFiltered ? await receiptOf(log, first) : undefined;
-      const checkpoint = new Blob([
-        Uint8Array.from(atob(headers.get("AuthRAI-Checkpoint") ?? ""), (it) => it.charCodeAt(0)),
-      ]);
+      const note = atob(headers.get("AuthRAI-Checkpoint") ?? "");
+      const checkpoint = new Blob([Uint8Array.from(note, (character) => character.charCodeAt(0))]);
+
       download(name, file);
       return { size: file.size, first, checkpoint, receipt };
     },
   });
+
   const choose = (chosen: string) => {
     setFormat(chosen as Format);
     saving.reset();
   };
+
   const saved = saving.data;
   return (
     <Stack gap="md">

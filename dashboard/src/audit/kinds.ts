@@ -30,7 +30,7 @@ export function eventKinds({ ofCluster = false, withPatterns = false } = {}) {
     .map((noun) => {
       const group = NOUNS[noun] ?? labelOf(noun);
       const own = events
-        .filter(([it]) => it === noun)
+        .filter(([eventNoun]) => eventNoun === noun)
         .map(([, verb]) => ({ value: `${noun}.${verb}`, label: `${group} ${words(verb)}` }));
       return {
         group,

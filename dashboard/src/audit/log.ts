@@ -20,10 +20,10 @@ export function useEvent(id: string, log: Log) {
   const queryFn = async () => {
     const seq = /^\d+$/.test(id)
       ? Number(id)
-      : (await get("/v1/search", { query: { q: id, kind: "event" } })).data.find((it) => it.id === id)?.seq;
+      : (await get("/v1/search", { query: { q: id, kind: "event" } })).data.find((result) => result.id === id)?.seq;
     if (!seq) return {};
     const { data, names } = await get("/v1/audit", { query: { ...log, after_seq: seq - 1, limit: 1 } });
-    return { event: data.find((it) => it.seq === seq), names };
+    return { event: data.find((event) => event.seq === seq), names };
   };
   return useQuery({ queryKey: ["event", id, log], queryFn });
 }

@@ -39,9 +39,9 @@ const LABELS: Record<string, string> = {
 
 export function labelOf(field: string): string {
   if (Object.hasOwn(LABELS, field)) return LABELS[field] ?? "";
-  const text = words(field.replace(/^is_|_id$|_seconds$/, "")).replace(/\b(url|uri|scim|id)(?=s?\b)/g, (it) =>
-    it.toUpperCase(),
-  );
+
+  const stem = field.replace(/^is_|_id$|_seconds$/, "");
+  const text = words(stem).replace(/\b(url|uri|scim|id)(?=s?\b)/g, (acronym) => acronym.toUpperCase());
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
@@ -67,6 +67,7 @@ function text(field: string, value: string): ReactNode {
     return <Untrusted text={words(value.split(":").at(-1) ?? "").replace("api", "API")} />;
   if (field.endsWith("_at") || field.endsWith("_until"))
     return Number.isNaN(Date.parse(value)) ? <Untrusted text={value} /> : exact(value);
+
   if (/^[0-9a-f]{64}$/.test(value)) return <Id id={value} />;
   return isId(value) ? <Name id={value} /> : <Untrusted text={value} most={1_000} />;
 }
@@ -74,10 +75,12 @@ function text(field: string, value: string): ReactNode {
 export function Value({ field, value }: { field: string; value: unknown }): ReactNode {
   const isEmpty = value instanceof Object ? !Object.keys(value).length : (value ?? "") === "";
   if (isEmpty) return <span className="dimmed">{field === "allowed_scope" && !value ? "not set" : "none"}</span>;
+
   if (typeof value === "boolean") return value ? "yes" : "no";
   if (typeof value === "number") return /ttl$|_seconds$|^retry_after$/.test(field) ? duration(value) : number(value);
   if (typeof value === "string") return text(field, value);
   if (!Array.isArray(value)) return <Fields data={value as object} hasOwnNames={OWN_NAMES.includes(field)} />;
+
   if (value.every((item) => typeof item === "string" && !isId(item))) return <Scopes scopes={value} most={200} />;
   return [...value.entries()].map(([index, item]) => (
     <div key={index} className="item">

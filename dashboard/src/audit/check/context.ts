@@ -39,9 +39,9 @@ export function requireSameLog(checkpoint: Checkpoint, { origin }: CheckContext)
   return checkpoint;
 }
 
-export function verifiedReceipt(receipt: string, it: CheckContext) {
-  const opened = openReceipt(receipt, it.keys);
-  requireSameLog(opened.checkpoint, it);
+export function verifiedReceipt(receipt: string, context: CheckContext) {
+  const opened = openReceipt(receipt, context.keys);
+  requireSameLog(opened.checkpoint, context);
   return opened;
 }
 

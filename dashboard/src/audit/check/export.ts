@@ -14,7 +14,9 @@ const span = (first: number, last: number) =>
 
 /** Reads a whole export and returns its first and last rows. */
 async function readExport(file: Uint8Array, visit: (row: Row, isFirst: boolean) => unknown, signal?: AbortSignal) {
-  let [first, last, rows]: [Row | undefined, Row | undefined, number] = [undefined, undefined, 0];
+  let first: Row | undefined;
+  let last: Row | undefined;
+  let rows = 0;
   try {
     for (const row of chain(file)) {
       await visit(row, !first);
@@ -37,24 +39,28 @@ async function readExport(file: Uint8Array, visit: (row: Row, isFirst: boolean) 
 async function edgeBefore(
   { seq }: Row,
   own: ReturnType<typeof verifiedReceipt> | undefined,
-  it: CheckContext,
+  context: CheckContext,
 ): Promise<Hash[]> {
   if (seq === 1) return [];
   if (own?.event.seq === seq) return own.edge;
-  const receipt = await it.node.receipt(seq);
+
+  const receipt = await context.node.receipt(seq);
   if (!receipt)
     throw new Error(
       `To compare the export with your checkpoint, add the receipt for its first event (event ${number(seq)}).`,
     );
-  return verifiedReceipt(receipt, it).edge;
+  return verifiedReceipt(receipt, context).edge;
 }
 
 /** Each hash covers all earlier rows, so a signed hash proves the export up to that row. */
-export async function checkExport(file: Uint8Array, evidence: Evidence, it: CheckContext) {
-  const { report } = it;
+export async function checkExport(file: Uint8Array, evidence: Evidence, context: CheckContext) {
+  const { report } = context;
   const checkpoint =
-    evidence.checkpoint === undefined ? undefined : requireSameLog(openCheckpoint(evidence.checkpoint, it.keys), it);
-  const receipt = evidence.receipt === undefined ? undefined : verifiedReceipt(evidence.receipt, it);
+    evidence.checkpoint === undefined
+      ? undefined
+      : requireSameLog(openCheckpoint(evidence.checkpoint, context.keys), context);
+  const receipt = evidence.receipt === undefined ? undefined : verifiedReceipt(evidence.receipt, context);
+
   let edge: Hash[] = [];
   const visit = async (row: Row, isFirst: boolean) => {
     ensure(
@@ -62,12 +68,13 @@ export async function checkExport(file: Uint8Array, evidence: Evidence, it: Chec
       `Event ${number(row.seq)} in the export differs from your receipt.`,
     );
     if (!checkpoint || row.seq > checkpoint.size) return;
-    if (isFirst) edge = await edgeBefore(row, receipt, it);
+    if (isFirst) edge = await edgeBefore(row, receipt, context);
     push(edge, row.seq - 1, leaf(row.hash));
   };
-  const { first, last } = await readExport(file, visit, it.signal);
+  const { first, last } = await readExport(file, visit, context.signal);
   report.checked.push(`The hash chain is intact, with no gaps, for ${span(first.seq, last.seq)}.`);
-  const end = checkpoint ? againstCheckpoint(checkpoint, edge, first, last, it) : await againstNode(last, it);
+
+  const end = checkpoint ? againstCheckpoint(checkpoint, edge, first, last, context) : await againstNode(last, context);
   if (receipt && !checkpoint) {
     const isWithin = receipt.event.seq >= first.seq && receipt.event.seq <= last.seq;
     if (isWithin)
@@ -76,6 +83,7 @@ export async function checkExport(file: Uint8Array, evidence: Evidence, it: Chec
       );
     else report.unchecked.push("Your receipt: its event is not in the export.");
   }
+
   if (first.seq > 1)
     report.unchecked.push(`The ${span(1, first.seq - 1)}, missing from the file: either pruned or removed from it.`);
   if (end.logSize > last.seq)
@@ -86,49 +94,56 @@ export async function checkExport(file: Uint8Array, evidence: Evidence, it: Chec
     report.unchecked.push(
       `Whether the cluster signed ${span(Math.max(first.seq, end.signed + 1), last.seq)}. Anyone can compute a hash chain.`,
     );
+
   const isWhole = first.seq === 1 && end.signed === last.seq && end.logSize === last.seq;
   report.tone = isWhole ? "good" : "waiting";
   const title = end.signed
     ? `Verified ${span(first.seq, end.signed)} in the export`
     : "The export's hash chain is intact but unproven";
-  report.title = `${title}${isWhole ? ", with none missing" : end.logSize > last.seq || first.seq > 1 ? ", but the log has more events" : ""}.`;
+  if (isWhole) report.title = `${title}, with none missing.`;
+  else if (end.logSize > last.seq || first.seq > 1) report.title = `${title}, but the log has more events.`;
+  else report.title = `${title}.`;
 }
 
 /** `signed` is the last exported event covered by a signature. `logSize` counts every event the log has ever had. */
 type End = { signed: number; logSize: number };
 
-function againstCheckpoint(checkpoint: Checkpoint, edge: Hash[], first: Row, last: Row, it: CheckContext): End {
-  it.report.checked.push(signedBy("your", checkpoint));
+function againstCheckpoint(checkpoint: Checkpoint, edge: Hash[], first: Row, last: Row, context: CheckContext): End {
+  context.report.checked.push(signedBy("your", checkpoint));
   ensure(
     checkpoint.size <= last.seq,
     `The export is truncated: it ends at event ${number(last.seq)}, before your checkpoint.`,
   );
   if (checkpoint.size < first.seq) return { signed: 0, logSize: last.seq };
+
   ensure(
     isSame(rootOf(edge), checkpoint.root),
     "The export does not match your checkpoint: one of the two was rewritten.",
   );
-  it.report.checked.push(`The events up to ${number(checkpoint.size)} hash to that checkpoint's root.`);
-  it.report.unchecked.push(
+
+  context.report.checked.push(`The events up to ${number(checkpoint.size)} hash to that checkpoint's root.`);
+  context.report.unchecked.push(
     "Any events after that checkpoint that are missing from the file, and whether the node still has the same log.",
   );
   return { signed: checkpoint.size, logSize: last.seq };
 }
 
-async function againstNode(last: Row, it: CheckContext): Promise<End> {
-  const receipt = await it.node.receipt(last.seq);
+async function againstNode(last: Row, context: CheckContext): Promise<End> {
+  const receipt = await context.node.receipt(last.seq);
   if (!receipt) {
-    it.report.unchecked.push(
+    context.report.unchecked.push(
       `The node has no event ${number(last.seq)} to compare with. Add the checkpoint you saved with the export.`,
     );
     return { signed: 0, logSize: last.seq };
   }
-  const { event, checkpoint } = verifiedReceipt(receipt, it);
+
+  const { event, checkpoint } = verifiedReceipt(receipt, context);
   ensure(
     event.hash === last.hash,
     "The export differs from the node's log: it belongs to another log, or one of the two was rewritten.",
   );
-  it.report.checked.push(
+
+  context.report.checked.push(
     "The node's receipt proves the file's last event, whose hash covers all earlier ones.",
     signedBy("that receipt's", checkpoint),
   );

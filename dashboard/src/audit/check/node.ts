@@ -13,7 +13,7 @@ export const nodeOf = (log: Log): Node => ({
   checkpoint: () => checkpointOf(log),
   receipt: (seq) =>
     receiptOf(log, seq).catch((error) =>
-      NO_EVENT.some((it) => hasStatus(error, it)) ? undefined : Promise.reject(error),
+      NO_EVENT.some((status) => hasStatus(error, status)) ? undefined : Promise.reject(error),
     ),
   consistency: async (from, to) => (await get("/v1/audit/consistency", { query: { ...log, from, to } })).hashes,
 });
