@@ -67,7 +67,7 @@ export function Errors({ marks, reveal }: { marks: (Mark & Place)[]; reveal: Rev
 /** Returns "2 to create, 1 to delete". */
 function summaryOf(changes: Change[], phrase: (action: string) => string) {
   const totals = Object.keys(TONES).map(
-    (action) => [changes.filter((it) => it.action === action).length, action] as const,
+    (action) => [changes.filter((change) => change.action === action).length, action] as const,
   );
   return totals.flatMap(([total, action]) => (total ? `${number(total)} ${phrase(action)}` : [])).join(", ");
 }

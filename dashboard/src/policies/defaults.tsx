@@ -17,7 +17,7 @@ type State = { badge: string; text: string; button: string; body: Schema<"PatchS
 /** For each setting: a test for whether it is strict, its lenient state and its strict state. */
 const SETTINGS: [(settings: Settings) => boolean, State, State][] = [
   [
-    (it) => it.default_effect === "deny",
+    (settings) => settings.default_effect === "deny",
     {
       badge: "allow",
       text: "Requests that no rule decides are allowed. An agent requesting its own token gets only its allowed scopes. People need access to the resource, and a token exchange for a different resource needs a rule.",
@@ -32,7 +32,7 @@ const SETTINGS: [(settings: Settings) => boolean, State, State][] = [
     },
   ],
   [
-    (it) => it.verify_requires_target,
+    (settings) => settings.verify_requires_target,
     {
       badge: "lenient",
       text: "If a verification names no resource, a token for any resource is accepted.",
@@ -65,7 +65,8 @@ export function Defaults() {
         {(settings) => (
           <Rows>
             {SETTINGS.map(([isStrict, lenient, strict]) => {
-              const [now, other] = isStrict(settings) ? [strict, lenient] : [lenient, strict];
+              const now = isStrict(settings) ? strict : lenient;
+              const other = isStrict(settings) ? lenient : strict;
               const button = (
                 <Button variant="subtle" size="compact-sm" onClick={() => change(other)}>
                   {other.button}…

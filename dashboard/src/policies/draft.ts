@@ -57,22 +57,27 @@ const TYPES = { string: "a string", number: "a number", boolean: "true or false"
 /** Returns the places where a value does not match its shape. All other validation is left to the server. */
 export function shapeErrors(value: unknown, shape: Shape, field = ""): FieldError[] {
   const wrong = (expected: string) => [{ field, message: `must be ${expected}` }];
+
   if (typeof shape === "string") return typeof value === shape ? [] : wrong(TYPES[shape]);
   if (shape instanceof RegExp) {
     return typeof value === "string" && shape.test(value)
       ? []
       : wrong(`one of ${shape.source.match(/\w+/g)?.join(", ")}`);
   }
+
   if (Array.isArray(shape)) {
     if (!Array.isArray(value)) return wrong("a list, such as [a, b]");
     return value.flatMap((item, index) => shapeErrors(item, shape[0], `${field}[${index}]`));
   }
+
   const known = Object.keys(shape);
   if (value?.constructor !== Object) return wrong(`a map with the fields ${known.join(", ")}`);
+
   const members = { ...Object.fromEntries(known.map((name) => [name, null])), ...value };
   return Object.entries(members).flatMap(([name, member]) => {
     const inner = field ? `${field}.${name}` : name;
     if (!known.includes(name)) return [{ field: inner, message: `is unknown; the fields are ${known.join(", ")}` }];
+
     // An empty key in a rule would count as omitted, and so match everything.
     if (member === null && field.startsWith("rules[") && Object.hasOwn(value as object, name)) {
       return [{ field: inner, message: "has no value; give it one, or remove the key" }];
@@ -93,7 +98,7 @@ const DEFAULTS: Record<string, unknown> = {
 function lean<Value extends object>(value: Value, order: object): Value {
   const members = Object.keys(order).map((name) => [name, value[name as keyof Value]] as const);
   return Object.fromEntries(
-    members.filter(([name, it]) => it !== null && it !== undefined && it !== DEFAULTS[name]),
+    members.filter(([name, field]) => field !== null && field !== undefined && field !== DEFAULTS[name]),
   ) as Value;
 }
 
@@ -153,7 +158,7 @@ export const errorFor = (fieldErrors: FieldError[], name: string) =>
 /** Returns the old and new values of the fields that differ, shaped like an event's `changes`. */
 export function differences(from: Draft, to: Draft) {
   const fields = (Object.keys(POLICY) as (keyof Draft)[]).filter(
-    (it) => JSON.stringify(from[it]) !== JSON.stringify(to[it]),
+    (field) => JSON.stringify(from[field]) !== JSON.stringify(to[field]),
   );
   return Object.fromEntries(fields.map((field) => [field, { from: from[field], to: to[field] }]));
 }

@@ -75,12 +75,16 @@ type SecondsProps = {
 export function SecondsField({ label, value, onChange, otherwise, description, error }: SecondsProps) {
   const shown = value ?? (typeof otherwise === "number" ? otherwise : 60);
   const [chosen, choose] = useState<Unit>();
-  const unit = [chosen ?? [], Object.keys(UNITS) as Unit[]].flat().find((it) => shown % UNITS[it] === 0) ?? "seconds";
+  const units = Object.keys(UNITS) as Unit[];
+  const candidates = chosen ? [chosen, ...units] : units;
+  const unit = candidates.find((candidate) => shown % UNITS[candidate] === 0) ?? "seconds";
   const amount = typeof value === "number" ? value / UNITS[unit] : "";
+
   const set = (amount: number | string, unit: Unit) => {
     choose(unit);
     onChange(amount === "" ? undefined : Number(amount) * UNITS[unit]);
   };
+
   return (
     <Group gap="xs" align="start" wrap="nowrap">
       <NumberInput
@@ -104,7 +108,7 @@ export function SecondsField({ label, value, onChange, otherwise, description, e
           .toReversed()
           .map((value) => ({ value, label: shown === UNITS[unit] ? value.slice(0, -1) : value }))}
         value={unit}
-        onChange={(it) => set(amount, it as Unit)}
+        onChange={(selected) => set(amount, selected as Unit)}
       />
     </Group>
   );

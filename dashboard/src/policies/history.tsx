@@ -47,14 +47,19 @@ export const Decisions = ({ id }: { id: string }) => (
 
 /** Reduces the counts to one stage's denials, which the charts then show as `denied`. */
 function denialsOf(stats: Stats, stage: Stage): Stats {
-  const denials = mapCounts(stats, (it) => ({ issued: 0, denied: stage === "call" ? blockedCallsOf(it) : it.denied }));
+  const denials = mapCounts(stats, (counts) => ({
+    issued: 0,
+    denied: stage === "call" ? blockedCallsOf(counts) : counts.denied,
+  }));
   return { ...denials, groups: denials.groups.toSorted((a, b) => b.denied - a.denied) };
 }
 
 export function Denials({ id, stage }: { id: string; stage: Stage }) {
-  const [noun, order_by] = stage === "call" ? (["call", "calls"] as const) : (["request", "denied"] as const);
+  const noun = stage === "call" ? "call" : "request";
+  const order_by = stage === "call" ? "calls" : "denied";
   const stats = useStats({ policy_id: id, group_by: "agent", order_by, limit: 5 }, "7d");
   if (!useCan()("audit:read")) return null;
+
   const total = stats.data && <span className="dimmed">{count(denialsOf(stats.data, stage).totals.denied, noun)}</span>;
   const charts = (denials: Stats) =>
     denials.totals.denied || denials.complete_from ? (
@@ -65,6 +70,7 @@ export function Denials({ id, stage }: { id: string; stage: Stage }) {
     ) : (
       <Nothing>This policy has not denied any {noun}s.</Nothing>
     );
+
   return (
     <Panel title={`${stage === "call" ? "Calls denied" : "Denied"} in the last 7 days`} action={total}>
       <Loaded query={stats} what="the denials" height={64}>

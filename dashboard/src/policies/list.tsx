@@ -59,26 +59,30 @@ export function PolicyList({ policies }: { policies: Policy[] }) {
   const most = Number(shown) || POLICIES_SHOWN;
   const denied = useCounts("policy", "denied");
   const blocked = useCounts("policy", "calls", blockedCallsOf);
+
   const textOf = ({ id, name, description, rules }: Policy) =>
     [id, name, description, ...rules.flatMap(Object.values)].join(" ");
-  const found = policies.filter((it) => matches(textOf(it), q) && (!status || it.is_active === (status === "active")));
+  const withStatus = status ? policies.filter((policy) => policy.is_active === (status === "active")) : policies;
+  const found = withStatus.filter((policy) => matches(textOf(policy), q));
+
   const columns: (Column<Policy> | false)[] = [
     NAME,
     RULES,
-    { title: "Priority", end: true, cell: (it) => hasStage(it, "token") && number(it.priority) },
+    { title: "Priority", end: true, cell: (policy) => hasStage(policy, "token") && number(policy.priority) },
     denied &&
       blocked && {
         title: "Denied, 7 days",
         end: true,
-        cell: (it) => (
+        cell: (policy) => (
           <>
-            {hasStage(it, "token") && <Tally text={denied.of(it.id)} noun="request" />}
-            {hasStage(it, "call") && <Tally text={blocked.of(it.id)} noun="call" />}
+            {hasStage(policy, "token") && <Tally text={denied.of(policy.id)} noun="request" />}
+            {hasStage(policy, "call") && <Tally text={blocked.of(policy.id)} noun="call" />}
           </>
         ),
       },
     { title: "", cell: (policy) => <PolicyMenu policy={policy} inRow /> },
   ];
+
   return (
     <>
       <Filters>

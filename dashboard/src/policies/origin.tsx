@@ -13,13 +13,15 @@ type Props = { id: string; name?: string | null; rule?: number | null; changes?:
 export function RuleLink({ id, name, rule, changes = [] }: Props) {
   const canRead = useCan()("policies:read");
   const shown = useName(id, canRead && !name) ?? name;
-  if (changes.some((it) => it.action === "create" && it.policy.name === name))
+
+  if (changes.some((change) => change.action === "create" && change.policy.name === name))
     return (
       <b>
         <Untrusted text={name ?? ""} most={80} />
       </b>
     );
   if (!canRead || !shown) return <Name id={id} name={shown} />;
+
   return (
     <>
       <Link className="name" to="/policies/$id" params={{ id }} search={{ rule: rule?.toString() }}>

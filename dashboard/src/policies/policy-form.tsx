@@ -33,7 +33,8 @@ export function PolicyForm({ draft, onChange, findings, marksGaps }: Props) {
     set({ rules: rules.toSpliced(index, removed, ...added) });
   };
   const menuOf = (rule: Rule, index: number) => {
-    const [above, next] = [rules[index - 1], rules[index + 1]];
+    const above = rules[index - 1];
+    const next = rules[index + 1];
     const items = [
       { label: "Duplicate", onClick: () => splice(index, 0, rule) },
       above !== undefined && { label: "Move up", onClick: () => splice(index - 1, 2, rule, above) },

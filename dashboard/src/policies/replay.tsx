@@ -48,19 +48,23 @@ export function useQuickReplay(changes: Change[] | undefined, enabled: boolean) 
 export function ReplayPanel({ changes, isValid, isInvalid, planned = [] }: ReplayProps) {
   const changed_resources = planned.flatMap(({ kind, id }) => (kind === "resource" && id ? [id] : []));
   const changesMore = planned.some(({ kind, action }) => action !== "create" && DECIDING_KINDS.includes(kind));
+
   const canReplay = useCan()("audit:read");
   const [thorough, setThorough] = useState("");
   const isQuick = thorough !== JSON.stringify(changes);
-  const isIdle = changes?.every((it) => it.action === "update" && Object.keys(it.policy).length === 0);
+  const isIdle = changes?.every((change) => change.action === "update" && Object.keys(change.policy).length === 0);
+
   const body =
     canReplay && changes && isValid && !isIdle
       ? { changes, changed_resources, limit: isQuick ? QUICK_LIMIT : undefined }
       : undefined;
   const replay = useDebouncedQuery("replay", body, 400, (request) => (api) => api.POST("/v1/policies/replay", request));
+
   const instead =
     (!canReplay && "Replaying past requests requires the audit:read permission.") ||
     (isInvalid && "The replay will run once the draft is complete and valid.") ||
     (isIdle && "Change a rule to see how it would have affected past requests.");
+
   return (
     <Panel title="What this would have changed" action={<span className="dimmed">Last 7 days</span>}>
       <div aria-live="polite">
@@ -141,6 +145,7 @@ function Summary({ replay, isComplete }: { replay: Replay; isComplete: boolean }
         <b>Nothing</b> would have changed for {requests}.
       </Text>
     );
+
   const outcomes = Object.entries(OUTCOMES)
     .map(([key, text]) => [changed_to[key as keyof typeof OUTCOMES], text] as const)
     .filter(([n]) => n);
@@ -223,6 +228,7 @@ function Caveats({ replay }: { replay: Replay }) {
   const { stopped, pruned, uncertain, unjudged, ungrouped, not_replayed } = replay;
   const { summarized, ...lostAccess } = not_replayed;
   const skipped = Object.values(lostAccess).reduce((sum, n) => sum + n, 0);
+
   const notes: Record<string, ReactNode> = {
     stopped: stopped && (
       <>
@@ -246,6 +252,7 @@ function Caveats({ replay }: { replay: Replay }) {
     summarized: summarized > 0 && `Skipped ${count(summarized, "denial")} logged without details.`,
     ungrouped: ungrouped > 0 && `The list omits ${count(ungrouped, "changed request")}.`,
   };
+
   const given = Object.entries(notes).filter(([, note]) => note);
   if (!given.length) return null;
   return (

@@ -46,10 +46,12 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
   const set = (fields: Request) => onChange({ ...request, ...fields });
   // An error can be about one argument, such as `call.arguments.cents`.
   const error = (field: string) => errorFor(fieldErrors, field) ?? below(fieldErrors, `${field}.`)[0]?.message;
+
   const [isOpened, open] = useState(() => Boolean(request.ttl ?? request.intent));
   const { agent_id, scope, target_service, person, call } = request;
   const resources = useTargeted(target_service);
   const fields = { request, set, error };
+
   const choose = (stage: Stage) =>
     onChange({
       agent_id,
@@ -58,6 +60,7 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
       person,
       call: stage === "call" ? { tool: "", arguments: "" } : undefined,
     });
+
   return (
     <Stack gap="sm">
       <StageField label="Kind of request" value={call ? "call" : "token"} onChange={choose} />
@@ -73,7 +76,7 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
         label="Resource"
         placeholder={call ? "The URL of a registered resource" : "Any resource"}
         value={target_service ?? ""}
-        onChange={(it) => set({ target_service: it || undefined })}
+        onChange={(target) => set({ target_service: target || undefined })}
         error={error("target_service")}
       />
       {call && <CallFields call={call} tools={toolNames(resources)} {...fields} />}

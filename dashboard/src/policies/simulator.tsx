@@ -28,13 +28,17 @@ export function useSimulation(
   changes?: Change[],
   isHeld = false,
 ) {
-  const [field, json] = call ? ["call.arguments", call.arguments] : ["authorization_details", details];
+  const field = call ? "call.arguments" : "authorization_details";
+  const json = call ? call.arguments : details;
   const message = isJson(json);
   const own = message ? [{ field, message }] : [];
-  const isComplete = Boolean(agent_id && (call ? call.tool && rest.target_service : scope.length)) && !message;
+
+  const hasTarget = call ? Boolean(call.tool && rest.target_service) : scope.length > 0;
+  const isComplete = Boolean(agent_id) && hasTarget && !message;
   const action = () =>
     call ? { call: { ...call, arguments: parsed(json) ?? {} } } : { authorization_details: parsed(json) };
   const body = isComplete && !isHeld ? { ...rest, agent_id: agent_id ?? "", scope, ...action(), changes } : undefined;
+
   const query = useDebouncedQuery(
     "simulation",
     body,
@@ -72,8 +76,8 @@ function ruleOf(
   changes: Change[] = [],
 ): Rule | undefined {
   const saved = policies.find(({ id }) => id === policy_id);
-  const change = changes.find((it) =>
-    it.action === "create" ? !saved && it.policy.name === policy_name : it.id === policy_id,
+  const change = changes.find((candidate) =>
+    candidate.action === "create" ? !saved && candidate.policy.name === policy_name : candidate.id === policy_id,
   );
   return ((change && "policy" in change && change.policy.rules) || saved?.rules)?.[rule];
 }
@@ -85,7 +89,7 @@ export function Decision({ simulated: { query, body } }: { simulated: Simulated 
     <Loaded query={query} what="the decision">
       {({ decision, policy_id, rule, message, matched, more_matched = 0 }) => {
         const [label, tone, verb] = VERDICTS[decision];
-        const name = matched.find((it) => it.policy_id === policy_id)?.policy_name;
+        const name = matched.find((match) => match.policy_id === policy_id)?.policy_name;
         const more = more_matched + Math.max(0, matched.length - MATCHES_SHOWN);
         return (
           <Stack gap="sm">
@@ -168,6 +172,7 @@ export function DraftSimulator({ changes, isValid, isInvalid, rule }: DraftChang
   const [edited, setRequest] = useState<Request>();
   const request = edited ?? { target_service, call: tool === undefined ? undefined : { tool, arguments: "" } };
   const simulated = useSimulation(request, changes, !isValid);
+
   return (
     <Panel title="Simulate a request with this draft" action={<SimulationMenu simulated={simulated} />}>
       <Stack gap="md">
