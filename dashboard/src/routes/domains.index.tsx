@@ -16,22 +16,23 @@ export const Route = createFileRoute("/domains/")({ component: Domains });
 const COLUMNS: Column<Domain>[] = [
   {
     title: "Domain",
-    cell: (it) => (
+    cell: (domain) => (
       <Lead mark={<IconWorld />}>
-        <Name id={it.id} name={it.domain} />
+        <Name id={domain.id} name={domain.domain} />
       </Lead>
     ),
   },
-  { title: "Status", cell: (it) => <DomainStatus domain={it} /> },
-  { title: "Last check", end: true, cell: (it) => <Time at={it.last_checked_at} /> },
-  { title: "Added", end: true, cell: (it) => <Time at={it.created_at} /> },
-  { title: "", cell: (it) => <DomainMenu domain={it} inRow /> },
+  { title: "Status", cell: (domain) => <DomainStatus domain={domain} /> },
+  { title: "Last check", end: true, cell: (domain) => <Time at={domain.last_checked_at} /> },
+  { title: "Added", end: true, cell: (domain) => <Time at={domain.created_at} /> },
+  { title: "", cell: (domain) => <DomainMenu domain={domain} inRow /> },
 ];
 
 function Domains() {
   const can = useCan();
   const action = can("domains:write") && <Button onClick={addDomain}>Add a domain</Button>;
   const shared = can("test") ? "Domains can only be changed in the live environment." : "";
+
   const empty = (
     <Empty
       icon={IconWorld}
@@ -42,6 +43,7 @@ function Domains() {
       Add your domain and create one DNS record. Other companies' services can then tell that they are dealing with you.
     </Empty>
   );
+
   return (
     <Page
       title="Domains"

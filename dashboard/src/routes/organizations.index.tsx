@@ -18,17 +18,17 @@ export const Route = createFileRoute("/organizations/")({ component: Organizatio
 const COLUMNS: Column<Organization>[] = [
   {
     title: "Organization",
-    cell: (it) => (
+    cell: (organization) => (
       <Lead mark={<IconBuilding />}>
-        <Name id={it.id} name={it.name} />
+        <Name id={organization.id} name={organization.name} />
       </Lead>
     ),
   },
-  { title: "Status", cell: (it) => <Status status={it.status} /> },
-  { title: "Plan", cell: (it) => it.plan },
-  { title: "Audit log", cell: (it) => `Kept ${retention(it.audit_retention)}` },
-  { title: "Created", end: true, cell: (it) => <Time at={it.created_at} /> },
-  { title: "", cell: (it) => <OrganizationMenu organization={it} inRow /> },
+  { title: "Status", cell: (organization) => <Status status={organization.status} /> },
+  { title: "Plan", cell: (organization) => organization.plan },
+  { title: "Audit log", cell: (organization) => `Kept ${retention(organization.audit_retention)}` },
+  { title: "Created", end: true, cell: (organization) => <Time at={organization.created_at} /> },
+  { title: "", cell: (organization) => <OrganizationMenu organization={organization} inRow /> },
 ];
 
 function Organizations() {

@@ -21,21 +21,23 @@ const FIRST = { name: "Files", identifier: "https://files.example.com/mcp", scop
 function Resources() {
   const navigate = useNavigate();
   const register = () => registerResource(({ id }) => navigate({ to: "/resources/$id", params: { id } }));
+
   const issued = useCounts("resource", "issued");
   const columns: (Column<Resource> | false)[] = [
     {
       title: "Resource",
-      cell: (it) => (
-        <Lead mark={<IconServer />} detail={<Untrusted text={it.identifier} most={80} />}>
-          <Name id={it.id} name={it.name} />
+      cell: (resource) => (
+        <Lead mark={<IconServer />} detail={<Untrusted text={resource.identifier} most={80} />}>
+          <Name id={resource.id} name={resource.name} />
         </Lead>
       ),
     },
-    { title: "Scopes", cell: (it) => <Scopes scopes={it.scopes.map(({ name }) => name)} most={4} /> },
-    issued && { title: "Tokens, 7 days", end: true, cell: (it) => issued.of(it.identifier) },
-    { title: "Registered", end: true, cell: (it) => <Time at={it.created_at} /> },
-    { title: "", cell: (it) => <ResourceMenu resource={it} inRow /> },
+    { title: "Scopes", cell: (resource) => <Scopes scopes={resource.scopes.map(({ name }) => name)} most={4} /> },
+    issued && { title: "Tokens, 7 days", end: true, cell: (resource) => issued.of(resource.identifier) },
+    { title: "Registered", end: true, cell: (resource) => <Time at={resource.created_at} /> },
+    { title: "", cell: (resource) => <ResourceMenu resource={resource} inRow /> },
   ];
+
   const action = useCanDefineResources() && <Button onClick={register}>Register a resource</Button>;
   return (
     <Page

@@ -29,16 +29,16 @@ const rolesOf = ({ role_mappings, default_role }: Provider) =>
 const COLUMNS: Column<Provider>[] = [
   {
     title: "Provider",
-    cell: (it) => (
-      <Lead mark={<IconLogin2 />} detail={<Untrusted text={it.issuer} most={80} />}>
-        <Name id={it.id} name={it.name} />
+    cell: (provider) => (
+      <Lead mark={<IconLogin2 />} detail={<Untrusted text={provider.issuer} most={80} />}>
+        <Name id={provider.id} name={provider.name} />
       </Lead>
     ),
   },
-  { title: "Status", cell: (it) => <Status status={it.enabled ? "active" : "disabled"} /> },
-  { title: "Roles", cell: (it) => rolesOf(it) || "none" },
-  { title: "SCIM", cell: (it) => <ScimStatus provider={it} /> },
-  { title: "", cell: (it) => <ProviderMenu provider={it} inRow /> },
+  { title: "Status", cell: (provider) => <Status status={provider.enabled ? "active" : "disabled"} /> },
+  { title: "Roles", cell: (provider) => rolesOf(provider) || "none" },
+  { title: "SCIM", cell: (provider) => <ScimStatus provider={provider} /> },
+  { title: "", cell: (provider) => <ProviderMenu provider={provider} inRow /> },
 ];
 
 const FIRST = {
@@ -52,6 +52,7 @@ const FIRST = {
 function SignIn() {
   const { organization_id } = useIdentity();
   const can = useCan();
+
   const action = can("everything") && <Button onClick={addProvider}>Add a provider</Button>;
   const none = (
     <Empty
@@ -64,6 +65,7 @@ function SignIn() {
       groups determine their roles.
     </Empty>
   );
+
   const providers = (
     <>
       <List path="/v1/identity-providers" what="identity providers" columns={COLUMNS} empty={none} />
@@ -86,6 +88,7 @@ function SignIn() {
       </Columns>
     </>
   );
+
   return (
     <Page
       title="Sign-in"

@@ -19,7 +19,7 @@ import { Time } from "../ui/time";
 export const Route = createFileRoute("/trusted-issuers/")({ component: Issuers });
 
 function Platform({ issuer: { id, name, issuer } }: { issuer: Issuer }) {
-  const Icon = (PLATFORMS.find((it) => it.issuer === issuer || it.name === name) ?? OTHER).icon;
+  const Icon = (PLATFORMS.find((platform) => platform.issuer === issuer || platform.name === name) ?? OTHER).icon;
   return (
     <Lead mark={<Icon />} detail={<Untrusted text={issuer} most={80} />}>
       <Name id={id} name={name} />
@@ -28,12 +28,12 @@ function Platform({ issuer: { id, name, issuer } }: { issuer: Issuer }) {
 }
 
 const COLUMNS: Column<Issuer>[] = [
-  { title: "Issuer", cell: (it) => <Platform issuer={it} /> },
-  { title: "Status", cell: (it) => <Status status={it.enabled ? "active" : "disabled"} /> },
-  { title: "Keys", cell: (it) => (it.jwks ? pasted(it.jwks) : "Fetched from the issuer") },
+  { title: "Issuer", cell: (issuer) => <Platform issuer={issuer} /> },
+  { title: "Status", cell: (issuer) => <Status status={issuer.enabled ? "active" : "disabled"} /> },
+  { title: "Keys", cell: (issuer) => (issuer.jwks ? pasted(issuer.jwks) : "Fetched from the issuer") },
   { title: "Accepted tokens", cell: acceptedOf },
-  { title: "Trusted", end: true, cell: (it) => <Time at={it.created_at} /> },
-  { title: "", cell: (it) => <IssuerMenu issuer={it} inRow /> },
+  { title: "Trusted", end: true, cell: (issuer) => <Time at={issuer.created_at} /> },
+  { title: "", cell: (issuer) => <IssuerMenu issuer={issuer} inRow /> },
 ];
 
 const FIRST = { name: "GitHub", kind: "workload", issuer: "https://token.actions.githubusercontent.com" };
@@ -77,7 +77,7 @@ function Platforms() {
       description="Then specify which workloads may act as each agent. No others can get a token."
     >
       <SimpleGrid cols={{ base: 1, xs: 2, lg: 3 }} spacing="xs">
-        {PLATFORMS.filter((it) => it !== OTHER).map((platform) => (
+        {PLATFORMS.filter((platform) => platform !== OTHER).map((platform) => (
           <UnstyledButton key={platform.name} className="choice" onClick={() => trustIssuer(platform)}>
             <Lead mark={<platform.icon />} detail={platform.workloads}>
               <span className="name">{platform.name}</span>

@@ -20,30 +20,30 @@ export const Route = createFileRoute("/webhooks/")({ component: Webhooks });
 const COLUMNS: Column<Webhook>[] = [
   {
     title: "Webhook",
-    cell(it) {
-      const { icon: Icon } = FORMATS[it.format];
+    cell(webhook) {
+      const { icon: Icon } = FORMATS[webhook.format];
       return (
-        <Lead mark={<Icon />} detail={<Untrusted text={it.description ?? shownUrl(it)} />}>
-          <Name id={it.id} name={nameOf(it)} />
+        <Lead mark={<Icon />} detail={<Untrusted text={webhook.description ?? shownUrl(webhook)} />}>
+          <Name id={webhook.id} name={nameOf(webhook)} />
         </Lead>
       );
     },
   },
   {
     title: "Destination",
-    cell: (it) => (
+    cell: (webhook) => (
       <Text span textWrap="nowrap">
-        {FORMATS[it.format].label}
+        {FORMATS[webhook.format].label}
       </Text>
     ),
   },
   {
     title: "Status",
-    cell: (it) => (
+    cell: (webhook) => (
       <>
-        <Health webhook={it} />
+        <Health webhook={webhook} />
         <Text c="var(--bad)" size="xs" maw={440} mt={2}>
-          <WebhookError webhook={it} />
+          <WebhookError webhook={webhook} />
         </Text>
       </>
     ),
@@ -57,7 +57,7 @@ const COLUMNS: Column<Webhook>[] = [
       </>
     ),
   },
-  { title: "", cell: (it) => <WebhookMenu webhook={it} inRow /> },
+  { title: "", cell: (webhook) => <WebhookMenu webhook={webhook} inRow /> },
 ];
 
 const FIRST = { url: "https://example.com/hooks/authrai", events: ["approval.requested", "token.denied"] };
