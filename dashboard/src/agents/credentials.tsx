@@ -24,12 +24,14 @@ export function Credentials({ agent }: { agent: Agent }) {
   const { id, jwks, redirect_uris, client_metadata_url } = agent;
   const { issuer } = useIdentity();
   const mayChange = useCan()("agents:write") && agent.status !== "revoked";
+
   const button = (label: string, onClick: () => void) =>
     mayChange && (
       <Button variant="default" size="xs" onClick={onClick}>
         {label}
       </Button>
     );
+
   const scope = agent.allowed_scope?.[0]?.replace("*", "read") ?? "files.read";
   return (
     <>
@@ -58,17 +60,17 @@ export function Credentials({ agent }: { agent: Agent }) {
           what="identities"
           empty={<Nothing>No workload can act as this agent.</Nothing>}
           columns={[
-            { title: "Trusted issuer", cell: (it) => <Name id={it.trusted_issuer_id} /> },
-            { title: "Claims", cell: (it) => <Scopes scopes={claimsOf(it)} /> },
-            { title: "Added", end: true, cell: (it) => <Time at={it.created_at} /> },
+            { title: "Trusted issuer", cell: (identity) => <Name id={identity.trusted_issuer_id} /> },
+            { title: "Claims", cell: (identity) => <Scopes scopes={claimsOf(identity)} /> },
+            { title: "Added", end: true, cell: (identity) => <Time at={identity.created_at} /> },
             {
               title: "",
-              cell: (it) => (
+              cell: (identity) => (
                 <ActionMenu
                   of="the identity"
                   inRow
-                  json={it}
-                  items={[mayChange && { label: "Remove…", danger: true, onClick: () => remove(it) }]}
+                  json={identity}
+                  items={[mayChange && { label: "Remove…", danger: true, onClick: () => remove(identity) }]}
                 />
               ),
             },

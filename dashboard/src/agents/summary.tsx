@@ -75,7 +75,7 @@ export function By({ id, event }: { id: string; event: "agent.created" | "agent.
 
 function About({ agent }: { agent: Agent }) {
   const { id, owner, framework, model_provider, model_name, metadata, max_delegation_depth: depth } = agent;
-  const failures = useAuthFailures("failed authentications").data?.data.find((it) => it.agent_id === id);
+  const failures = useAuthFailures("failed authentications").data?.data.find((failure) => failure.agent_id === id);
   const model = [model_name, model_provider].filter(Boolean).join(", ");
   return (
     <Panel title="About">
@@ -110,17 +110,22 @@ function About({ agent }: { agent: Agent }) {
   );
 }
 
-/** Returns whether the `granted` scope covers `asked`. Mirrors the server's matching. */
-const covers = (granted: string, asked: string) =>
-  granted.endsWith("*") ? asked.startsWith(granted.slice(0, -1)) && asked.length >= granted.length : granted === asked;
+/** Returns whether the `granted` scope covers `requested`. Mirrors the server's matching. */
+const covers = (granted: string, requested: string) =>
+  granted.endsWith("*")
+    ? requested.startsWith(granted.slice(0, -1)) && requested.length >= granted.length
+    : granted === requested;
 
 /** Shows how often a scope was requested. Reports it as unused only if the counts are complete. */
 function Use({ scope, stats }: { scope: string; stats: Stats }) {
   const { groups, groups_total, complete_from, from } = stats;
-  const requests = groups.filter(({ key }) => covers(scope, key)).reduce((sum, it) => sum + it.issued + it.denied, 0);
+  const covered = groups.filter(({ key }) => covers(scope, key));
+  const requests = covered.reduce((sum, group) => sum + group.issued + group.denied, 0);
+
   if (groups.length < groups_total)
     return <Text c="dimmed">{requests ? `at least ${count(requests, "request")}` : "rarely or never"}</Text>;
   if (requests) return <Text c="dimmed">{count(requests, "request")}</Text>;
+
   const isPruned = complete_from && Date.parse(complete_from) > Date.parse(from);
   return <Status tone="waiting" status={isPruned ? "not requested in the retained log" : "not requested in 7 days"} />;
 }

@@ -145,7 +145,7 @@ function RenameForm({ apiKey }: { apiKey: ApiKey }) {
 /** Returns whether the caller may modify a key, which requires holding all of its permissions. */
 export function useMayChange({ permissions }: ApiKey): boolean {
   const held = useIdentity().permissions;
-  return held.includes("api_keys:write") && permissions.every((it) => held.includes(it));
+  return held.includes("api_keys:write") && permissions.every((permission) => held.includes(permission));
 }
 
 export function KeyMenu({
@@ -159,10 +159,12 @@ export function KeyMenu({
 }) {
   const mayChange = useMayChange(key);
   const mayUpdate = mayChange && !isExpiredOrRevoked(key);
+
   // A key created by another key may also depend on a person, but only the server knows.
   const mayHavePerson = key.created_by !== null && (key.created_by.startsWith("usr_") || !inRow);
   const can = useCan();
   const mayAdopt = can("everything") && (!key.adopted || key.expires_at !== null) && mayHavePerson;
+
   return (
     <ActionMenu
       of={key.name}

@@ -75,7 +75,9 @@ function KeyForm({ organization }: { organization?: string }) {
       environment: own.environment ?? "live",
       /** Days until expiry, or `null` for the default. */
       expires_at: null as string | null,
-      permissions: (organization ? PERMISSIONS.filter((it) => it !== "billing:write") : []) as Permission[],
+      permissions: (organization
+        ? PERMISSIONS.filter((permission) => permission !== "billing:write")
+        : []) as Permission[],
     },
     validate: { permissions: (chosen) => (chosen.length ? null : "Choose at least one permission.") },
   });

@@ -44,18 +44,24 @@ const verbOf = (permission: Permission) => LABELS[permission][1];
 
 /** Groups permissions by area and maps each non-empty group through `show`. */
 function byArea<Shown>(permissions: Permission[], show: (own: Permission[]) => Shown): Record<string, Shown> {
-  const ordered = PERMISSIONS.filter((it) => permissions.includes(it));
-  const areas = ordered.map((it) => LABELS[it][0]);
-  return Object.fromEntries(areas.map((area) => [area, show(ordered.filter((it) => LABELS[it][0] === area))]));
+  const ordered = PERMISSIONS.filter((permission) => permissions.includes(permission));
+  const areas = new Set(ordered.map((permission) => LABELS[permission][0]));
+
+  const shown: Record<string, Shown> = {};
+  for (const area of areas) {
+    shown[area] = show(ordered.filter((permission) => LABELS[permission][0] === area));
+  }
+  return shown;
 }
 
 const verbs = (permissions: Permission[]) => permissions.map(verbOf).join(", ");
 
 /** Summarizes permissions in a few words. */
 export function summary(permissions: Permission[]): string {
-  const missing = PERMISSIONS.filter((it) => !permissions.includes(it));
+  const missing = PERMISSIONS.filter((permission) => !permissions.includes(permission));
   if (!missing.length) return "Everything";
   if (missing.join() === "billing:write") return "Everything except plan changes";
+
   const areas = Object.entries(byArea(permissions, verbs));
   if (areas.length <= 2) return areas.map((area) => area.join(": ")).join(" · ") || "Nothing";
   if (!permissions.every(isReading)) return count(permissions.length, "permission");
@@ -67,7 +73,7 @@ export const PermissionFacts = ({ permissions }: { permissions: Permission[] }) 
 );
 
 const PRESETS: Record<string, (permission: Permission) => boolean> = {
-  "Issue tokens": (it) => it.startsWith("tokens:") || it === "agents:read",
+  "Issue tokens": (permission) => permission.startsWith("tokens:") || permission === "agents:read",
   "Read only": isReading,
   Everything: () => true,
   Nothing: () => false,
@@ -81,16 +87,18 @@ type Props = {
 };
 
 export function PermissionsField({ offered, value = [], onChange, error }: Props) {
-  const box = (it: Permission) => (
+  const box = (permission: Permission) => (
     <Checkbox
-      key={it}
+      key={permission}
       miw={{ base: 64, xs: 88 }}
       size="xs"
-      label={verbOf(it)}
-      aria-label={LABELS[it].join(": ")}
-      title={it}
-      checked={value.includes(it)}
-      onChange={({ target }) => onChange(target.checked ? [...value, it] : value.filter((other) => other !== it))}
+      label={verbOf(permission)}
+      aria-label={LABELS[permission].join(": ")}
+      title={permission}
+      checked={value.includes(permission)}
+      onChange={({ target }) =>
+        onChange(target.checked ? [...value, permission] : value.filter((other) => other !== permission))
+      }
     />
   );
   return (

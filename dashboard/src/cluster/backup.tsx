@@ -56,7 +56,7 @@ const lift = (what: string, body: Schema<"LiftSuspension">) =>
     body: "It will work as it did when the backup was made, so first reapply every revocation, rotation and deletion since then.",
     label: "Lift",
     action: (api) => api.POST("/v1/cluster/suspensions/lift", { body }),
-    report: (it) => `Lifted ${count(it.agents + it.api_keys + it.trust_anchors, "suspension")}.`,
+    report: (lifted) => `Lifted ${count(lifted.agents + lifted.api_keys + lifted.trust_anchors, "suspension")}.`,
   });
 
 const liftOne = ({ kind, id, name }: Suspended) =>
@@ -67,26 +67,26 @@ const KINDS: Partial<Record<Suspended["kind"], string>> = { api_key: "API key" }
 const COLUMNS: Column<Suspended>[] = [
   {
     title: "Name",
-    cell: (it) => (
+    cell: (suspension) => (
       <>
-        <Untrusted text={it.name} most={80} /> <Id id={it.id} />
+        <Untrusted text={suspension.name} most={80} /> <Id id={suspension.id} />
       </>
     ),
   },
-  { title: "Kind", cell: (it) => KINDS[it.kind] ?? words(it.kind) },
+  { title: "Kind", cell: (suspension) => KINDS[suspension.kind] ?? words(suspension.kind) },
   {
     title: "Organization",
-    cell: (it) => (
+    cell: (suspension) => (
       <>
-        <Name id={it.organization_id} />, {it.environment}
+        <Name id={suspension.organization_id} />, {suspension.environment}
       </>
     ),
   },
   {
     title: "Suspension",
     end: true,
-    cell: (it) => (
-      <Button size="compact-sm" variant="default" onClick={() => liftOne(it)}>
+    cell: (suspension) => (
+      <Button size="compact-sm" variant="default" onClick={() => liftOne(suspension)}>
         Lift…
       </Button>
     ),

@@ -72,15 +72,15 @@ export function OperatorKeys() {
       ),
     },
     { title: "Secret", cell: ({ key }) => <span className="mono">{key}</span> },
-    { title: "Created", end: true, cell: (it) => <Time at={it.created_at} /> },
+    { title: "Created", end: true, cell: (key) => <Time at={key.created_at} /> },
     {
       title: "",
-      cell: (it) => (
+      cell: (key) => (
         <ActionMenu
-          of={it.name}
+          of={key.name}
           inRow
-          json={it}
-          items={[{ label: "Delete…", danger: true, onClick: () => remove(it, it.id === key_id) }]}
+          json={key}
+          items={[{ label: "Delete…", danger: true, onClick: () => remove(key, key.id === key_id) }]}
         />
       ),
     },

@@ -39,24 +39,24 @@ const rotate = () =>
   });
 
 const COLUMNS: Column<SigningKey>[] = [
-  { title: "Key", cell: (it) => <Id id={it.kid} /> },
-  { title: "Status", cell: (it) => <Status status={it.status} /> },
-  { title: "Node", cell: (it) => it.node_id },
-  { title: "Created", end: true, cell: (it) => <Time at={it.created_at} /> },
+  { title: "Key", cell: (key) => <Id id={key.kid} /> },
+  { title: "Status", cell: (key) => <Status status={key.status} /> },
+  { title: "Node", cell: (key) => key.node_id },
+  { title: "Created", end: true, cell: (key) => <Time at={key.created_at} /> },
   {
     title: "Last token expiry",
     end: true,
-    cell: (it) =>
-      (it.revoked_at ?? it.last_token_expires_at) && <Time at={it.revoked_at ?? it.last_token_expires_at} />,
+    cell: (key) =>
+      (key.revoked_at ?? key.last_token_expires_at) && <Time at={key.revoked_at ?? key.last_token_expires_at} />,
   },
   {
     title: "",
-    cell: (it) => (
+    cell: (key) => (
       <ActionMenu
-        of={it.kid}
+        of={key.kid}
         inRow
-        json={it}
-        items={[it.status !== "revoked" && { label: "Revoke…", danger: true, onClick: () => revoke(it) }]}
+        json={key}
+        items={[key.status !== "revoked" && { label: "Revoke…", danger: true, onClick: () => revoke(key) }]}
       />
     ),
   },

@@ -13,7 +13,7 @@ type Counts = Schema<"Containment">["contains"];
 /** Returns whether the caller's own access ends with the person or key `id`. */
 export function useDependsOn(id: string, { api_keys, signs_out }: Revokes): boolean {
   const { person, key_id } = useIdentity();
-  return [{ id }, ...api_keys, ...signs_out].some((it) => it.id === (person?.id ?? key_id));
+  return [{ id }, ...api_keys, ...signs_out].some((affected) => affected.id === (person?.id ?? key_id));
 }
 
 const Box = ({ caption, facts }: { caption: string; facts: Record<string, ReactNode> }) => (

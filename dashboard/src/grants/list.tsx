@@ -24,14 +24,20 @@ export function GrantList({ query, empty, size }: Props) {
       columns={[
         {
           title: "Host",
-          cell: (it) => (
+          cell: (grant) => (
             <Lead mark={<IconLink />}>
-              <Name id={it.id} name={it.client_name} />
+              <Name id={grant.id} name={grant.client_name} />
             </Lead>
           ),
         },
-        !query.person_id && { title: "On behalf of", cell: (it) => <Name id={it.person_id} name={it.person_name} /> },
-        !query.resource_id && { title: "Resource", cell: (it) => <Name id={it.resource_id} name={it.resource_name} /> },
+        !query.person_id && {
+          title: "On behalf of",
+          cell: (grant) => <Name id={grant.person_id} name={grant.person_name} />,
+        },
+        !query.resource_id && {
+          title: "Resource",
+          cell: (grant) => <Name id={grant.resource_id} name={grant.resource_name} />,
+        },
         {
           title: "Scopes",
           cell: (grant) => (
@@ -45,8 +51,8 @@ export function GrantList({ query, empty, size }: Props) {
             </>
           ),
         },
-        { title: "Last used", end: true, cell: (it) => <Time at={it.last_used_at} /> },
-        { title: "", cell: (it) => <GrantMenu grant={it} inRow /> },
+        { title: "Last used", end: true, cell: (grant) => <Time at={grant.last_used_at} /> },
+        { title: "", cell: (grant) => <GrantMenu grant={grant} inRow /> },
       ]}
     />
   );

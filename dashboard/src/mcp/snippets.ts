@@ -119,7 +119,8 @@ export function hosts(
   method = "tools/call --tool-name list_files",
 ): Hosts {
   const key = keyOf(name);
-  const [url, json] = [word(identifier), literal(identifier)];
+  const url = word(identifier);
+  const json = literal(identifier);
   return {
     "Claude Code": [
       `Run these commands. The list then shows ${key} as connected.`,

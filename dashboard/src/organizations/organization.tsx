@@ -26,42 +26,42 @@ export function OrganizationPage({ id }: { id: string }) {
       noun="organization"
       gone="This cluster has never had an organization with this ID."
     >
-      {(it) => (
+      {(organization) => (
         <Page
-          title={it.name}
+          title={organization.name}
           parent={PARENT}
           id={id}
-          badges={<Status status={it.status} />}
+          badges={<Status status={organization.status} />}
           actions={
             <>
-              {it.status === "suspended" && (
-                <Button variant="default" onClick={() => activate(it)}>
+              {organization.status === "suspended" && (
+                <Button variant="default" onClick={() => activate(organization)}>
                   Activate
                 </Button>
               )}
-              {it.status !== "deleted" && (
-                <Button variant="default" onClick={() => createKeyFor(it)}>
+              {organization.status !== "deleted" && (
+                <Button variant="default" onClick={() => createKeyFor(organization)}>
                   New API key
                 </Button>
               )}
-              <Button variant="default" onClick={() => editOrganization(it)}>
+              <Button variant="default" onClick={() => editOrganization(organization)}>
                 Edit
               </Button>
-              <OrganizationMenu organization={it} />
+              <OrganizationMenu organization={organization} />
             </>
           }
         >
-          {it.status === "suspended" && (
+          {organization.status === "suspended" && (
             <Alert color="red" role="note">
               Every node rejects its API keys and tokens until you activate it.
             </Alert>
           )}
-          {it.status === "deleted" && (
+          {organization.status === "deleted" && (
             <Alert color="gray" role="note">
               Its API keys and tokens are permanently revoked. It will be removed when its audit retention period ends.
             </Alert>
           )}
-          <Columns aside={<About organization={it} />}>
+          <Columns aside={<About organization={organization} />}>
             <History id={id} size={5} />
             <Log id={id} environment="live" />
             <Log id={id} environment="test" />

@@ -73,7 +73,7 @@ function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
 function Denials({ agent: { key, denied } }: { agent: Stats["groups"][number] }) {
   const query = { agent_id: key, event: "token.denied", order: "desc", limit: 20 } as const;
   const latest = useGet("/v1/audit", { query }, { extra: "the latest denials" }).data?.data;
-  const isProbing = latest?.some((it) => it.event === "token.denied" && it.data.rejected === "scope");
+  const isProbing = latest?.some((entry) => entry.event === "token.denied" && entry.data.rejected === "scope");
   const policy = latest?.[0]?.policy_id;
   return (
     <Item
@@ -133,12 +133,14 @@ function EvaluationErrors({ policy: { key, evaluation_errors } }: { policy: Stat
   const search = { about: key, event: `${ALL_DENIALS},approval.requested` };
   const query = { ...search, order: "desc", limit: 20 } as const;
   const events = useGet("/v1/audit", { query }, { extra: "the latest evaluation errors" }).data?.data ?? [];
+
   const [latest] = events.flatMap(({ seq, data }) =>
     "evaluation_error" in data && data.evaluation_error ? { seq, ...data.evaluation_error } : [],
   );
   const link: LinkProps = latest
     ? { to: "/audit/$id", params: { id: String(latest.seq) } }
     : { to: "/policies/$id", params: { id: key } };
+
   return (
     <Item icon={IconAlertTriangle} verb="Inspect" link={link}>
       A rule of <Name id={key} /> could not be evaluated for <b>{count(evaluation_errors, "request")}</b> in the last 24
@@ -194,8 +196,9 @@ function unenforced({ groups }: Stats, resources: Schema<"Resource">[], policies
   return resources.flatMap((resource) => {
     const { id, name, identifier } = resource;
     const own = groups.filter(({ key }) => normalized(key) === normalized(identifier));
-    const issued = own.reduce((sum, it) => sum + it.issued, 0);
+    const issued = own.reduce((sum, group) => sum + group.issued, 0);
     if (!issued || own.some(callsOf) || !callRulesAt(resource, policies).length) return [];
+
     return (
       <Item key={id} icon={IconShieldOff} verb="Open" link={{ to: "/resources/$id", params: { id } }}>
         The call rules of <Name id={id} name={name} /> may not be enforced: <b>{count(issued, "token")}</b>{" "}
@@ -301,10 +304,12 @@ function useUnenforced(policies: Schema<"Policy">[] = []) {
   const enabled =
     can("resources:read") &&
     can("audit:read") &&
-    policies.some((it) => it.is_active && it.rules.some((rule: Rule) => rule.tools));
+    policies.some((policy) => policy.is_active && policy.rules.some((rule: Rule) => rule.tools));
+
   const resources = useAll("/v1/resources", { enabled });
   const stats = useStats({ group_by: "resource", limit: GROUPS_MAX }, "7d", { enabled });
   if (!enabled) return [];
+
   if (resources.error || !resources.data) return rowsOf("the resources", resources, () => []);
   return rowsOf("the calls", stats, (stats) => unenforced(stats, resources.data.data, policies));
 }

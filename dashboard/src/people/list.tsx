@@ -43,18 +43,21 @@ const initials = (name: string) =>
 const COLUMNS: Column<Person>[] = [
   {
     title: "Person",
-    cell: (it) => (
-      <Lead mark={initials(it.name ?? "") ?? <IconUser />} detail={it.email && <Untrusted text={it.email} most={60} />}>
-        <Name id={it.id} name={it.status === "erased" ? null : nameOf(it)} />
+    cell: (person) => (
+      <Lead
+        mark={initials(person.name ?? "") ?? <IconUser />}
+        detail={person.email && <Untrusted text={person.email} most={60} />}
+      >
+        <Name id={person.id} name={person.status === "erased" ? null : nameOf(person)} />
       </Lead>
     ),
   },
-  { title: "Status", cell: (it) => <Status status={it.status} /> },
-  { title: "Roles", cell: (it) => <Roles roles={it.roles} /> },
-  { title: "Signs in with", cell: (it) => <SignsInWith person={it} /> },
-  { title: "Last sign-in", end: true, cell: (it) => <Time at={it.last_sign_in_at} /> },
-  { title: "Access", end: true, cell: (it) => <Access person={it} /> },
-  { title: "", cell: (it) => <PersonMenu person={it} inRow /> },
+  { title: "Status", cell: (person) => <Status status={person.status} /> },
+  { title: "Roles", cell: (person) => <Roles roles={person.roles} /> },
+  { title: "Signs in with", cell: (person) => <SignsInWith person={person} /> },
+  { title: "Last sign-in", end: true, cell: (person) => <Time at={person.last_sign_in_at} /> },
+  { title: "Access", end: true, cell: (person) => <Access person={person} /> },
+  { title: "", cell: (person) => <PersonMenu person={person} inRow /> },
 ];
 
 const STATES = ["active", "suspended", { value: "erased", label: "erased and blocked" }];
@@ -64,6 +67,7 @@ export function People() {
   const [role] = useParam<Role>("role");
   const [status] = useParam<Person["status"]>("status");
   const can = useCan();
+
   const action = can("everything") && <Button onClick={invite}>Invite a person</Button>;
   const provider = can("identity_providers:read") ? (
     <Link to="/sign-in">your identity provider</Link>
@@ -83,6 +87,7 @@ export function People() {
       </Text>
     </Empty>
   );
+
   return (
     <Page
       title="People"

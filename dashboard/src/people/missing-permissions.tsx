@@ -6,7 +6,7 @@ import { Scopes } from "../ui/status";
 
 export function MissingPermissions() {
   const can = useCan();
-  const missing = ADMINISTRATIVE.filter((it) => !can(it));
+  const missing = ADMINISTRATIVE.filter((permission) => !can(permission));
   if (can("test")) return <Text c="dimmed">Sign-in can only be set up in the live environment.</Text>;
   return (
     <Text c="dimmed" maw={560}>

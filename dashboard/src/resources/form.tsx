@@ -32,7 +32,7 @@ const isMoved = (old: Resource, identifier: string) => identifier !== old.identi
 const valuesOf = (resource?: Resource) => ({
   identifier: resource?.identifier ?? "",
   name: resource?.name ?? "",
-  scopes: (resource?.scopes.map((it) => [it.name, it.description ?? ""]) ?? [["", ""]]) as Pairs,
+  scopes: (resource?.scopes.map((scope) => [scope.name, scope.description ?? ""]) ?? [["", ""]]) as Pairs,
   default_scope: resource?.default_scope ?? [],
   allowed_people: resource?.allowed_people ?? null,
   agent_id: resource?.agent_id ?? null,

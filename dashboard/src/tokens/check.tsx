@@ -81,7 +81,7 @@ export function TokenCheck() {
       <Checker
         form={form}
         action={(values) => (api) => api.POST("/v1/tokens/verify", { body: bodyOf(values) })}
-        result={(verdict, at) => <Outcome verdict={verdict} asked={form.values} at={at} />}
+        result={(verdict, at) => <Outcome verdict={verdict} params={form.values} at={at} />}
       >
         <TokenField placeholder={`rai_${environment}_…`} {...form.getInputProps("token")} />
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
@@ -102,10 +102,10 @@ export function TokenCheck() {
   );
 }
 
-function Outcome({ verdict, asked, at }: { verdict: Schema<"Verdict">; asked: Values; at: string }) {
+function Outcome({ verdict, params, at }: { verdict: Schema<"Verdict">; params: Values; at: string }) {
   const { environment } = useIdentity();
-  const service = asked.target_service.trim();
-  const unspecified: Partial<Record<Condition, boolean>> = { service: !service, scopes: !asked.required_scope.length };
+  const service = params.target_service.trim();
+  const unspecified: Partial<Record<Condition, boolean>> = { service: !service, scopes: !params.required_scope.length };
   const [broken, reason] = "reason" in verdict ? REASONS[verdict.reason] : [];
   const texts: Record<Condition, ReactNode> = {
     signature: "It was signed by this cluster.",
@@ -122,7 +122,7 @@ function Outcome({ verdict, asked, at }: { verdict: Schema<"Verdict">; asked: Va
       "It covers the required scopes (none specified)."
     ) : (
       <>
-        It covers <Scopes scopes={asked.required_scope} />.
+        It covers <Scopes scopes={params.required_scope} />.
       </>
     ),
     action: "It is not limited to one use or one call.",
@@ -142,7 +142,7 @@ function Outcome({ verdict, asked, at }: { verdict: Schema<"Verdict">; asked: Va
     <>
       <Alert color={reason ? "red" : "teal"} role="none" title={title}>
         {"reason" in verdict ? reason : <Holder token={verdict} />}
-        {broken && broken !== "signature" && <TokenOwner token={bare(asked.token)} />}
+        {broken && broken !== "signature" && <TokenOwner token={bare(params.token)} />}
       </Alert>
       <Rows>
         {CONDITIONS.map((condition) => (
@@ -176,10 +176,10 @@ function TokenOwner({ token }: { token: string }) {
   const found = useSecretSearch(token);
   return (
     <Loaded query={found} what="the token's owner" height={20}>
-      {({ data: [it] }) =>
-        it?.agent_id && (
+      {({ data: [match] }) =>
+        match?.agent_id && (
           <Text>
-            This is <Name id={it.id} />, issued to <Name id={it.agent_id} />.
+            This is <Name id={match.id} />, issued to <Name id={match.agent_id} />.
           </Text>
         )
       }

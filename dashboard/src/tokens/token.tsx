@@ -57,7 +57,8 @@ export function TokenPage({ id }: { id: string }) {
   // Any other string could be a secret, which must not appear in a request URL.
   const isToken = isId(id) && id.startsWith("tok_");
   const search = useGet("/v1/search", { query: { q: id, kind: "token" } }, { enabled: isToken, every: EVERY.often });
-  const found = search.data?.data.find((it) => it.id === id);
+  const found = search.data?.data.find((result) => result.id === id);
+
   const { environment } = useIdentity();
   const mayAudit = useCan()("audit:read");
   const unknown = (
@@ -69,12 +70,14 @@ export function TokenPage({ id }: { id: string }) {
       . It may belong to the other environment or another organization.
     </Empty>
   );
+
   if (found)
     return (
       <Loaded query={search} what="the token's status">
         {() => <Known found={found} />}
       </Loaded>
     );
+
   return (
     <Page title="Token" parent={PARENT} id={isToken ? id : undefined}>
       {isToken ? (
@@ -91,18 +94,21 @@ export function TokenPage({ id }: { id: string }) {
 function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: Found }) {
   const can = useCan();
   const isLive = status === "valid" || status === "paused";
+
   const live = useGet("/v1/tokens/{token_id}", { path: { token_id: id } }, { enabled: isLive });
   const log = useGet(
     "/v1/audit",
     { query: { token_id: id, event: "token.issued", limit: 1 } },
     { enabled: can("audit:read"), every: EVERY.never },
   );
+
   // The token may expire or be revoked between the two responses.
   const isDescribed = isLive && !hasStatus(live.error, 404);
   const token = isDescribed ? live.data : undefined;
   const issued = log.data?.data[0] as Issued | undefined;
   const past = issued && { ...issued.data, issued_at: issued.at };
   const known: Description | undefined = token ?? past;
+
   const actions = token && (
     <>
       {can("tokens:revoke") && (
@@ -118,6 +124,7 @@ function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: 
   ) : (
     detail && <Untrusted text={detail} />
   );
+
   return (
     <Page
       title={isId(name) ? "Token" : `Token for ${name}`}
@@ -187,7 +194,7 @@ function About({
   isLive: boolean;
 }) {
   const named = (id?: string | null) => id && <Name id={id} />;
-  const asked = issued?.data;
+  const issuance = issued?.data;
   return (
     <Facts
       facts={{
@@ -200,14 +207,14 @@ function About({
         Issued: token && <Time at={token.issued_at} />,
         [isLive ? "Expires" : "Expiry"]: token && <Time at={token.expires_at} />,
         "Requested by": issued && <Actor actor={issued.actor} />,
-        "Authenticated by": asked && PROOFS[asked.client_auth],
-        Platform: named(asked?.trusted_issuer_id),
-        Workload: asked?.external_subject && <Untrusted text={asked.external_subject} />,
-        Approval: named(asked?.approval_id ?? asked?.request?.approval_id),
+        "Authenticated by": issuance && PROOFS[issuance.client_auth],
+        Platform: named(issuance?.trusted_issuer_id),
+        Workload: issuance?.external_subject && <Untrusted text={issuance.external_subject} />,
+        Approval: named(issuance?.approval_id ?? issuance?.request?.approval_id),
         Grant: named(token?.grant_id),
         "Derived from": named(token?.parent_token_id),
         "Root token": token?.root_token_id !== token?.parent_token_id && named(token?.root_token_id),
-        "Delegable to": named(asked?.may_act),
+        "Delegable to": named(issuance?.may_act),
       }}
     />
   );

@@ -37,6 +37,7 @@ export function TokenTree({ tokens, current }: { tokens: Token[]; current?: stri
   const all = distinct(tokens);
   const ids = new Set(all.map(({ token_id }) => token_id));
   const roots = all.filter(({ parent_token_id }) => !ids.has(parent_token_id ?? ""));
+
   const columns: Column<Node>[] = [
     { title: "Holder", cell: (node) => <Holder node={node} isCurrent={node.token_id === current} /> },
     { title: "Scopes", cell: ({ scope }) => <Scopes scopes={scope} most={3} /> },
@@ -52,12 +53,13 @@ export function TokenTree({ tokens, current }: { tokens: Token[]; current?: stri
     },
     { title: "", cell: ({ level: _, ...token }) => <TokenMenu token={token} /> },
   ];
+
   return (
     <DataTable
       label="Tokens and their delegations"
       items={roots.flatMap((root) => subtree(root, all))}
       columns={columns}
-      keyOf={(it) => it.token_id}
+      keyOf={(token) => token.token_id}
     />
   );
 }

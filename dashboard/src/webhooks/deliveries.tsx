@@ -67,8 +67,8 @@ function DeliveryMenu({ webhook: { id, enabled }, delivery }: { webhook: Webhook
 
 export function Deliveries({ webhook }: { webhook: Webhook }) {
   const columns: Column<Delivery>[] = [
-    { title: "Event", cell: (it) => <Event delivery={it} /> },
-    { title: "Status", cell: (it) => <Outcome delivery={it} /> },
+    { title: "Event", cell: (delivery) => <Event delivery={delivery} /> },
+    { title: "Status", cell: (delivery) => <Outcome delivery={delivery} /> },
     {
       title: "Response",
       cell: ({ response_status, error, error_detail, latency_ms }) => (
@@ -86,13 +86,13 @@ export function Deliveries({ webhook }: { webhook: Webhook }) {
     {
       title: "Last attempt",
       end: true,
-      cell: (it) => (
+      cell: (delivery) => (
         <span className="dimmed">
-          <Time at={it.last_attempt_at} />
+          <Time at={delivery.last_attempt_at} />
         </span>
       ),
     },
-    { title: "", cell: (it) => <DeliveryMenu webhook={webhook} delivery={it} /> },
+    { title: "", cell: (delivery) => <DeliveryMenu webhook={webhook} delivery={delivery} /> },
   ];
   return (
     <Panel title="Recent deliveries">

@@ -39,11 +39,13 @@ export function ChatEventsField({ value, onChange, error }: Props) {
 }
 
 export function EventsField({ value = [], onChange, error }: Props) {
-  const events = value.filter((it) => it !== CHECKPOINT);
+  const events = value.filter((event) => event !== CHECKPOINT);
   const hasCheckpoints = value.includes(CHECKPOINT);
   const isAll = events.includes(ALL);
+
   const set = (events: string[], withCheckpoints = hasCheckpoints) =>
     onChange([...events, ...(withCheckpoints ? [CHECKPOINT] : [])] as Events);
+
   return (
     <Stack gap="sm">
       <Radio.Group
