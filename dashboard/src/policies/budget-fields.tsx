@@ -11,7 +11,7 @@ import { AmountField } from "./conditions/amount-field";
 import { readCost } from "./conditions/read";
 import { costCode, costSubjects, labelOf, subjectAt } from "./conditions/subjects";
 import type { Fields } from "./effects";
-import { ExpressionField } from "./expression";
+import { LazyExpressionField } from "./lazy-code";
 import { Pairs, SecondsField } from "./fields";
 import { findingProps } from "./findings";
 import type { Rule } from "./rules";
@@ -74,7 +74,7 @@ function Cost(fields: Fields) {
         <Limit {...fields} />
       </Pairs>
       {isCode && (
-        <ExpressionField
+        <LazyExpressionField
           kind="cost"
           coverage={coverage}
           value={rule.cost}

@@ -12,11 +12,13 @@ import { Changes } from "../audit/changes";
 import { ActionMenu } from "../ui/actions";
 import { useUnsaved } from "../ui/dialog";
 import { changed, notify } from "../ui/form";
-import { Failure } from "../ui/loaded";
+import { Failure, Loaded } from "../ui/loaded";
 import { Columns, Page, Panel } from "../ui/page";
+import type { Mark } from "./code";
 import { below, type Change, type Draft, differences, draftOf, POLICY, suggestedName } from "./draft";
 import { findingsOf } from "./findings";
 import { gapsOf } from "./gaps";
+import { usePrefetchCodeViews, useYamlModule } from "./lazy-code";
 import "./policies.css";
 import { PolicyForm } from "./policy-form";
 import { DRAFT_PATH, useDraftPlan } from "./queries";
@@ -25,7 +27,6 @@ import { type Policy, ruleName } from "./rules";
 import { DraftSimulator } from "./simulator";
 import { broadRules, useCautiousSave } from "./sweeping";
 import { DraftWarnings } from "./warnings";
-import { fromYaml, toYaml, YamlField } from "./yaml";
 
 /** Returns only the changed fields, because quotas admit an emergency denial only if nothing else is sent with it. */
 const patchOf = (base: Policy, draft: Draft) => changed(draftOf(base), draft) as Schema<"PatchPolicy">;
@@ -68,24 +69,38 @@ function focusFirstError() {
 /** Holds the draft, plus its text while the YAML view is open. `draft` is undefined if that text does not parse. */
 function useDraft(initial: Draft) {
   const [formed, setFormed] = useState(initial);
-  const [text, setText] = useState<string>();
-  const { value, marks } = text === undefined ? { value: formed, marks: [] } : fromYaml<Partial<Draft>>(text, POLICY);
-  const draft = value && draftOf(value);
-  const show = (view: string) => {
+  const [view, setView] = useState("Form");
+  const [typed, setText] = useState<string>();
+  const isYaml = view === "YAML";
+  const yaml = useYamlModule(isYaml);
+
+  let text = "";
+  let parsed: { value?: Partial<Draft>; marks: Mark[] } = { value: formed, marks: [] };
+  if (isYaml && yaml.data) {
+    text = typed ?? yaml.data.toYaml({ ...formed, description: formed.description ?? undefined });
+    parsed = yaml.data.fromYaml<Partial<Draft>>(text, POLICY);
+  }
+  const draft = parsed.value && draftOf(parsed.value);
+
+  function show(next: string) {
     if (!draft) return;
+
     setFormed(draft);
-    setText(view === "YAML" ? toYaml({ ...draft, description: draft.description ?? undefined }) : undefined);
-  };
-  return { draft, formed, setFormed, text, setText, marks, show };
+    setText(undefined);
+    setView(next);
+  }
+
+  return { draft, formed, setFormed, isYaml, yaml, text, setText, marks: parsed.marks, show };
 }
 
 /** Edits `policy`, the latest saved version. Without it, starts a new policy from `initial`. */
 export function Editor({ policy, initial }: { policy?: Policy; initial: Draft }) {
   const [base, setBase] = useState(policy);
   const [start] = useState(initial);
-  const { draft, formed, setFormed, text, setText, marks, show } = useDraft(start);
+  const { draft, formed, setFormed, isYaml, yaml, text, setText, marks, show } = useDraft(start);
   const isDirty = JSON.stringify(draft) !== JSON.stringify(base ? draftOf(base) : start);
   useUnsaved(() => isDirty);
+  usePrefetchCodeViews();
 
   const gap = draft && firstGap(draft);
   const [marksGaps, setMarksGaps] = useState(false);
@@ -111,7 +126,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
   const fieldErrors = below(fieldErrorsOf(error), saveError ? "" : `configuration.${DRAFT_PATH}`);
   const isInPlace =
     fieldErrors.length > 0 &&
-    (text !== undefined || fieldErrors.every(({ field }) => /^(rules\[\d+\]|name|description)/.test(field)));
+    (isYaml || fieldErrors.every(({ field }) => /^(rules\[\d+\]|name|description)/.test(field)));
 
   const navigate = useNavigate();
   const action = complete && saveAction({ ...complete, name: complete.name || suggestedName(complete) }, base);
@@ -147,7 +162,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
       <SegmentedControl
         aria-label="View"
         data={[{ value: "Form", label: "Form", disabled: !draft }, "YAML"]}
-        value={text === undefined ? "Form" : "YAML"}
+        value={isYaml ? "YAML" : "Form"}
         onChange={show}
       />
       <ActionMenu of="the draft" items={[]} json={draft} read={action} />
@@ -156,7 +171,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
   const trials = { changes: change && [change], isValid: check.isSuccess, isInvalid: !complete || check.isError };
   const warnings = check.data?.warnings ?? [];
   // The form shows a rule's warnings in place.
-  const unplaced = warnings.filter(({ path }) => text !== undefined || !path.startsWith(`${DRAFT_PATH}rules[`));
+  const unplaced = warnings.filter(({ path }) => isYaml || !path.startsWith(`${DRAFT_PATH}rules[`));
   return (
     <Page
       title={base ? `Edit ${base.name}` : "New policy"}
@@ -186,7 +201,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
           )
         }
       >
-        {text === undefined ? (
+        {!isYaml ? (
           <PolicyForm
             draft={formed}
             onChange={setFormed}
@@ -194,13 +209,17 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
             marksGaps={marksGaps}
           />
         ) : (
-          <YamlField
-            label="The policy as YAML"
-            text={text}
-            onChange={setText}
-            marks={marks}
-            fieldErrors={fieldErrors}
-          />
+          <Loaded query={yaml} what="the YAML editor" height={350}>
+            {({ YamlField }) => (
+              <YamlField
+                label="The policy as YAML"
+                text={text}
+                onChange={setText}
+                marks={marks}
+                fieldErrors={fieldErrors}
+              />
+            )}
+          </Loaded>
         )}
       </Columns>
       <div className="save-bar">

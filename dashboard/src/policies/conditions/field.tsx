@@ -4,7 +4,7 @@ import { Button, Divider, Group, Input, Stack, Text } from "@mantine/core";
 import { IconPlus } from "@tabler/icons-react";
 import { Fragment, useRef, useState } from "react";
 import { flushSync } from "react-dom";
-import { ExpressionField } from "../expression";
+import { LazyExpressionField } from "../lazy-code";
 import { type Finding, FindingList, offsetOf } from "../findings";
 import { read } from "./read";
 import { RowFields } from "./row-fields";
@@ -48,7 +48,13 @@ export function ConditionField(props: Props) {
       {showsRows ? (
         <Rows {...props} groups={groups} />
       ) : (
-        <ExpressionField kind={coverage.stage} coverage={coverage} value={value} onChange={type} findings={findings} />
+        <LazyExpressionField
+          kind={coverage.stage}
+          coverage={coverage}
+          value={value}
+          onChange={type}
+          findings={findings}
+        />
       )}
     </div>
   );
