@@ -2,7 +2,7 @@
 
 import { Group, Stack, Text } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
-import { RecentCalls } from "../activity/calls";
+import { RecentCalls, usePreloadActivity } from "../activity/calls";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { Events } from "../audit/events";
@@ -10,11 +10,12 @@ import { Actor } from "../audit/sentence";
 import { PendingApprovals } from "../approvals/pending";
 import { Budgets } from "../budgets/meters";
 import { RuleBadge, RuleSentence } from "../policies/sentence";
-import { Requests } from "../stats/chart";
+import { Requests, usePeriod } from "../stats/chart";
 import { type Stats, useStats } from "../stats/stats";
 import { Nothing } from "../ui/empty";
 import { Untrusted } from "../ui/untrusted";
 import { count } from "../ui/format";
+import { usePage } from "../ui/list";
 import { Loaded } from "../ui/loaded";
 import { Name } from "../ui/name";
 import { Columns, Facts, Panel, Row, Rows } from "../ui/page";
@@ -22,6 +23,12 @@ import { Scopes, Status } from "../ui/status";
 import { Time } from "../ui/time";
 import { useAuthFailures } from "./failures";
 import type { Agent } from "./fields";
+
+const RECENT_EVENTS = 5;
+
+const useScopeStats = (id: string) => useStats({ agent_id: id, group_by: "scope", limit: 100 }, "7d");
+const useRules = (id: string) =>
+  useGet("/v1/agents/{id}/rules", { path: { id } }, { enabled: useCan()("policies:read") });
 
 export function AgentSummary({ agent }: { agent: Agent }) {
   const can = useCan();
@@ -48,11 +55,30 @@ export function AgentSummary({ agent }: { agent: Agent }) {
             </Link>
           }
         >
-          <Events filter={{ agent_id: id }} size={5} />
+          <Events filter={{ agent_id: id }} size={RECENT_EVENTS} />
         </Panel>
       )}
     </Columns>
   );
+}
+
+/** Starts the requests that the summary waits for. They need only the agent's ID. */
+export function PreloadSummary({ id }: { id: string }) {
+  // Browsers limit concurrent requests, so the agent itself goes first.
+  useGet("/v1/agents/{id}", { path: { id } });
+
+  const filter = { agent_id: id };
+  const [period] = usePeriod();
+  usePreloadActivity(filter);
+  useRules(id);
+  useScopeStats(id);
+  useStats(filter, period);
+  return useCan()("audit:read") && <PreloadEvents id={id} />;
+}
+
+function PreloadEvents({ id }: { id: string }) {
+  usePage({ path: "/v1/audit", params: { query: { agent_id: id } }, what: "events", size: RECENT_EVENTS });
+  return null;
 }
 
 /** Shows who caused an agent event, if the audit log has it. */
@@ -131,7 +157,7 @@ function Use({ scope, stats }: { scope: string; stats: Stats }) {
 }
 
 function AllowedScopes({ agent: { id, allowed_scope } }: { agent: Agent }) {
-  const stats = useStats({ agent_id: id, group_by: "scope", limit: 100 }, "7d");
+  const stats = useScopeStats(id);
   const list = (stats?: Stats) => (
     <Stack component="ul" gap="xs" m={0} p={0}>
       {(allowed_scope ?? stats?.groups.slice(0, 10).map(({ key }) => key))?.map((scope) => (
@@ -159,7 +185,7 @@ function AllowedScopes({ agent: { id, allowed_scope } }: { agent: Agent }) {
 }
 
 function Rules({ id }: { id: string }) {
-  const rules = useGet("/v1/agents/{id}/rules", { path: { id } });
+  const rules = useRules(id);
   return (
     <Panel
       title="Rules that may apply to this agent"

@@ -2,7 +2,7 @@
 
 import { Button, Code, Stack, Text } from "@mantine/core";
 import { Link, Navigate, useNavigate } from "@tanstack/react-router";
-import { RecentCalls, usePreloadActivity } from "../activity/calls";
+import { RecentCalls } from "../activity/calls";
 import { EVERY, useGet } from "../api/hooks";
 import { useCan, useIdentity } from "../api/session";
 import { History } from "../audit/events";
@@ -24,7 +24,7 @@ import { ResourceMenu } from "./actions";
 import { editResource, FORMATS, PERSON_CLAIMS, type Resource } from "./form";
 import { AllowedPeople } from "./people";
 import { variables, verifying } from "./snippets";
-import { CallRules, Tools } from "./tools";
+import { CallRules, PreloadCallsAndRules, Tools } from "./tools";
 import { Upstream } from "./upstream";
 import { BusiestAgents } from "../stats/agents";
 import { Requests } from "../stats/chart";
@@ -56,13 +56,13 @@ function ById({ id }: { id: string }) {
   const can = useCan();
   const navigate = useNavigate();
   const query = useGet("/v1/resources/{id}", { path: { id } });
-  usePreloadActivity({ resource: id });
   return (
     <ObjectPage
       query={query}
       id={id}
       parent={PARENT}
       noun="resource"
+      preload={<PreloadCallsAndRules filter={{ resource: id }} />}
       gone="The resource was deleted, or belongs to the other environment."
     >
       {(resource) => (

@@ -2,7 +2,7 @@
 
 import { Alert, Button } from "@mantine/core";
 import { useNavigate } from "@tanstack/react-router";
-import { RecentCalls, usePreloadActivity } from "../activity/calls";
+import { RecentCalls } from "../activity/calls";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { PendingApprovals } from "../approvals/pending";
@@ -17,18 +17,18 @@ import { type Resource, useCanDefineResources } from "./form";
 import type { Tool } from "./signature";
 import { ToolArguments } from "./tool-arguments";
 import { addTool, editTool, hideTool, removeTool } from "./tool-form";
-import { CallRules } from "./tools";
+import { CallRules, PreloadCallsAndRules } from "./tools";
 
 /** `id` is the resource's. A tool that it does not list has a page too, because calls can name any tool. */
 export function ToolPage({ id, name }: { id: string; name: string }) {
   const query = useGet("/v1/resources/{id}", { path: { id } });
-  usePreloadActivity({ resource: id, tool: name });
   return (
     <ObjectPage
       query={query}
       id={id}
       parent={{ title: "Resources", to: "/resources" }}
       noun="resource"
+      preload={<PreloadCallsAndRules filter={{ resource: id, tool: name }} />}
       gone="The resource was deleted, or belongs to the other environment."
     >
       {(resource) => <LoadedTool resource={resource} name={name} />}

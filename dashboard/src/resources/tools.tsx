@@ -4,6 +4,8 @@ import { Button, Group, Text, TextInput } from "@mantine/core";
 import { IconSearch } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
+import { usePreloadActivity } from "../activity/calls";
+import type { CallFilter } from "../activity/query";
 import { useAll } from "../api/hooks";
 import { useCan } from "../api/session";
 import { type CalledTool, callRulesAt, isForTool, type PlacedRule } from "../policies/applying";
@@ -31,6 +33,13 @@ const HEADER_HEIGHT = 38;
 const ROW_HEIGHT = 57.5;
 
 const usePolicies = () => useAll("/v1/policies", { enabled: useCan()("policies:read") });
+
+/** Starts the requests of a resource's or tool's page that need only the resource's ID. */
+export function PreloadCallsAndRules({ filter }: { filter: CallFilter }) {
+  usePreloadActivity(filter);
+  usePolicies();
+  return null;
+}
 
 /** A listed tool, or only the name of one that was called. */
 type Item = Partial<Tool> & CalledTool;

@@ -2,12 +2,11 @@
 
 import { Alert, Button } from "@mantine/core";
 import { createFileRoute } from "@tanstack/react-router";
-import { usePreloadActivity } from "../activity/calls";
 import { AgentMenu, pauseAgent, resumeAgent, revokeAgent } from "../agents/actions";
 import { Credentials } from "../agents/credentials";
 import type { Agent } from "../agents/fields";
 import { AgentSettings } from "../agents/settings";
-import { AgentSummary, By } from "../agents/summary";
+import { AgentSummary, By, PreloadSummary } from "../agents/summary";
 import { LiveTokens } from "../agents/tokens";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
@@ -27,10 +26,9 @@ const PARENT = { title: "Agents", to: "/agents" } as const;
 function LoadedAgent() {
   const { id } = Route.useParams();
   const agent = useGet("/v1/agents/{id}", { path: { id } });
-  usePreloadActivity({ agent_id: id });
   const gone = "It was revoked some time ago, or belongs to the other environment.";
   return (
-    <ObjectPage query={agent} id={id} parent={PARENT} noun="agent" gone={gone}>
+    <ObjectPage query={agent} id={id} parent={PARENT} noun="agent" gone={gone} preload={<PreloadSummary id={id} />}>
       {(agent) => <AgentPage agent={agent} />}
     </ObjectPage>
   );

@@ -9,6 +9,7 @@ import { Empty } from "./empty";
 import { Loaded } from "./loaded";
 import { isId } from "./name";
 import { Page } from "./page";
+import { useParam } from "./params";
 
 type Props<Data> = Pick<ComponentProps<typeof Page>, "parent"> & {
   query: Query<Data>;
@@ -17,11 +18,14 @@ type Props<Data> = Pick<ComponentProps<typeof Page>, "parent"> & {
   noun: string;
   /** Explains why the object might not exist. */
   gone: string;
+  /** Starts the first tab's requests in parallel with `query`. It is mounted only until `query` first settles. */
+  preload?: ReactNode;
   children: (data: Data) => ReactNode;
 };
 
 /** Renders `children` once loaded. If the object is gone, even while on screen, only its history is shown. */
-export function ObjectPage<Data>({ query, id, parent, noun, gone, children }: Props<Data>) {
+export function ObjectPage<Data>({ query, id, parent, noun, gone, preload, children }: Props<Data>) {
+  const [tab] = useParam("tab");
   const isGone = hasStatus(query.error, 404);
   const loaded = (
     <Loaded query={query} what={`the ${noun}`} height={320}>
@@ -31,6 +35,7 @@ export function ObjectPage<Data>({ query, id, parent, noun, gone, children }: Pr
   if (query.data !== undefined && !isGone) return loaded;
   return (
     <Page title={noun.replace(/^./, (first) => first.toUpperCase())} parent={parent} id={isId(id) ? id : undefined}>
+      {!query.isFetched && !tab && preload}
       {isGone ? (
         <Empty
           icon={IconGhost2}
