@@ -11,6 +11,7 @@ pub mod http;
 pub mod invocation;
 pub mod key;
 pub mod limits;
+pub mod model;
 pub mod output;
 pub mod pasted;
 pub mod progress;
