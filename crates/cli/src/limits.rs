@@ -11,7 +11,7 @@ pub const MONITOR_PATIENCE_S: u64 = 300;
 /// doubles each time.
 pub const MONITOR_RETRY_MAX_S: u64 = 15;
 /// Response timeout, except for exports.
-pub const MONITOR_ANSWER_MAX_S: u64 = 40;
+pub const MONITOR_RESPONSE_MAX_S: u64 = 40;
 /// How long one round may spend reading a node's events. The next round resumes from there.
 pub const MONITOR_EVENTS_MAX_S: u64 = 240;
 /// Maximum attempts per request when a node is busy, or prunes while the archive is being read.

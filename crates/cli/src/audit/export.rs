@@ -9,7 +9,7 @@ use clap::ArgMatches;
 use reqwest::Response;
 
 use super::{
-    inputs::{Keys, refused},
+    inputs::{Keys, rejected},
     proofs::{for_chain, get, published_keys, receipt_request},
 };
 use crate::{
@@ -30,32 +30,43 @@ pub async fn run(out: &Path, format: Option<Format>, flags: &ArgMatches) -> Resu
         let why = "the export has no checkpoint. Check that no proxy strips the AuthRAI-… headers";
         Failure::new(Exit::Data, format!("{}: {why}", client.url))
     })?;
+
     // Fetch the first event's receipt now, because the event may be pruned during the download.
     let receipt = match first_seq {
         0 | 1 => None,
         _ => Some(get(flags, receipt_request(first_seq)).await?),
     };
     let Keys(keys) = published_keys(flags).await?;
-    let signed = |key| Some((key, Checkpoint::open(&note, slice::from_ref(key)).ok()?));
-    let (key, checkpoint) = (keys.iter().find_map(signed))
-        .ok_or_else(|| refused(&client.url, &"the export is not signed by any published key"))?;
+    let (key, checkpoint) = keys
+        .iter()
+        .find_map(|key| {
+            let checkpoint = Checkpoint::open(&note, slice::from_ref(key)).ok()?;
+            Some((key, checkpoint))
+        })
+        .ok_or_else(|| rejected(&client.url, &"the export is not signed by any published key"))?;
 
-    let failed = |error| output::unwritable(out, &error);
-    let mut file = File::create(out).map_err(failed)?;
-    progress::download(response, &mut file, |error| http::no_response(&client.url, &error), failed)
-        .await?;
-    file.sync_all().map_err(failed)?;
+    let unwritable = |error| output::unwritable(out, &error);
+    let mut file = File::create(out).map_err(unwritable)?;
+    progress::download(
+        response,
+        &mut file,
+        |error| http::no_response(&client.url, &error),
+        unwritable,
+    )
+    .await?;
+    file.sync_all().map_err(unwritable)?;
 
     let events = output::counted(checkpoint.size.saturating_sub(first_seq.max(1) - 1), "event");
     print(&format!("{events} in {}.\n", out.display()))?;
     if format == Format::Ocsf {
         return Ok(());
     }
+
     let mut command = format!("authrai audit verify {}", quoted(out));
     let files = [("checkpoint", "checkpoint", Some(note)), ("receipt", "tlog-proof", receipt)];
-    for (flag, ending, text) in files {
+    for (flag, extension, text) in files {
         let Some(text) = text else { continue };
-        let path = out.with_added_extension(ending);
+        let path = out.with_added_extension(extension);
         output::replace(&path, 0o666, text.as_bytes())?;
         command += &format!(" --{flag} {}", quoted(path));
     }
@@ -64,7 +75,9 @@ pub async fn run(out: &Path, format: Option<Format>, flags: &ArgMatches) -> Resu
 
 /// Returns an export's closing signed checkpoint and the position of its first event.
 fn bounds(response: &Response) -> Option<(String, u64)> {
-    let header = |name: &str| response.headers().get(name)?.to_str().ok();
-    let note = String::from_utf8(STANDARD.decode(header("authrai-checkpoint")?).ok()?).ok()?;
-    Some((note, header("authrai-first-seq")?.parse().ok()?))
+    let headers = response.headers();
+    let note = STANDARD.decode(headers.get("authrai-checkpoint")?).ok()?;
+    let note = String::from_utf8(note).ok()?;
+    let first_seq = headers.get("authrai-first-seq")?.to_str().ok()?.parse().ok()?;
+    Some((note, first_seq))
 }

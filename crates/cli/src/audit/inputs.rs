@@ -47,26 +47,28 @@ pub fn formats() -> impl TypedValueParser<Value = Format> {
 }
 
 /// Builds the error for an input that failed verification.
-pub fn refused(name: &dyn Display, why: &dyn Display) -> Failure {
+pub fn rejected(name: &dyn Display, why: &dyn Display) -> Failure {
     Failure::new(Exit::Negative, untrusted::line(&format!("{name}: {why}")))
 }
 
 /// Reads an input no larger than a receipt. A larger one is rejected without being read in full.
 pub fn read_short(file: impl Read, name: &dyn Display) -> Result<String, Failure> {
     let mut bytes = Vec::new();
-    let read = file.take(RECEIPT_MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
-    read.map_err(|error| unreadable(name, &error))?;
-    String::from_utf8(bytes).map_err(|_| refused(name, &"it is not valid UTF-8"))
+    file.take(RECEIPT_MAX_BYTES as u64 + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| unreadable(name, &error))?;
+    String::from_utf8(bytes).map_err(|_| rejected(name, &"it is not valid UTF-8"))
 }
 
 fn read_text(path: &Path) -> Result<String, Failure> {
     let name = path.display();
-    read_short(File::open(path).map_err(|error| unreadable(&name, &error))?, &name)
+    let file = File::open(path).map_err(|error| unreadable(&name, &error))?;
+    read_short(file, &name)
 }
 
 /// Reads a receipt without verifying it.
 pub fn read_receipt(path: &Path) -> Result<Receipt, Failure> {
-    read_text(path)?.parse().map_err(|error| refused(&path.display(), &error))
+    read_text(path)?.parse().map_err(|error| rejected(&path.display(), &error))
 }
 
 /// Reads the signed note from a checkpoint or receipt file without verifying it.
@@ -76,17 +78,25 @@ pub fn read_note(path: &Path) -> Result<String, Failure> {
 }
 
 /// Opens the archive at a URL, or in a directory.
-pub fn open_archive(place: &str) -> Result<Archive, Failure> {
-    let directory = (!place.contains("://")).then(|| std::path::absolute(place).ok());
-    let url = directory.flatten().and_then(|path| Url::from_file_path(path).ok());
-    Archive::open(url.as_ref().map_or(place, Url::as_str))
+pub fn open_archive(location: &str) -> Result<Archive, Failure> {
+    let url = directory_url(location);
+    Archive::open(url.as_ref().map_or(location, Url::as_str))
         .map_err(|error| Failure::new(Exit::Usage, error.to_string()))
 }
 
+/// Converts a directory to a `file:` URL. Returns `None` if `location` is already a URL.
+fn directory_url(location: &str) -> Option<Url> {
+    if location.contains("://") {
+        return None;
+    }
+    Url::from_file_path(std::path::absolute(location).ok()?).ok()
+}
+
 impl From<ArchivedChainError> for Failure {
-    fn from(flaw: ArchivedChainError) -> Self {
-        let is_silent = matches!(flaw, ArchivedChainError::Archive(ArchiveError::Store { .. }));
-        let exit = if is_silent { Exit::Unavailable } else { Exit::Negative };
-        Self::new(exit, untrusted::line(&flaw.to_string()))
+    fn from(error: ArchivedChainError) -> Self {
+        let is_unreachable =
+            matches!(error, ArchivedChainError::Archive(ArchiveError::Store { .. }));
+        let exit = if is_unreachable { Exit::Unavailable } else { Exit::Negative };
+        Self::new(exit, untrusted::line(&error.to_string()))
     }
 }

@@ -57,12 +57,12 @@ pub enum Command {
 }
 
 /// Adds the node and log selection flags to the subcommands of `group` that need them.
-pub fn with_flags(group: clap::Command) -> clap::Command {
-    let connected = |command: clap::Command| remote::with_connection(command.args(flag::chain()));
-    ["monitor", "checkpoint", "proof", "consistency", "export"]
-        .into_iter()
-        .fold(group, |group, name| group.mut_subcommand(name, connected))
-        .mut_subcommand("keys", remote::with_connection)
+pub fn with_flags(mut group: clap::Command) -> clap::Command {
+    for name in ["monitor", "checkpoint", "proof", "consistency", "export"] {
+        group = group
+            .mut_subcommand(name, |command| remote::with_connection(command.args(flag::chain())));
+    }
+    group.mut_subcommand("keys", remote::with_connection)
 }
 
 /// Runs `authrai audit`. `matches` are the top-level matches.
@@ -74,6 +74,7 @@ pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> 
     while let Some((_, inner)) = flags.subcommand() {
         flags = inner;
     }
+
     match command {
         Command::Verify(verify) => verify.run().await,
         Command::Monitor(monitor) => Box::pin(monitor.run(flags)).await,

@@ -7,7 +7,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::{ArgMatches, Args};
 use serde_json::json;
 
-use super::inputs::{KEYS_PATH, Keys, open_archive, refused};
+use super::inputs::{KEYS_PATH, Keys, open_archive, rejected};
 use crate::{
     Exit, Failure,
     output::print,
@@ -32,28 +32,29 @@ impl Source {
     /// Opens the archived log, if `--archive` was given.
     async fn open(self, flags: &ArgMatches) -> Result<Option<ArchivedChain>, Failure> {
         let Some(archive) = self.archive else { return Ok(None) };
-        let offline = |Failure { exit, message }| {
-            Failure::new(
-                exit,
-                format!("{message}\nPass --origin and --key to work without a node."),
-            )
-        };
+
         let Keys(keys) = match self.key {
             Some(keys) => keys,
-            None => published_keys(flags).await.map_err(offline)?,
+            None => published_keys(flags).await.map_err(with_offline_hint)?,
         };
         let origin = match self.origin {
             Some(origin) => origin,
             None => {
-                let note =
-                    get(flags, Request::get("/v1/audit/checkpoint")).await.map_err(offline)?;
+                let note = get(flags, Request::get("/v1/audit/checkpoint"))
+                    .await
+                    .map_err(with_offline_hint)?;
                 Checkpoint::open(&note, &keys)
-                    .map_err(|why| refused(&"the checkpoint", &why))?
+                    .map_err(|why| rejected(&"the checkpoint", &why))?
                     .origin
             }
         };
+
         Ok(Some(ArchivedChain::open(open_archive(&archive)?, &origin, &keys).await?))
     }
+}
+
+fn with_offline_hint(Failure { exit, message }: Failure) -> Failure {
+    Failure::new(exit, format!("{message}\nPass --origin and --key to work without a node."))
 }
 
 /// Returns a client and `request`, both targeting the log selected by the flags.
@@ -77,7 +78,7 @@ pub async fn get(flags: &ArgMatches, request: Request) -> Result<String, Failure
 pub async fn published_keys(flags: &ArgMatches) -> Result<Keys, Failure> {
     let client = Client::anonymous(Access::of(flags, false)?)?;
     let text = client.text(&Request::get(KEYS_PATH)).await?;
-    Keys::parse(&text).map_err(|why| refused(&format!("{}{KEYS_PATH}", client.url), &why))
+    Keys::parse(&text).map_err(|why| rejected(&format!("{}{KEYS_PATH}", client.url), &why))
 }
 
 /// Builds the request for the receipt of event `seq`.
@@ -99,7 +100,9 @@ pub async fn checkpoint(flags: &ArgMatches) -> Result<(), Failure> {
 /// Runs `authrai audit proof`.
 pub async fn receipt(seq: u64, source: Source, flags: &ArgMatches) -> Result<(), Failure> {
     print(&match source.open(flags).await? {
-        Some(chain) => chain.receipt(seq).await.map_err(|it| explained(it, &chain))?.to_string(),
+        Some(chain) => {
+            chain.receipt(seq).await.map_err(|error| explained(error, &chain))?.to_string()
+        }
         None => get(flags, receipt_request(seq)).await?,
     })
 }
@@ -114,10 +117,11 @@ pub async fn consistency(
     if from > to {
         return Err(Failure::new(Exit::Usage, "FROM is the older size and must not exceed TO"));
     }
+
     let proof = match source.open(flags).await? {
         Some(chain) => {
             let (hashes, _) =
-                chain.consistency(from, to).await.map_err(|it| explained(it, &chain))?;
+                chain.consistency(from, to).await.map_err(|error| explained(error, &chain))?;
             let hashes: Vec<_> = hashes.iter().map(|hash| STANDARD.encode(hash)).collect();
             json!({"from": from, "to": to, "hashes": hashes})
         }
@@ -131,9 +135,10 @@ pub async fn consistency(
 }
 
 /// If the archive is missing an event, explains which events it has.
-fn explained(flaw: ArchivedChainError, chain: &ArchivedChain) -> Failure {
-    let ArchivedChainError::NotArchived(_) = flaw else { return flaw.into() };
-    let has = match chain.objects().first() {
+fn explained(error: ArchivedChainError, chain: &ArchivedChain) -> Failure {
+    let ArchivedChainError::NotArchived(_) = error else { return error.into() };
+
+    let contents = match chain.objects().first() {
         Some(object) => {
             format!("events {} to {} of {}", object.first, chain.end(), object.origin)
         }
@@ -141,5 +146,5 @@ fn explained(flaw: ArchivedChainError, chain: &ArchivedChain) -> Failure {
     };
     let remedy = "Newer events are on the nodes. For events from before a restore, pass the \
                   --origin named in the cluster.restored event";
-    refused(&flaw, &format!("the archive has {has}. {remedy}"))
+    rejected(&error, &format!("the archive has {contents}. {remedy}"))
 }

@@ -14,12 +14,12 @@ use authrai_audit::{
         receipt,
     },
 };
-use authrai_core::Hash;
+use authrai_core::{Hash, Head};
 use authrai_sys::untrusted;
 use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
 use clap::Args;
 
-use super::inputs::{Keys, formats, open_archive, read_note, read_receipt, read_short, refused};
+use super::inputs::{Keys, formats, open_archive, read_note, read_receipt, read_short, rejected};
 use crate::{
     Exit, Failure,
     output::{buffered, counted, open, print, unreadable},
@@ -79,18 +79,21 @@ impl Verify {
         if name.contains("://") || self.input.is_dir() {
             return self.archive(&name).await;
         }
-        let (name, mut file): (_, Box<dyn BufRead>) = match self.input == Path::new("-") {
-            true => ("standard input", Box::new(buffered(io::stdin()))),
-            false => (name.as_str(), Box::new(open(&self.input)?)),
+
+        let (name, mut file): (_, Box<dyn BufRead>) = if self.input == Path::new("-") {
+            ("standard input", Box::new(buffered(io::stdin())))
+        } else {
+            (name.as_str(), Box::new(open(&self.input)?))
         };
+
         let start = file.fill_buf().map_err(|error| unreadable(&name, &error))?;
         let is_receipt = start.starts_with(Receipt::FIRST_LINE.as_bytes())
-            || self.input.extension().is_some_and(|ending| ending == "tlog-proof");
+            || self.input.extension().is_some_and(|extension| extension == "tlog-proof");
         if is_receipt { self.receipt(name, file) } else { self.export(name, file) }
     }
 
     fn keys(&self) -> &[VerifierKey] {
-        self.key.as_ref().map_or(&[], |keys| &keys.0)
+        self.key.as_ref().map_or(&[], |Keys(keys)| keys)
     }
 
     /// Returns the `--checkpoint` checkpoint, provided a trusted key signed it for the expected
@@ -98,17 +101,18 @@ impl Verify {
     fn checkpoint(&self) -> Result<Option<Checkpoint>, Failure> {
         let Some(path) = &self.checkpoint else { return Ok(None) };
         let checkpoint = Checkpoint::open(&read_note(path)?, self.keys())
-            .map_err(|why| refused(&path.display(), &why))?;
+            .map_err(|why| rejected(&path.display(), &why))?;
         if self.origin.as_ref().is_some_and(|origin| *origin != checkpoint.origin) {
             let why = format!("it belongs to another audit log, {}", checkpoint.origin);
-            return Err(refused(&path.display(), &why));
+            return Err(rejected(&path.display(), &why));
         }
         Ok(Some(checkpoint))
     }
 
     fn receipt(&self, name: &str, file: impl BufRead) -> Result<(), Failure> {
         let receipt: Receipt =
-            read_short(file, &name)?.parse().map_err(|why| refused(&name, &why))?;
+            read_short(file, &name)?.parse().map_err(|why| rejected(&name, &why))?;
+
         if self.checkpoint.is_some() || self.head.is_some() || self.after_seq.is_some() {
             return Err(usage(
                 "a receipt has its own checkpoint and takes only --key and --origin. To compare \
@@ -122,9 +126,11 @@ impl Verify {
                  key, and the origin is the first line of `authrai audit checkpoint`",
             )
         })?;
+
         let (event, Checkpoint { size, .. }) =
-            receipt::check(&receipt, self.keys(), origin).map_err(|why| refused(&name, &why))?;
-        let (seq, event) = (event.seq, event.json());
+            receipt::check(&receipt, self.keys(), origin).map_err(|why| rejected(&name, &why))?;
+        let seq = event.seq;
+        let event = event.json();
         print(&format!("{name}: proved\norigin: {origin}\nevent: {seq} of {size}\n\n{event}\n"))
     }
 
@@ -134,12 +140,10 @@ impl Verify {
                 "{name} is not a receipt, and exports are not signed: add --checkpoint"
             )));
         }
-        let edge = |path: &PathBuf| {
-            receipt::head_before(&read_receipt(path)?).map_err(|why| refused(&path.display(), &why))
-        };
-        let edge = self.receipt.as_ref().map(edge).transpose()?;
-        let after_seq = self.after_seq.or(edge.as_ref().map(|edge| edge.seq));
-        let (after_seq, checkpoint) = (after_seq.unwrap_or(0), self.checkpoint()?);
+
+        let edge = self.receipt.as_deref().map(head_before_receipt).transpose()?;
+        let after_seq = self.after_seq.or(edge.as_ref().map(|edge| edge.seq)).unwrap_or(0);
+        let checkpoint = self.checkpoint()?;
         let expected = Expected { after_seq, edge, checkpoint, head: self.head };
         // A JSON Lines export without events is an empty file, so its format cannot be detected.
         let by_name = Format::of_file(&self.input).filter(|format| *format == Format::Jsonl);
@@ -153,26 +157,31 @@ impl Verify {
                 "--head and --receipt are for exports; an archive takes --checkpoint",
             ));
         }
-        let (archive, checkpoint) = (open_archive(name)?, self.checkpoint()?);
-        let Some(origin) = self.origin.as_ref().or(checkpoint.as_ref().map(|it| &it.origin)) else {
+
+        let archive = open_archive(name)?;
+        let checkpoint = self.checkpoint()?;
+        let signed_origin = checkpoint.as_ref().map(|checkpoint| &checkpoint.origin);
+        let Some(origin) = self.origin.as_ref().or(signed_origin) else {
             let origins = archive.origins().await.map_err(ArchivedChainError::from)?;
-            let lines: String = origins.iter().map(|it| format!("\n  {it}")).collect();
+            let lines: String = origins.iter().map(|origin| format!("\n  {origin}")).collect();
             let logs = counted(origins.len(), "log");
             return Err(usage(format!(
                 "an archive needs --key and --origin. It has {logs}:{lines}"
             )));
         };
+
         let chain = ArchivedChain::open(archive, origin, self.keys()).await?;
         let first_seq = self.after_seq.unwrap_or(0) + 1;
-        let flaws =
+        let errors =
             chain.check(first_seq, checkpoint.as_ref()).await.map_err(ArchivedChainError::from)?;
-        if !flaws.is_empty() {
-            let lines: String = flaws.iter().map(|flaw| flaw_line(flaw, &chain)).collect();
+        if !errors.is_empty() {
+            let lines: String = errors.iter().map(|error| error_line(error, &chain)).collect();
             let message = format!("{name} is not intact for {origin}:{lines}");
             return Err(Failure::new(Exit::Negative, message));
         }
-        let (objects, last) =
-            (chain.objects().iter().filter(|it| it.last >= first_seq), chain.end());
+
+        let objects = chain.objects().iter().filter(|object| object.last >= first_seq);
+        let last = chain.end();
         let reach = match checkpoint {
             Some(Checkpoint { size, .. }) => {
                 format!("Events up to {size} match the checkpoint.")
@@ -186,10 +195,14 @@ impl Verify {
     }
 }
 
+fn head_before_receipt(path: &Path) -> Result<Head, Failure> {
+    receipt::head_before(&read_receipt(path)?).map_err(|why| rejected(&path.display(), &why))
+}
+
 /// Formats a verification error, with a possible benign cause.
-fn flaw_line(flaw: &ArchivedChainError, chain: &ArchivedChain) -> String {
+fn error_line(error: &ArchivedChainError, chain: &ArchivedChain) -> String {
     let start = chain.objects().first().map_or(0, |object| object.first);
-    let hint = match flaw {
+    let hint = match error {
         ArchivedChainError::Gap { last, .. } if *last < start => {
             format!(". If they were pruned before this archive began, add --after-seq {last}")
         }
@@ -201,7 +214,7 @@ fn flaw_line(flaw: &ArchivedChainError, chain: &ArchivedChain) -> String {
         }
         _ => String::new(),
     };
-    format!("\n  {}{hint}", untrusted::line(&flaw.to_string()))
+    format!("\n  {}{hint}", untrusted::line(&error.to_string()))
 }
 
 fn not_intact(name: &str, failure: &offline::ExportError) -> Failure {
@@ -234,6 +247,7 @@ fn not_intact(name: &str, failure: &offline::ExportError) -> Failure {
 fn report(name: &str, intact: &VerifiedExport, expected: &Expected) -> String {
     let VerifiedExport { length, head, confirmed } = *intact;
     let Expected { after_seq, checkpoint, .. } = expected;
+
     let mut text = format!("{name}: intact\n");
     if let Some(checkpoint) = checkpoint {
         text += &format!("origin: {}\n", checkpoint.origin);
@@ -241,8 +255,12 @@ fn report(name: &str, intact: &VerifiedExport, expected: &Expected) -> String {
     if *after_seq > 0 {
         text += &format!("first: {}\n", after_seq + 1);
     }
-    let known = checkpoint.as_ref().map(|it| ("checkpoint", it.size));
-    let reach = match known.or(confirmed.map(|seq| ("head", seq))) {
+
+    let anchor = match checkpoint {
+        Some(checkpoint) => Some(("checkpoint", checkpoint.size)),
+        None => confirmed.map(|seq| ("head", seq)),
+    };
+    let reach = match anchor {
         None => "Pass --checkpoint or --head to detect a truncated or completely rewritten log."
             .to_owned(),
         Some((what, seq)) if seq - after_seq == length => {

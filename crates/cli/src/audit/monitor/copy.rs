@@ -43,16 +43,17 @@ impl EventCopy {
     }
 
     /// Returns the position to resume from, or `None` if the copy has not started.
-    pub fn position(&self, known: Option<&Copied>) -> Result<Option<Copied>, Failure> {
-        let known = known.filter(|known| known.origin == self.origin);
+    pub fn position(&self, saved: Option<&Copied>) -> Result<Option<Copied>, Failure> {
+        let saved = saved.filter(|saved| saved.origin == self.origin);
         let length = fs::metadata(&self.path).map_or(0, |file| file.len());
-        let problem = match known {
-            Some(known) if length < known.bytes => {
+
+        let problem = match saved {
+            Some(saved) if length < saved.bytes => {
                 "is missing events that the monitor wrote to it. Restore it, or start over with a \
                  new state file and directory"
             }
             None if length > 0 => "does not belong to this state file. Choose another directory",
-            _ => return Ok(known.filter(|_| length > 0).cloned()),
+            _ => return Ok(saved.filter(|_| length > 0).cloned()),
         };
         Err(Failure::new(Exit::Data, format!("the copy {} {problem}", self.path.display())))
     }
@@ -63,9 +64,10 @@ impl EventCopy {
         let head = match node.retained(true).await {
             Ok((_, Some(first))) if first.index > 0 => {
                 self.write_beside("tlog-proof", &first.to_string())?;
-                receipt::head_before(&first).map_err(|why| node.wrong("its oldest event", &why))
+                receipt::head_before(&first).map_err(|why| node.invalid("its oldest event", &why))
             }
-            other => other.map(|_| Head::START),
+            Ok(_) => Ok(Head::START),
+            Err(alarm) => Err(alarm),
         };
         Ok(head.map(|head| Copied { origin: self.origin.clone(), head, bytes: 0 }))
     }
@@ -78,22 +80,25 @@ impl EventCopy {
         node: &Node,
         Signed { note, tree }: &Signed,
     ) -> Result<Option<Alarm>, Failure> {
-        let failed = |error: io::Error| output::unwritable(&self.path, &error);
+        let unwritable = |error: io::Error| output::unwritable(&self.path, &error);
         let mut staged =
-            BufWriter::new(tempfile::tempfile_in(folder_of(&self.path)).map_err(failed)?);
-        let (mut head, mut written) = (position.head.clone(), Ok(()));
-        let mut keep = |line: &[u8]| {
+            BufWriter::new(tempfile::tempfile_in(folder_of(&self.path)).map_err(unwritable)?);
+
+        let mut head = position.head.clone();
+        let mut written = Ok(());
+        let followed = events::follow(&mut head, prover, node, tree, IfPruned::Fail, &mut |line| {
             if written.is_ok() {
                 written = staged.write_all(line);
             }
-        };
-        let followed =
-            events::follow(&mut head, prover, node, tree, IfPruned::Fail, &mut keep).await;
+        })
+        .await;
+
         // Keep the progress of an interrupted download, so that even a very long log is eventually
         // copied.
         if matches!(followed, Ok(()) | Err(Alarm::Unreachable(_))) {
-            let appended = written.and_then(|()| self.write_at(position.bytes, staged));
-            (position.bytes, position.head) = (appended.map_err(failed)?, head);
+            written.map_err(unwritable)?;
+            position.bytes = self.write_at(position.bytes, staged).map_err(unwritable)?;
+            position.head = head;
         }
         if followed.is_ok() {
             self.write_beside("checkpoint", note)?;
@@ -106,6 +111,7 @@ impl EventCopy {
     fn write_at(&self, offset: u64, staged: BufWriter<File>) -> io::Result<u64> {
         let mut staged = staged.into_inner()?;
         staged.rewind()?;
+
         let mut file = File::options()
             .write(true)
             .create(true)
@@ -114,6 +120,7 @@ impl EventCopy {
             .open(&self.path)?;
         file.seek(SeekFrom::Start(offset))?;
         let copied = io::copy(&mut staged, &mut file)?;
+
         file.sync_all()?;
         File::open(folder_of(&self.path))?.sync_all()?;
         Ok(offset + copied)

@@ -35,12 +35,12 @@ pub async fn follow(
     keep: Sink<'_>,
 ) -> Result<(), Alarm> {
     fetch_all(head, prover, node, tree, if_pruned, keep).await?;
-    let why = format!("its events do not match its signed checkpoint at size {}", tree.size);
-    if (head.seq, head.root()) == (tree.size, tree.root) {
-        Ok(())
-    } else {
-        Err(node.wrong("the export", &why))
+    if head.seq == tree.size && head.root() == tree.root {
+        return Ok(());
     }
+
+    let why = format!("its events do not match its signed checkpoint at size {}", tree.size);
+    Err(node.invalid("the export", &why))
 }
 
 async fn fetch_all(
@@ -56,10 +56,10 @@ async fn fetch_all(
         match fetch(head, node, tree.size, keep).await {
             Err(Alarm::Pruned(_)) if head.seq == 0 && if_pruned == IfPruned::SkipToNewest => {
                 let what = "the receipt of its newest event";
-                let before = receipt::head_before(&node.receipt(tree.size).await?);
-                *head = before.map_err(|why| node.wrong(what, &why))?;
+                let newest = node.receipt(tree.size).await?;
+                *head = receipt::head_before(&newest).map_err(|why| node.invalid(what, &why))?;
                 if head.seq.checked_add(1) != Some(tree.size) {
-                    return Err(node.wrong(what, &"it belongs to a different event"));
+                    return Err(node.invalid(what, &"it belongs to a different event"));
                 }
             }
             Err(pruned @ Alarm::Pruned(_)) => {
@@ -67,9 +67,10 @@ async fn fetch_all(
                 let end = chain.end().clamp(head.seq + 1, tree.size);
                 chain.advance(head, end, &mut *keep).await.map_err(Alarm::of_archive)?;
             }
-            fetched => return fetched,
+            result => return result,
         }
     }
+
     fetch(head, node, tree.size, keep).await
 }
 
@@ -77,42 +78,48 @@ async fn fetch(head: &mut Head, node: &Node, size: u64, keep: Sink<'_>) -> Resul
     if head.seq >= size {
         return Ok(());
     }
+
     let response = node.events(head.seq).await?;
     let expected =
         Expected { after_seq: head.seq, edge: Some(head.clone()), ..Expected::default() };
     let mut checker = ChainChecker::new(expected);
-    let read = read(response, &mut checker, node, size, keep).await;
-    *head = checker.head().unwrap_or(head).clone();
-    read
+    let result = read(response, &mut checker, node, size, keep).await;
+
+    if let Some(verified) = checker.head() {
+        head.clone_from(verified);
+    }
+    result
 }
 
-/// Verifies the lines of `answer` up to event `size`. The export may be longer if the log has
+/// Verifies the lines of `response` up to event `size`. The export may be longer if the log has
 /// grown.
 async fn read(
-    mut answer: Response,
+    mut response: Response,
     checker: &mut ChainChecker,
     node: &Node,
     size: u64,
     keep: Sink<'_>,
 ) -> Result<(), Alarm> {
     let mut line = Vec::new();
-    while let Some(piece) = answer.chunk().await.map_err(|error| node.silent(&error))? {
-        for part in piece.split_inclusive(|byte| *byte == b'\n') {
+    while let Some(chunk) = response.chunk().await.map_err(|error| node.unreachable(&error))? {
+        for part in chunk.split_inclusive(|byte| *byte == b'\n') {
             line.extend_from_slice(part);
             if line.ends_with(b"\n") || line.len() > AUDIT_ROW_MAX_BYTES {
                 let row = checker.next_row();
                 offline::read_lines(line.as_slice(), checker)
-                    .map_err(|why| node.wrong("the export", &why))?;
+                    .map_err(|why| node.invalid("the export", &why))?;
                 if checker.next_row() > row {
                     keep(&line);
                 }
                 line.clear();
             }
+
             if checker.head().is_some_and(|head| head.seq >= size) {
                 return Ok(());
             }
         }
     }
+
     // Behind a load balancer, the export may come from a lagging node.
     Err(Alarm::Unreachable(format!("{} ended its export before event {size}", node.url)))
 }

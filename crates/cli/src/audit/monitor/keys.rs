@@ -14,8 +14,11 @@ use super::{
 /// Returns the first of `keys` that signed `note`, along with the checkpoint.
 pub fn signer(keys: &[VerifierKey], note: &str) -> Result<(VerifierKey, Signed), tlog::Error> {
     let signed = Signed::open(note, keys)?;
-    let key = keys.iter().find(|key| Signed::open(note, slice::from_ref(key)).is_ok());
-    Ok((key.ok_or(tlog::Error::UnknownSigner)?.clone(), signed))
+    let key = keys
+        .iter()
+        .find(|key| Signed::open(note, slice::from_ref(key)).is_ok())
+        .ok_or(tlog::Error::UnknownSigner)?;
+    Ok((key.clone(), signed))
 }
 
 /// Verifies a note for the log in `memory`, or returns why it was rejected.
@@ -32,9 +35,11 @@ pub fn open(memory: &MonitorState, note: &str, accepts_restore: bool) -> Result<
         ),
         tlog::Error::Malformed(_) | tlog::Error::BadSignature(_) => why.to_string(),
     })?;
-    let (tree, known) = (&signed.tree, &memory.checkpoint.tree);
+
+    let tree = &signed.tree;
+    let saved = &memory.checkpoint.tree;
     let may_be_old =
-        if tree.origin == known.origin { tree.size <= known.size } else { accepts_restore };
+        if tree.origin == saved.origin { tree.size <= saved.size } else { accepts_restore };
     if key != memory.key && !may_be_old {
         return Err(format!(
             "it is signed only by the replaced key {}. After a restore from an older backup, run \
@@ -55,7 +60,9 @@ pub async fn successor(
     if !has_several_signatures || Signed::open(note, slice::from_ref(&memory.key)).is_err() {
         return Ok(None);
     }
-    let (newest, _) =
-        signer(&node.keys().await?, note).map_err(|why| node.wrong("its key list", &why))?;
-    Ok(Some(newest).filter(|key| !memory.keys().contains(key)))
+
+    let published = node.keys().await?;
+    let (newest, _) = signer(&published, note).map_err(|why| node.invalid("its key list", &why))?;
+    let is_new = !memory.keys().contains(&newest);
+    Ok(is_new.then_some(newest))
 }

@@ -87,13 +87,12 @@ pub struct MonitorState {
 impl MonitorState {
     /// Starts from a checkpoint signed by `key`.
     pub fn new(key: VerifierKey, checkpoint: Signed) -> Self {
-        let (replaced_keys, earlier, owed) = (Vec::new(), Vec::new(), Vec::new());
         Self {
             key,
-            replaced_keys,
+            replaced_keys: Vec::new(),
             checkpoint,
-            earlier,
-            owed,
+            earlier: Vec::new(),
+            owed: Vec::new(),
             events: Head::START,
             retention: None,
             copied: None,
@@ -107,7 +106,8 @@ impl MonitorState {
 
     /// Replaces the pinned key.
     pub fn pin(&mut self, key: VerifierKey) {
-        self.replaced_keys.insert(0, std::mem::replace(&mut self.key, key));
+        let previous = std::mem::replace(&mut self.key, key);
+        self.replaced_keys.insert(0, previous);
         self.replaced_keys.retain(|key| *key != self.key);
         self.replaced_keys.truncate(MONITOR_KEYS_MAX);
     }
@@ -117,9 +117,11 @@ impl MonitorState {
     /// remain.
     pub fn advance(&mut self, checkpoint: Signed) {
         let size = checkpoint.tree.size;
-        self.earlier.insert(0, std::mem::replace(&mut self.checkpoint, checkpoint));
+        let previous = std::mem::replace(&mut self.checkpoint, checkpoint);
+        self.earlier.insert(0, previous);
+
         self.earlier.reverse();
-        self.earlier.dedup_by_key(|it| size.saturating_sub(it.tree.size).checked_ilog2());
+        self.earlier.dedup_by_key(|signed| size.saturating_sub(signed.tree.size).checked_ilog2());
         self.earlier.reverse();
     }
 
@@ -141,6 +143,7 @@ impl StateFile {
     pub fn lock(path: &Path) -> Result<Self, Failure> {
         let name = path.with_added_extension("lock");
         let lock = File::create(&name).map_err(|error| output::unwritable(&name, &error))?;
+
         match lock.try_lock() {
             Ok(()) => Ok(Self { path: path.to_owned(), _lock: lock }),
             Err(TryLockError::Error(error)) => Err(output::unwritable(&name, &error)),
@@ -160,6 +163,7 @@ impl StateFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(|error| output::unreadable(&name, &error))?,
         };
+
         serde_json::from_slice(&bytes).map(Some).map_err(|error| {
             let remedy =
                 "Restore it from a copy. Without it, the monitor must trust the log's current \
@@ -173,8 +177,9 @@ impl StateFile {
     pub fn save(&self, memory: &MonitorState) -> Result<(), Failure> {
         let text = serde_json::to_string_pretty(memory).unwrap_or_default() + "\n";
         output::replace(&self.path, 0o644, text.as_bytes())?;
-        let synced = File::open(folder_of(&self.path)).and_then(|folder| folder.sync_all());
-        synced.map_err(|error| output::unwritable(&self.path, &error))
+        File::open(folder_of(&self.path))
+            .and_then(|folder| folder.sync_all())
+            .map_err(|error| output::unwritable(&self.path, &error))
     }
 
     /// Writes the keys, the `remembered` and `offered` checkpoints, and the served `proof` to a
@@ -184,29 +189,35 @@ impl StateFile {
     pub fn keep_evidence(
         &self,
         keys: &[VerifierKey],
-        [remembered, offered]: [&Signed; 2],
+        remembered: &Signed,
+        offered: &Signed,
         proof: Option<String>,
     ) -> String {
         let id =
             Sha256::new().chain_update(&remembered.note).chain_update(&offered.note).finalize();
         let folder = self.path.with_added_extension(format!("evidence-{}", hex::encode(&id[..6])));
+
         let keys: String = keys.iter().map(|key| format!("{key}\n")).collect();
         let mut files = vec![
             ("keys", keys),
             ("remembered.checkpoint", remembered.note.clone()),
             ("offered.checkpoint", offered.note.clone()),
         ];
-        files.extend(proof.map(|proof| ("proof.json", proof)));
-        let written = fs::create_dir_all(&folder)
-            .map_err(|error| output::unwritable(&folder, &error))
-            .and_then(|()| {
-                files.iter().try_for_each(|(name, text)| {
-                    output::replace(&folder.join(name), 0o644, text.as_bytes())
-                })
-            });
-        match written {
+        if let Some(proof) = proof {
+            files.push(("proof.json", proof));
+        }
+
+        match write_files(&folder, &files) {
             Ok(()) => format!("The evidence is in {}", folder.display()),
             Err(Failure { message, .. }) => format!("{message}. The evidence: {files:?}"),
         }
     }
+}
+
+fn write_files(folder: &Path, files: &[(&str, String)]) -> Result<(), Failure> {
+    fs::create_dir_all(folder).map_err(|error| output::unwritable(folder, &error))?;
+    for (name, text) in files {
+        output::replace(&folder.join(name), 0o644, text.as_bytes())?;
+    }
+    Ok(())
 }

@@ -100,26 +100,33 @@ impl Monitor {
     /// Runs rounds until everything is proved. With `--every`, keeps running until a check fails.
     pub async fn run(self, flags: &ArgMatches) -> Result<(), Failure> {
         let mut watch = self.watch(Node::all(flags).await?)?;
-        let (mut retry_s, mut failing_since, mut reported) = (1, None, None);
+        let mut retry_s = 1;
+        let mut failing_since = None;
+        let mut reported = None;
+
         loop {
-            let pause_s = match watch.round().await? {
+            match watch.round().await? {
                 Ok(tree) => {
                     if !self.quiet && reported.as_ref() != Some(&tree) {
-                        let (events, nodes) = (counted(tree.size, "event"), watch.nodes.len());
-                        let nodes = counted(nodes, "node");
+                        let events = counted(tree.size, "event");
+                        let nodes = counted(watch.nodes.len(), "node");
                         print(&format!("{}: {events}, consistent on {nodes}\n", tree.origin))?;
                     }
                     let Some(every) = self.every else { return Ok(()) };
-                    (retry_s, failing_since, reported) = (1, None, Some(tree));
-                    every
+
+                    retry_s = 1;
+                    failing_since = None;
+                    reported = Some(tree);
+                    sleep(Duration::from_secs(every)).await;
                 }
                 Err(alarms) => {
-                    self.endure(&alarms, *failing_since.get_or_insert_with(Instant::now))?;
-                    let doubled = (retry_s * 2).min(MONITOR_RETRY_MAX_S);
-                    std::mem::replace(&mut retry_s, doubled)
+                    let since = *failing_since.get_or_insert_with(Instant::now);
+                    self.endure(&alarms, since)?;
+
+                    sleep(Duration::from_secs(retry_s)).await;
+                    retry_s = (retry_s * 2).min(MONITOR_RETRY_MAX_S);
                 }
-            };
-            sleep(Duration::from_secs(pause_s)).await;
+            }
         }
     }
 
@@ -128,11 +135,15 @@ impl Monitor {
     fn endure(&self, alarms: &[Alarm], since: Instant) -> Result<(), Failure> {
         let lines: Vec<_> =
             alarms.iter().map(|alarm| untrusted::line(&alarm.to_string())).collect();
-        let waits = self.every.is_some() && since.elapsed().as_secs() < self.patience;
+
+        let may_wait = self.every.is_some() && since.elapsed().as_secs() < self.patience;
         let worst = alarms.iter().filter_map(Alarm::exit).min_by_key(|exit| *exit as u8);
-        if let Some(exit) = worst.filter(|exit| *exit == Exit::Negative || !waits) {
+        if let Some(exit) = worst
+            && (exit == Exit::Negative || !may_wait)
+        {
             return Err(Failure::new(exit, lines.join("\n")));
         }
+
         if !self.quiet {
             // A closed stderr must not stop the monitor.
             let _ = writeln!(io::stderr(), "{}", lines.join("\n"));
@@ -150,6 +161,7 @@ impl Monitor {
             copy: self.copy.clone(),
             patience_s: self.patience,
         };
+
         let notes = self.checkpoint.iter().map(|path| read_note(path)).collect::<Result<_, _>>()?;
         let prover = Prover { archive: self.archive.as_deref().map(open_archive).transpose()? };
         Ok(Watch { nodes, prover, rules, notes, file: StateFile::lock(&self.state)? })

@@ -8,7 +8,6 @@ use authrai_token::tlog::{NOTE_MAX_BYTES, RECEIPT_MAX_BYTES, Receipt, VerifierKe
 use clap::ArgMatches;
 use reqwest::{Response, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::Value;
 
 use super::{alarm::Alarm, retention::Retained};
 use crate::{
@@ -16,9 +15,10 @@ use crate::{
     audit::inputs::{KEYS_PATH, Keys},
     http,
     limits::{
-        MONITOR_ANSWER_MAX_S, MONITOR_ATTEMPT_PAUSE_MS, MONITOR_ATTEMPTS_MAX,
-        MONITOR_DETAIL_MAX_CHARS, MONITOR_EVENTS_MAX_S,
+        MONITOR_ATTEMPT_PAUSE_MS, MONITOR_ATTEMPTS_MAX, MONITOR_DETAIL_MAX_CHARS,
+        MONITOR_EVENTS_MAX_S, MONITOR_RESPONSE_MAX_S,
     },
+    model::{self, AuditEventBase, AuditPage, Problem},
     remote::{Access, chain_query},
 };
 
@@ -37,16 +37,17 @@ impl Node {
     pub async fn all(flags: &ArgMatches) -> Result<Vec<Self>, Failure> {
         let chain = chain_query(flags).await?;
         let access = Access::of(flags, !chain.is_empty())?;
-        let node = |url: &str| {
-            let http = http::client(url, access.ca_file.as_deref())?;
-            Ok(Self {
+
+        let mut nodes = Vec::new();
+        for url in access.url.split(',') {
+            nodes.push(Self {
                 url: url.to_owned(),
-                http,
+                http: http::client(url, access.ca_file.as_deref())?,
                 key: access.key()?.secret.clone(),
                 chain: chain.clone(),
-            })
-        };
-        access.url.split(',').map(node).collect()
+            });
+        }
+        Ok(nodes)
     }
 
     /// Returns the newest signed note.
@@ -56,8 +57,9 @@ impl Node {
 
     /// Returns the published keys, newest first.
     pub async fn keys(&self) -> Result<Vec<VerifierKey>, Alarm> {
-        let keys = Keys::parse(&self.text(KEYS_PATH, NOTE_MAX_BYTES).await?);
-        keys.map(|Keys(keys)| keys).map_err(|why| self.wrong("its key list", &why))
+        let text = self.text(KEYS_PATH, NOTE_MAX_BYTES).await?;
+        let Keys(keys) = Keys::parse(&text).map_err(|why| self.invalid("its key list", &why))?;
+        Ok(keys)
     }
 
     /// Returns the consistency proof exactly as served.
@@ -68,28 +70,37 @@ impl Node {
     /// Returns the unverified receipt for event `seq`.
     pub async fn receipt(&self, seq: u64) -> Result<Receipt, Alarm> {
         let text = self.text(&format!("/v1/audit/proof?seq={seq}"), RECEIPT_MAX_BYTES).await?;
-        text.parse().map_err(|why| self.wrong(&format!("the receipt for event {seq}"), &why))
+        text.parse().map_err(|why| self.invalid(&format!("the receipt for event {seq}"), &why))
     }
 
     /// Returns the `seq` of the latest `cluster.restored` event, if the node lists one.
     pub async fn newest_restore(&self) -> Result<Option<u64>, Alarm> {
-        let path = "/v1/audit?event=cluster.restored&order=desc&limit=1";
-        let page = self.text(path, NOTE_MAX_BYTES).await?;
-        Ok(serde_json::from_str::<Value>(&page).ok().and_then(|it| it["data"][0]["seq"].as_u64()))
+        let page = self.page_with_newest("cluster.restored").await?;
+        let event = page.data.first().and_then(|event| model::parse::<AuditEventBase>(event).ok());
+        Ok(event.map(|event| event.seq))
+    }
+
+    /// Fetches the newest event of one type. A malformed response yields an empty page.
+    async fn page_with_newest(&self, event: &str) -> Result<AuditPage, Alarm> {
+        let path = format!("/v1/audit?event={event}&order=desc&limit=1");
+        let text = self.text(&path, NOTE_MAX_BYTES).await?;
+        Ok(serde_json::from_str(&text).unwrap_or_default())
     }
 
     /// Returns the node's retention report. If the log `has_events`, also returns the oldest
     /// event's unverified receipt, which shows that the node still has it.
     pub async fn retained(&self, has_events: bool) -> Result<(Retained, Option<Receipt>), Alarm> {
-        let wrong = |why: &str| self.wrong("its retention report", &why);
+        let what = "its retention report";
+
         // The node may prune between the two requests.
         for _ in 0..MONITOR_ATTEMPTS_MAX {
-            let page = self.text("/v1/audit?event=audit.pruned&order=desc&limit=1", NOTE_MAX_BYTES);
-            let page = serde_json::from_str(&page.await?).unwrap_or_default();
-            let report = Retained::from_page(&page).ok_or_else(|| wrong("it is incomplete"))?;
+            let page = self.page_with_newest("audit.pruned").await?;
+            let report = Retained::from_page(&page)
+                .ok_or_else(|| self.invalid(what, &"it is incomplete"))?;
             if !has_events {
                 return Ok((report, None));
             }
+
             match self.receipt(report.first_seq).await {
                 Ok(first) if first.index == report.first_seq - 1 => {
                     return Ok((report, Some(first)));
@@ -98,7 +109,8 @@ impl Node {
                 Err(alarm) => return Err(alarm),
             }
         }
-        Err(wrong("the node does not serve the oldest event that it claims to keep"))
+
+        Err(self.invalid(what, &"the node does not serve the oldest event that it claims to keep"))
     }
 
     /// Starts the export of the events after `seq`, as JSON Lines.
@@ -108,31 +120,35 @@ impl Node {
     }
 
     /// Builds the alarm for an invalid response.
-    pub fn wrong(&self, what: &str, why: &dyn std::fmt::Display) -> Alarm {
+    pub fn invalid(&self, what: &str, why: &dyn std::fmt::Display) -> Alarm {
         Alarm::Unproved(format!("{}: {what} was rejected: {why}", self.url))
     }
 
     /// Builds the alarm for a missing or incomplete response.
-    pub fn silent(&self, error: &reqwest::Error) -> Alarm {
+    pub fn unreachable(&self, error: &reqwest::Error) -> Alarm {
         Alarm::Unreachable(http::no_response(&self.url, error).message)
     }
 
     async fn text(&self, path: &str, max_bytes: usize) -> Result<String, Alarm> {
-        let body = self.body(self.open(path, MONITOR_ANSWER_MAX_S).await?, max_bytes).await?;
-        body.ok_or_else(|| {
+        let response = self.open(path, MONITOR_RESPONSE_MAX_S).await?;
+        self.body(response, max_bytes).await?.ok_or_else(|| {
             let why = format!("it is not text of at most {max_bytes} bytes");
-            self.wrong(&format!("the response to {path}"), &why)
+            self.invalid(&format!("the response to {path}"), &why)
         })
     }
 
     /// Reads a body. Returns `None` if it is too long or not text.
-    async fn body(&self, mut answer: Response, max_bytes: usize) -> Result<Option<String>, Alarm> {
+    async fn body(
+        &self,
+        mut response: Response,
+        max_bytes: usize,
+    ) -> Result<Option<String>, Alarm> {
         let mut body = Vec::new();
-        while let Some(piece) = answer.chunk().await.map_err(|error| self.silent(&error))? {
-            if body.len() + piece.len() > max_bytes {
+        while let Some(chunk) = response.chunk().await.map_err(|error| self.unreachable(&error))? {
+            if body.len() + chunk.len() > max_bytes {
                 return Ok(None);
             }
-            body.extend_from_slice(&piece);
+            body.extend_from_slice(&chunk);
         }
         Ok(String::from_utf8(body).ok())
     }
@@ -146,31 +162,36 @@ impl Node {
             if path != KEYS_PATH {
                 request = request.query(&self.chain).bearer_auth(self.key.expose_secret());
             }
-            let response = request.timeout(Duration::from_secs(seconds)).send().await;
-            let response = response.map_err(|error| self.silent(&error))?;
+
+            let response = request
+                .timeout(Duration::from_secs(seconds))
+                .send()
+                .await
+                .map_err(|error| self.unreachable(&error))?;
             match response.status() {
                 StatusCode::OK => return Ok(response),
                 StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE
                     if attempts < MONITOR_ATTEMPTS_MAX => {}
-                _ => return Err(self.refusal(path, response).await),
+                _ => return Err(self.rejection(path, response).await),
             }
+
             attempts += 1;
             tokio::time::sleep(Duration::from_millis(MONITOR_ATTEMPT_PAUSE_MS)).await;
         }
     }
 
-    async fn refusal(&self, path: &str, response: Response) -> Alarm {
+    async fn rejection(&self, path: &str, response: Response) -> Alarm {
         let status = response.status();
         let body = self.body(response, NOTE_MAX_BYTES).await.ok().flatten().unwrap_or_default();
-        let problem: Value = serde_json::from_str(&body).unwrap_or_default();
-        let detail = problem["detail"].as_str().unwrap_or_default();
-        let detail = untrusted::shortened(detail, MONITOR_DETAIL_MAX_CHARS);
-        let said = format!("{} responded to {path} with {status}. {detail}", self.url);
+        let problem: Problem = serde_json::from_str(&body).unwrap_or_default();
+
+        let detail = untrusted::shortened(&problem.detail, MONITOR_DETAIL_MAX_CHARS);
+        let message = format!("{} responded to {path} with {status}. {detail}", self.url);
         match status {
             StatusCode::GONE => Alarm::Pruned(format!(
-                "{said} Pass --archive URL, or run the monitor more often than events are pruned"
+                "{message} Pass --archive URL, or run the monitor more often than events are pruned"
             )),
-            _ => Alarm::Unreachable(said),
+            _ => Alarm::Unreachable(message),
         }
     }
 }

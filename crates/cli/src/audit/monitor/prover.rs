@@ -32,17 +32,21 @@ impl Prover {
         older: &Checkpoint,
         newer: &Checkpoint,
     ) -> Result<Verdict, Alarm> {
-        let (mut size, mut root) = (older.size, older.root);
+        let mut size = older.size;
+        let mut root = older.root;
+
         // The node may prune again while the archive is being read.
         for _ in 0..MONITOR_ATTEMPTS_MAX {
-            let pruned = match ask(node, (size, &root), newer).await {
+            let pruned = match prove_with_node(node, size, &root, newer).await {
                 Err(pruned @ Alarm::Pruned(_)) => pruned,
-                answered => return answered,
+                result => return result,
             };
+
             let mut chain = self.archived(node, &newer.origin).await?.ok_or(pruned)?;
             if older.origin != newer.origin {
                 chain.restored_from(&older.origin).await.map_err(Alarm::of_archive)?;
             }
+
             let to = chain.end().clamp(size + 1, newer.size);
             let (hashes, reached) = chain.consistency(size, to).await.map_err(Alarm::of_archive)?;
             if !proves_consistency((size, &root), (to, &reached), &hashes) {
@@ -51,9 +55,12 @@ impl Prover {
                 let proof = json!({"from": size, "to": to, "hashes": hashes, "root": root});
                 return Ok(Verdict::Refuted(Some(proof.to_string())));
             }
-            (size, root) = (to, reached);
+
+            size = to;
+            root = reached;
         }
-        ask(node, (size, &root), newer).await
+
+        prove_with_node(node, size, &root, newer).await
     }
 
     /// Opens the archived log of `origin`, if there is an archive. Uses the keys of `node`, because
@@ -64,22 +71,32 @@ impl Prover {
         origin: &str,
     ) -> Result<Option<ArchivedChain>, Alarm> {
         let Some(archive) = self.archive.clone() else { return Ok(None) };
-        let chain = ArchivedChain::open(archive, origin, &node.keys().await?).await;
-        Ok(Some(chain.map_err(Alarm::of_archive)?.without_unfinished().await))
+        let keys = node.keys().await?;
+        let chain = ArchivedChain::open(archive, origin, &keys).await.map_err(Alarm::of_archive)?;
+        Ok(Some(chain.without_unfinished().await))
     }
 }
 
-async fn ask(node: &Node, older: (u64, &Hash), newer: &Checkpoint) -> Result<Verdict, Alarm> {
-    let served = match (1..newer.size).contains(&older.0) {
-        true => Some(node.consistency(older.0, newer.size).await?),
-        false => None,
+/// Checks the node's proof that the tree with this `size` and `root` is a prefix of `newer`.
+async fn prove_with_node(
+    node: &Node,
+    size: u64,
+    root: &Hash,
+    newer: &Checkpoint,
+) -> Result<Verdict, Alarm> {
+    let needs_proof = (1..newer.size).contains(&size);
+    let proof = if needs_proof { Some(node.consistency(size, newer.size).await?) } else { None };
+    let hashes = match &proof {
+        Some(proof) => hashes_of(proof)
+            .ok_or_else(|| node.invalid("a consistency proof", &"it has no hashes"))?,
+        None => Vec::new(),
     };
-    let hashes = served.as_deref().map_or(Some(Vec::new()), hashes_of);
-    let hashes = hashes.ok_or_else(|| node.wrong("a consistency proof", &"it has no hashes"))?;
-    Ok(match proves_consistency(older, (newer.size, &newer.root), &hashes) {
-        true => Verdict::Proved,
-        false => Verdict::Refuted(served),
-    })
+
+    if proves_consistency((size, root), (newer.size, &newer.root), &hashes) {
+        Ok(Verdict::Proved)
+    } else {
+        Ok(Verdict::Refuted(proof))
+    }
 }
 
 fn hashes_of(proof: &str) -> Option<Vec<Hash>> {
@@ -87,6 +104,7 @@ fn hashes_of(proof: &str) -> Option<Vec<Hash>> {
     struct Proof {
         hashes: Vec<String>,
     }
+
     let Proof { hashes } = serde_json::from_str(proof).ok()?;
     hashes.iter().map(|hash| hash_from_base64(hash)).collect()
 }

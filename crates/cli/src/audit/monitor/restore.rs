@@ -2,7 +2,6 @@
 
 use authrai_audit::offline::receipt;
 use authrai_token::tlog::{Checkpoint, hash_from_base64};
-use serde_json::Value;
 
 use super::{
     alarm::Alarm,
@@ -10,6 +9,7 @@ use super::{
     node::Node,
     prover::{Prover, Verdict},
 };
+use crate::model::{self, ClusterRestoredEvent};
 
 /// How much of the old origin's log the new origin kept.
 pub enum Restore {
@@ -23,9 +23,11 @@ pub enum Restore {
 }
 
 /// Returns whether two origins are equal apart from their cluster.
-pub fn is_same_tenant(one: &str, other: &str) -> bool {
-    let tenants = one.split_once('/').zip(other.split_once('/'));
-    tenants.is_some_and(|((_, one), (_, other))| one == other)
+pub fn is_same_tenant(left: &str, right: &str) -> bool {
+    match (left.split_once('/'), right.split_once('/')) {
+        (Some((_, left)), Some((_, right))) => left == right,
+        _ => false,
+    }
 }
 
 /// Examines `new`, a checkpoint served by `node`.
@@ -35,19 +37,29 @@ pub async fn examine(
     node: &Node,
     new: &Checkpoint,
 ) -> Result<Restore, Alarm> {
-    let owed = memory.owed.iter().map(|owed| &owed.checkpoint);
-    let mut seen: Vec<_> = owed.filter(|it| it.tree.size > memory.checkpoint.tree.size).collect();
-    seen.sort_by_key(|it| std::cmp::Reverse(it.tree.size));
-    let newest = seen.first().map_or(memory.checkpoint.tree.size, |it| it.tree.size);
+    let mut seen: Vec<_> = memory
+        .owed
+        .iter()
+        .map(|owed| &owed.checkpoint)
+        .filter(|signed| signed.tree.size > memory.checkpoint.tree.size)
+        .collect();
+    seen.sort_by_key(|signed| std::cmp::Reverse(signed.tree.size));
+    let newest = seen.first().map_or(memory.checkpoint.tree.size, |signed| signed.tree.size);
     let unsettled = seen.len();
-    seen.extend([&memory.checkpoint].into_iter().chain(&memory.earlier));
+    seen.push(&memory.checkpoint);
+    seen.extend(&memory.earlier);
 
     // Saved checkpoints are ordered largest first, so proving one also proves the rest.
-    let (mut kept, mut proved, mut refuted, mut doubt) = (0, 0, None, String::new());
-    for (nth, old) in seen.into_iter().enumerate().filter(|(_, it)| it.tree.size <= new.size) {
+    let mut kept = 0;
+    let mut proved = 0;
+    let mut refuted = None;
+    let mut caveat = String::new();
+    for (index, old) in
+        seen.into_iter().enumerate().filter(|(_, signed)| signed.tree.size <= new.size)
+    {
         match prover.extends(node, &old.tree, new).await {
-            Ok(Verdict::Proved) if nth < unsettled => proved += 1,
-            Ok(Verdict::Proved) if nth == unsettled && proved == unsettled => {
+            Ok(Verdict::Proved) if index < unsettled => proved += 1,
+            Ok(Verdict::Proved) if index == unsettled && proved == unsettled => {
                 return Ok(Restore::Complete);
             }
             Ok(Verdict::Proved) => {
@@ -56,7 +68,7 @@ pub async fn examine(
             }
             Ok(Verdict::Refuted(proof)) => refuted = Some((old, proof)),
             Err(Alarm::Pruned(why)) => {
-                doubt = format!(" ({why})");
+                caveat = format!(" ({why})");
                 break;
             }
             Err(alarm) => return Err(alarm),
@@ -65,12 +77,15 @@ pub async fn examine(
 
     let claim = match continuation(memory, prover, node, new).await? {
         Some(Checkpoint { origin, size, .. }) if origin == memory.checkpoint.tree.origin => {
-            if let Some((old, proof)) = refuted.filter(|(old, _)| old.tree.size <= size) {
+            if let Some((old, proof)) = refuted
+                && old.tree.size <= size
+            {
                 return Ok(Restore::Forged { refuted: old.clone(), proof });
             }
-            match size < newest {
-                true => format!("says that events {} to {newest} were lost", size + 1),
-                false => format!("says that none of the first {newest} events were lost"),
+            if size < newest {
+                format!("says that events {} to {newest} were lost", size + 1)
+            } else {
+                format!("says that none of the first {newest} events were lost")
             }
         }
         Some(Checkpoint { origin, size, .. }) => {
@@ -78,7 +93,8 @@ pub async fn examine(
         }
         None => format!("is missing, so any of the first {newest} events may have been lost"),
     };
-    let proved = format!("The first {kept} events are proved to be unchanged{doubt}");
+
+    let proved = format!("The first {kept} events are proved to be unchanged{caveat}");
     Ok(Restore::Lossy { kept, account: format!("Its cluster.restored event {claim}. {proved}") })
 }
 
@@ -91,26 +107,31 @@ async fn continuation(
     new: &Checkpoint,
 ) -> Result<Option<Checkpoint>, Alarm> {
     let Some(seq) = node.newest_restore().await? else { return Ok(None) };
-    let wrong = |why: &dyn std::fmt::Display| node.wrong("its cluster.restored event", why);
-    let (event, tree) = receipt::check(&node.receipt(seq).await?, &memory.keys(), &new.origin)
-        .map_err(|why| wrong(&why))?;
-    let from = (serde_json::from_str(&event.text).ok().as_ref().and_then(named_tree))
+
+    let what = "its cluster.restored event";
+    let receipt = node.receipt(seq).await?;
+    let (event, tree) = receipt::check(&receipt, &memory.keys(), &new.origin)
+        .map_err(|why| node.invalid(what, &why))?;
+    let from = named_tree(&event.text)
         .filter(|from| from.size < event.seq)
-        .ok_or_else(|| wrong(&"it names no earlier tree"))?;
-    let [smaller, larger] = if tree.size < new.size { [&tree, new] } else { [new, &tree] };
+        .ok_or_else(|| node.invalid(what, &"it names no earlier tree"))?;
+
+    let (smaller, larger) = if tree.size < new.size { (&tree, new) } else { (new, &tree) };
     for (older, newer) in [(smaller, larger), (&from, &tree)] {
         if let Verdict::Refuted(_) = prover.extends(node, older, newer).await? {
-            return Err(wrong(&"it is inconsistent with the log that contains it"));
+            return Err(node.invalid(what, &"it is inconsistent with the log that contains it"));
         }
     }
     Ok(Some(from))
 }
 
-fn named_tree(event: &Value) -> Option<Checkpoint> {
-    let data = event.get("data").filter(|_| event["event"] == "cluster.restored")?;
-    Some(Checkpoint {
-        origin: data["origin"].as_str()?.to_owned(),
-        size: data["size"].as_u64()?,
-        root: hash_from_base64(data["root"].as_str()?)?,
-    })
+/// Returns the tree that a `cluster.restored` event names.
+fn named_tree(json: &str) -> Option<Checkpoint> {
+    let json = serde_json::from_str(json).ok()?;
+    let ClusterRestoredEvent { event, data, .. } = model::parse(&json).ok()?;
+    if event != "cluster.restored" {
+        return None;
+    }
+
+    Some(Checkpoint { origin: data.origin, size: data.size, root: hash_from_base64(&data.root)? })
 }

@@ -7,9 +7,11 @@
 use authrai_audit::period;
 use authrai_core::{Millis, Seconds, audit::Retention, rfc3339};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::limits::{MONITOR_CLOCK_SKEW_MAX_MS, MONITOR_LAG_MAX_MS, MONITOR_SIZES_MAX};
+use crate::{
+    limits::{MONITOR_CLOCK_SKEW_MAX_MS, MONITOR_LAG_MAX_MS, MONITOR_SIZES_MAX},
+    model::{self, AuditPage, AuditPrunedEvent},
+};
 
 /// A node's report on the events it retains.
 #[derive(Debug, Clone, Copy)]
@@ -23,14 +25,26 @@ pub struct Retained {
 
 impl Retained {
     /// Reads a page that starts with the newest `audit.pruned`.
-    pub fn from_page(page: &Value) -> Option<Self> {
-        let first_seq = page["first_seq"].as_u64().filter(|seq| *seq > 0)?;
-        let (event, time) = (&page["data"][0], |at: &Value| rfc3339::parse_ms(at.as_str()?));
-        let last_pruned = (time(&event["data"]["through_at"]).zip(time(&event["at"])))
-            .filter(|_| event["data"]["through_seq"] == first_seq - 1);
-        let retention = period::parse_retention(page["retention"].as_str()?)?;
-        Some(Self { retention, first_seq, last_pruned })
+    pub fn from_page(page: &AuditPage) -> Option<Self> {
+        if page.first_seq == 0 {
+            return None;
+        }
+
+        let retention = period::parse_retention(&page.retention)?;
+        Some(Self { retention, first_seq: page.first_seq, last_pruned: last_pruned(page) })
     }
+}
+
+/// Returns the times in the page's `audit.pruned` event, if it accounts for all missing events.
+fn last_pruned(page: &AuditPage) -> Option<(Millis, Millis)> {
+    let event: AuditPrunedEvent = model::parse(page.data.first()?).ok()?;
+    if event.data.through_seq != page.first_seq - 1 {
+        return None;
+    }
+
+    let occurred_at = rfc3339::parse_ms(&event.data.through_at)?;
+    let pruned_at = rfc3339::parse_ms(&event.at)?;
+    Some((occurred_at, pruned_at))
 }
 
 /// The retention that the monitor holds the operator to.
@@ -56,7 +70,8 @@ impl PinnedRetention {
 
     /// Pins `retention`, and accepts that the events before `first_seq` are gone.
     pub fn accept(&mut self, retention: Retention, first_seq: u64) {
-        (self.seconds, self.first_seq) = (retention.seconds(), first_seq);
+        self.seconds = retention.seconds();
+        self.first_seq = first_seq;
     }
 
     /// Returns this pin with a different period.
@@ -76,7 +91,8 @@ impl PinnedRetention {
 
     /// Describes how a node's report violates the pinned retention, if it does.
     pub fn violation(&self, report: &Retained, now: Millis) -> Option<String> {
-        let (pinned, last) = (self.retention(), report.first_seq - 1);
+        let pinned = self.retention();
+        let last = report.first_seq - 1;
         if report.first_seq > self.first_seq && self.was_pruned_early(report, now) {
             return Some(format!(
                 "events {} to {last} are gone, but some were still within the pinned retention \
@@ -84,17 +100,20 @@ impl PinnedRetention {
                 self.first_seq
             ));
         }
+
         let reported = report.retention;
-        (reported.is_shorter_than(pinned))
+        reported
+            .is_shorter_than(pinned)
             .then(|| format!("the retention is {reported}, but the pinned retention is {pinned}"))
     }
 
     fn was_pruned_early(&self, report: &Retained, now: Millis) -> bool {
-        let (Some(kept_ms), Some((at, pruned_at))) = (self.kept_ms(), report.last_pruned) else {
-            return true;
-        };
-        let before_it = self.sizes.iter().rfind(|(size, _)| *size < report.first_seq - 1);
-        let earliest = before_it.map_or(0, |(_, seen)| seen.saturating_sub(MONITOR_LAG_MAX_MS));
+        let Some(kept_ms) = self.kept_ms() else { return true };
+        let Some((at, pruned_at)) = report.last_pruned else { return true };
+
+        // The last pruned event cannot predate a sample in which the log did not have it yet.
+        let sample = self.sizes.iter().rfind(|(size, _)| *size < report.first_seq - 1);
+        let earliest = sample.map_or(0, |(_, seen)| seen.saturating_sub(MONITOR_LAG_MAX_MS));
         let local_age = now.saturating_sub(at.max(earliest)) + MONITOR_CLOCK_SKEW_MAX_MS;
         pruned_at.saturating_sub(at).min(local_age) < kept_ms
     }

@@ -56,15 +56,19 @@ impl Watch {
     /// # Errors
     /// If the state file cannot be read or written.
     pub async fn round(&mut self) -> Result<Result<Checkpoint, Vec<Alarm>>, Failure> {
-        let (stored, started) = (self.file.load()?, clock::now_ms());
+        let stored = self.file.load()?;
+        let started = clock::now_ms();
+
         let responses = join_all(self.nodes.iter().map(Node::checkpoint)).await;
-        let (mut notes, mut alarms) = (Vec::new(), Vec::new());
-        for (node, answer) in self.nodes.iter().zip(responses) {
-            match answer {
+        let mut notes = Vec::new();
+        let mut alarms = Vec::new();
+        for (node, response) in self.nodes.iter().zip(responses) {
+            match response {
                 Ok(note) => notes.push((node, note)),
                 Err(alarm) => alarms.push(alarm),
             }
         }
+
         let memory = match (notes.first(), stored.clone()) {
             (Some((node, note)), memory) => self.with_key(memory, node, note).await,
             (None, Some(memory)) => Ok(memory),
@@ -72,10 +76,15 @@ impl Watch {
         };
         let memory = match memory {
             Ok(memory) => memory,
-            Err(alarm) => return Ok(Err(alarms.into_iter().chain([alarm]).collect())),
+            Err(alarm) => {
+                alarms.push(alarm);
+                return Ok(Err(alarms));
+            }
         };
+
         let mut round = Round { watch: self, memory, stored, shown: Vec::new(), alarms };
         round.run(&notes, started).await?;
+
         let Round { memory, alarms, .. } = round;
         self.notes.clear();
         Ok(if alarms.is_empty() { Ok(memory.checkpoint.tree) } else { Err(alarms) })
@@ -89,15 +98,18 @@ impl Watch {
         note: &str,
     ) -> Result<MonitorState, Alarm> {
         let keys = match (&self.rules.keys, &memory) {
-            (Some(given), Some(known)) if known.keys().iter().any(|key| given.contains(key)) => {
-                return Ok(known.clone());
+            (Some(trusted), Some(saved))
+                if saved.keys().iter().any(|key| trusted.contains(key)) =>
+            {
+                return Ok(saved.clone());
             }
-            (Some(given), _) => given.clone(),
-            (None, Some(known)) => return Ok(known.clone()),
+            (Some(trusted), _) => trusted.clone(),
+            (None, Some(saved)) => return Ok(saved.clone()),
             (None, None) => node.keys().await?,
         };
+
         let (key, signed) =
-            keys::signer(&keys, note).map_err(|why| node.wrong("its checkpoint", &why))?;
+            keys::signer(&keys, note).map_err(|why| node.invalid("its checkpoint", &why))?;
         let mut memory = memory.unwrap_or_else(|| MonitorState::new(key.clone(), signed));
         memory.pin(key);
         Ok(memory)
@@ -123,17 +135,20 @@ impl<'a> Round<'a> {
         for (node, note) in notes {
             match keys::open(&self.memory, note, self.watch.rules.accepts_restore) {
                 Ok(signed) => self.shown.push((*node, signed)),
-                Err(why) => self.alarms.push(node.wrong("its checkpoint", &why)),
+                Err(why) => self.alarms.push(node.invalid("its checkpoint", &why)),
             }
         }
         self.shown.sort_by_key(|(_, signed)| Reverse(signed.tree.size));
+
         self.follow_origin().await?;
         self.mark_pending();
         // Save now, because a node could stall until this process is killed.
         self.save()?;
+
         self.advance().await;
         self.settle_prefixes().await;
         self.report_pending();
+
         self.follow_key().await;
         self.follow_events().await;
         self.copy_events().await?;
@@ -146,25 +161,29 @@ impl<'a> Round<'a> {
         if self.stored.as_ref() == Some(&self.memory) {
             return Ok(());
         }
+
         self.watch.file.save(&self.memory)?;
         let before = self.stored.replace(self.memory.clone());
         if before.as_ref().is_none_or(|before| before.key != self.memory.key) {
             print(&format!("Pinned the key {}\n", self.memory.key))?;
         }
-        let pinned =
-            |memory: &MonitorState| memory.retention.as_ref().map(PinnedRetention::retention);
-        match pinned(&self.memory).filter(|now| Some(*now) != before.as_ref().and_then(pinned)) {
-            Some(retention) => print(&format!("Pinned the retention: {retention}\n")),
-            None => Ok(()),
+
+        let previous = before.and_then(|before| before.retention).map(|pinned| pinned.retention());
+        if let Some(pinned) = &self.memory.retention
+            && previous != Some(pinned.retention())
+        {
+            print(&format!("Pinned the retention: {}\n", pinned.retention()))?;
         }
+        Ok(())
     }
 
     /// Switches to a new origin if all nodes serve it and it is acceptable. Drops checkpoints of
     /// any other origin.
     async fn follow_origin(&mut self) -> Result<(), Failure> {
         let old = self.memory.checkpoint.tree.origin.clone();
-        let mut others = self.shown.iter().filter(|(_, signed)| signed.tree.origin != old);
-        let Some((node, new)) = others.next().cloned() else { return Ok(()) };
+        let other = self.shown.iter().find(|(_, signed)| signed.tree.origin != old);
+        let Some((node, new)) = other.cloned() else { return Ok(()) };
+
         match self.restored(node, &new).await {
             Ok(account) => {
                 self.save()?;
@@ -172,6 +191,7 @@ impl<'a> Round<'a> {
             }
             Err(alarm) => self.alarms.push(alarm),
         }
+
         self.shown.retain(|(_, signed)| signed.tree.origin == self.memory.checkpoint.tree.origin);
         Ok(())
     }
@@ -179,9 +199,11 @@ impl<'a> Round<'a> {
     /// Saves `new`, a checkpoint of a different origin, and describes what happened to the old
     /// events.
     async fn restored(&mut self, node: &Node, new: &Signed) -> Result<String, Alarm> {
-        let (old, origin) = (&self.memory.checkpoint, &new.tree.origin);
+        let old = &self.memory.checkpoint;
+        let origin = &new.tree.origin;
         let change = format!("{} shows the log {origin} instead of {}", node.url, old.tree.origin);
         let evidence = || self.evidence(old, new, None);
+
         if !restore::is_same_tenant(origin, &old.tree.origin) {
             let remedy = "It belongs to another organization or environment. Check the API key";
             return Err(Alarm::Unproved(format!("{change}. {remedy}. {}", evidence())));
@@ -190,6 +212,7 @@ impl<'a> Round<'a> {
             let why = "but not all nodes do: they belong to different clusters";
             return Err(Alarm::Unproved(format!("{change}, {why}. {}", evidence())));
         }
+
         let account =
             match restore::examine(&self.memory, &self.watch.prover, node, &new.tree).await? {
                 Restore::Complete => {
@@ -197,7 +220,8 @@ impl<'a> Round<'a> {
                     "It has every event that the monitor has seen".to_owned()
                 }
                 Restore::Forged { refuted, proof } => {
-                    let (size, evidence) = (refuted.tree.size, self.evidence(&refuted, new, proof));
+                    let size = refuted.tree.size;
+                    let evidence = self.evidence(&refuted, new, proof);
                     let why =
                         format!("It claims to have kept the first {size} events, but they differ");
                     return Err(Alarm::Fork(format!("{change}. {why}. {evidence}")));
@@ -216,6 +240,7 @@ impl<'a> Round<'a> {
                     account
                 }
             };
+
         if let Ok((key, _)) = keys::signer(&self.memory.keys(), &new.note) {
             self.memory.pin(key);
         }
@@ -224,20 +249,25 @@ impl<'a> Round<'a> {
 
     /// Marks each checkpoint from a node or from `--checkpoint` as pending a proof.
     fn mark_pending(&mut self) {
-        let mut debts: Vec<_> = self.shown.iter().map(|(_, signed)| signed.clone()).collect();
+        let mut offered: Vec<_> = self.shown.iter().map(|(_, signed)| signed.clone()).collect();
         for note in &self.watch.notes {
-            let rejected = |why| Alarm::Unproved(format!("a --checkpoint was rejected: {why}"));
-            match keys::open(&self.memory, note, false) {
-                Ok(it) if it.tree.origin == self.memory.checkpoint.tree.origin => debts.push(it),
-                Ok(it) => self.alarms.push(rejected(format!("it belongs to {}", it.tree.origin))),
-                Err(why) => self.alarms.push(rejected(why)),
-            }
+            let why = match keys::open(&self.memory, note, false) {
+                Ok(signed) if signed.tree.origin == self.memory.checkpoint.tree.origin => {
+                    offered.push(signed);
+                    continue;
+                }
+                Ok(signed) => format!("it belongs to {}", signed.tree.origin),
+                Err(why) => why,
+            };
+            self.alarms.push(Alarm::Unproved(format!("a --checkpoint was rejected: {why}")));
         }
+
         let MonitorState { checkpoint: remembered, owed, .. } = &mut self.memory;
-        for checkpoint in debts.into_iter().filter(|it| it.tree != remembered.tree) {
+        for checkpoint in offered.into_iter().filter(|signed| signed.tree != remembered.tree) {
             if owed.len() >= MONITOR_OWED_MAX {
                 let message = format!("{MONITOR_OWED_MAX} checkpoints still have no proof");
-                return self.alarms.push(Alarm::Unproved(message));
+                self.alarms.push(Alarm::Unproved(message));
+                return;
             }
             if owed.iter().all(|owed| owed.checkpoint.tree != checkpoint.tree) {
                 owed.push(PendingProof { checkpoint, since_ms: clock::now_ms() });
@@ -264,6 +294,7 @@ impl<'a> Round<'a> {
     async fn settle_prefixes(&mut self) {
         let remembered = self.memory.checkpoint.clone();
         let holder = self.showing(&remembered.tree).next().map(|(node, _)| *node);
+
         for PendingProof { checkpoint, .. } in self.memory.owed.clone() {
             // Trees of the same size are compared without a request, so any node will do.
             let node = match checkpoint.tree.size.cmp(&remembered.tree.size) {
@@ -283,7 +314,9 @@ impl<'a> Round<'a> {
     async fn demand(&mut self, node: &Node, remembered: &Signed, offered: &Signed) -> bool {
         let mut trees = [&remembered.tree, &offered.tree];
         trees.sort_by_key(|tree| tree.size);
-        let alarm = match self.watch.prover.extends(node, trees[0], trees[1]).await {
+        let [smaller, larger] = trees;
+
+        let alarm = match self.watch.prover.extends(node, smaller, larger).await {
             Ok(Verdict::Proved) => return true,
             Ok(Verdict::Refuted(proof)) => {
                 self.memory.settle(&offered.tree);
@@ -300,6 +333,7 @@ impl<'a> Round<'a> {
             }
             Err(alarm) => alarm,
         };
+
         self.alarms.push(alarm);
         false
     }
@@ -308,23 +342,21 @@ impl<'a> Round<'a> {
     fn report_pending(&mut self) {
         let Some(PendingProof { checkpoint, since_ms }) = self.memory.owed.first() else { return };
         let remembered = &self.memory.checkpoint;
-        let (size, known) = (checkpoint.tree.size, remembered.tree.size);
-        let what = match size < known && self.showing(&remembered.tree).next().is_none() {
-            true => {
-                format!(
-                    "the log was truncated: a node showed {size} events, and none shows {known}"
-                )
-            }
-            false => {
-                format!(
-                    "no node has proved the checkpoint with {size} events consistent with the \
-                         one with {known}"
-                )
-            }
+        let size = checkpoint.tree.size;
+        let saved = remembered.tree.size;
+
+        let what = if size < saved && self.showing(&remembered.tree).next().is_none() {
+            format!("the log was truncated: a node showed {size} events, and none shows {saved}")
+        } else {
+            format!(
+                "no node has proved the checkpoint with {size} events consistent with the one \
+                 with {saved}"
+            )
         };
+
         // Setting the clock back must not extend the deadline.
-        let (waited_s, patience_s) =
-            (clock::now_ms().abs_diff(*since_ms) / 1_000, self.watch.rules.patience_s);
+        let waited_s = clock::now_ms().abs_diff(*since_ms) / 1_000;
+        let patience_s = self.watch.rules.patience_s;
         if waited_s >= patience_s {
             let evidence = self.evidence(remembered, checkpoint, None);
             self.alarms.push(Alarm::Unproved(format!("for {waited_s} s, {what}. {evidence}")));
@@ -358,12 +390,18 @@ impl<'a> Round<'a> {
         if self.alarms.iter().any(is_doubt) {
             return;
         }
+
         let start = self.memory.events.clone();
-        for (node, Signed { tree, .. }) in self.shown.iter().filter(|it| it.1.tree.size > start.seq)
-        {
+        let prover = &self.watch.prover;
+        for (node, Signed { tree, .. }) in &self.shown {
+            if tree.size <= start.seq {
+                continue;
+            }
+
             let mut head = start.clone();
-            let (prover, skip) = (&self.watch.prover, IfPruned::SkipToNewest);
-            let followed = events::follow(&mut head, prover, node, tree, skip, &mut |_| {}).await;
+            let followed =
+                events::follow(&mut head, prover, node, tree, IfPruned::SkipToNewest, &mut |_| {})
+                    .await;
             if !followed.as_ref().is_err_and(is_doubt) && head.seq > self.memory.events.seq {
                 self.memory.events = head;
             }
@@ -373,26 +411,33 @@ impl<'a> Round<'a> {
 
     /// Extends the copy up to the saved checkpoint.
     async fn copy_events(&mut self) -> Result<(), Failure> {
+        let Some(directory) = &self.watch.rules.copy else { return Ok(()) };
         let signed = self.memory.checkpoint.clone();
-        let node = self.showing(&signed.tree).map(|(node, _)| *node).next();
-        let (Some(directory), Some(node), 1..) = (&self.watch.rules.copy, node, signed.tree.size)
-        else {
+        let Some(&(node, _)) = self.showing(&signed.tree).next() else { return Ok(()) };
+        if signed.tree.size == 0 {
             return Ok(());
-        };
+        }
+
         let copy = EventCopy::open(directory, &signed.tree.origin)?;
         let position = match copy.position(self.memory.copied.as_ref())? {
             Some(position) => Ok(position),
             None => copy.start(node).await?,
         };
-        let Ok(mut position) = position.map_err(|alarm| self.alarms.push(alarm)) else {
-            return Ok(());
+        let mut position = match position {
+            Ok(position) => position,
+            Err(alarm) => {
+                self.alarms.push(alarm);
+                return Ok(());
+            }
         };
+
         // Record the copy in the state file before writing anything to it.
         self.memory.copied = Some(position.clone());
         self.save()?;
+
         if position.head.seq < signed.tree.size {
-            self.alarms
-                .extend(copy.extend(&mut position, &self.watch.prover, node, &signed).await?);
+            let alarm = copy.extend(&mut position, &self.watch.prover, node, &signed).await?;
+            self.alarms.extend(alarm);
             self.memory.copied = Some(position);
         }
         Ok(())
@@ -401,19 +446,25 @@ impl<'a> Round<'a> {
     /// Holds every node to the pinned retention. A longer one is pinned once all nodes report it.
     async fn check_retention(&mut self, started: Millis) {
         let reports = self.retention_reports().await;
-        let all = || reports.iter().map(|(_, report)| report);
-        let shortest =
-            all().map(|it| it.retention).min_by_key(|it| it.seconds().unwrap_or(u64::MAX));
-        let Some((shortest, first_seq)) = shortest.zip(all().map(|it| it.first_seq).max()) else {
+        let shortest = reports
+            .iter()
+            .map(|(_, report)| report.retention)
+            .min_by_key(|retention| retention.seconds().unwrap_or(u64::MAX));
+        let Some(shortest) = shortest else { return };
+        let Some(first_seq) = reports.iter().map(|(_, report)| report.first_seq).max() else {
             return;
         };
+
         let Rules { retention: demanded, accepts_retention, .. } = self.watch.rules;
-        let known = self.memory.retention.take().filter(|_| !accepts_retention);
         // An explicit `--retention` also applies to pruning before the first run.
         let trusted = if demanded.is_some() && !accepts_retention { 1 } else { first_seq };
-        let known = known.unwrap_or(PinnedRetention::new(shortest, trusted));
-        let period = demanded.unwrap_or(known.retention());
-        let pinned = self.memory.retention.insert(known.with(period));
+        let saved = match self.memory.retention.take() {
+            Some(saved) if !accepts_retention => saved,
+            _ => PinnedRetention::new(shortest, trusted),
+        };
+        let period = demanded.unwrap_or(saved.retention());
+        let pinned = self.memory.retention.insert(saved.with(period));
+
         let violation = reports.iter().find_map(|(node, report)| {
             Some((&node.url, pinned.violation(report, clock::now_ms())?))
         });
@@ -424,20 +475,22 @@ impl<'a> Round<'a> {
             ))),
             None => pinned.accept(demanded.unwrap_or(shortest), first_seq),
         }
+
         let largest = self.shown.first().map_or(0, |(_, signed)| signed.tree.size);
         pinned.observe(largest.max(self.memory.checkpoint.tree.size), started);
     }
 
     /// Returns the report of each node that proves it still has its oldest event.
     async fn retention_reports(&mut self) -> Vec<(&'a Node, Retained)> {
-        let (keys, mut reports) = (self.memory.keys(), Vec::new());
+        let keys = self.memory.keys();
+        let mut reports = Vec::new();
         for (node, Signed { tree, .. }) in &self.shown {
             let report = node.retained(tree.size > 0).await.and_then(|(report, first)| {
-                let checked = first.map(|first| receipt::check(&first, &keys, &tree.origin));
-                checked
-                    .transpose()
-                    .map(|_| report)
-                    .map_err(|why| node.wrong("its oldest event", &why))
+                if let Some(first) = first {
+                    receipt::check(&first, &keys, &tree.origin)
+                        .map_err(|why| node.invalid("its oldest event", &why))?;
+                }
+                Ok(report)
             });
             match report {
                 Ok(report) => reports.push((*node, report)),
@@ -453,6 +506,6 @@ impl<'a> Round<'a> {
     }
 
     fn evidence(&self, remembered: &Signed, offered: &Signed, proof: Option<String>) -> String {
-        self.watch.file.keep_evidence(&self.memory.keys(), [remembered, offered], proof)
+        self.watch.file.keep_evidence(&self.memory.keys(), remembered, offered, proof)
     }
 }
