@@ -17,10 +17,10 @@ const NAME: &str = "authrai";
 /// If standard output cannot be written.
 pub fn completions(shell: Shell) -> Result<(), Failure> {
     let mut script = Vec::new();
-    let shells = Shells::builtins();
-    let shell = shells.completer(&shell.to_string());
-    // Every shell that clap supports is covered, and writing to memory cannot fail.
-    let _ = shell.map(|it| it.write_registration("COMPLETE", NAME, NAME, NAME, &mut script));
+    if let Some(completer) = Shells::builtins().completer(&shell.to_string()) {
+        // Writing to memory cannot fail.
+        let _ = completer.write_registration("COMPLETE", NAME, NAME, NAME, &mut script);
+    }
     print(&String::from_utf8_lossy(&script))
 }
 
@@ -38,6 +38,7 @@ pub fn man(command: clap::Command, out: Option<&Path>) -> Result<(), Failure> {
             Failure::new(Exit::CannotCreate, message)
         });
     }
+
     let mut page = Vec::new();
     clap_mangen::Man::new(command).render(&mut page).map_err(|error| {
         Failure::new(Exit::Internal, format!("cannot write the manual page: {error}"))

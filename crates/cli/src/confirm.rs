@@ -42,12 +42,14 @@ impl Confirm {
         if self.yes {
             return Ok(());
         }
+
         let warning = untrusted::harmless(warning);
         // A redirected prompt would look like a hang, and piped input is not a person's decision.
         if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
             let message = format!("{warning}\nNo changes were made. Add --yes to confirm.");
             return Err(Failure::new(Exit::Usage, message));
         }
+
         let mut reply = String::new();
         let read = write!(io::stderr(), "{warning}\nContinue? [y/N] ")
             .and_then(|()| io::stdin().read_line(&mut reply));

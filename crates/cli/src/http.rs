@@ -34,6 +34,7 @@ pub fn transport(urls: &str, ca_file: Option<&str>) -> Result<Transport, Failure
     // If any node must bypass the proxy, all do.
     let nodes = urls.split(',').map(str::trim).filter(|url| !url.is_empty());
     let client = client(nodes.min_by_key(|url| uses_proxy(url)).unwrap_or(urls), ca_file)?;
+
     let options = Options {
         client: Some(client),
         timeout: Some(TIMEOUT),
@@ -47,11 +48,12 @@ pub fn transport(urls: &str, ca_file: Option<&str>) -> Result<Transport, Failure
 impl From<authrai_client::Error> for Failure {
     fn from(error: authrai_client::Error) -> Self {
         let source = std::error::Error::source(&error);
-        if let Some(cause) = source.and_then(|it| it.downcast_ref::<reqwest::Error>())
+        if let Some(cause) = source.and_then(|source| source.downcast_ref::<reqwest::Error>())
             && let Some(url) = cause.url()
         {
             return no_response(&url.origin().ascii_serialization(), cause);
         }
+
         let exit = match error.kind() {
             _ if error.status().is_some_and(|status| status.is_client_error()) => Exit::Negative,
             _ if source.is_some_and(<dyn std::error::Error>::is::<std::io::Error>) => Exit::NoInput,
@@ -84,8 +86,6 @@ pub fn client_with(
     ca_file: Option<&str>,
     options: impl FnOnce(ClientBuilder) -> ClientBuilder,
 ) -> Result<Client, Failure> {
-    let wrong =
-        |why: &str| Failure::new(Exit::Usage, format!("the URL {} {why}", untrusted::quoted(url)));
     if url.is_empty() {
         let message =
             "the URL is empty. Specify a node with --url or AUTHRAI_URL, or unset that variable";
@@ -93,9 +93,11 @@ pub fn client_with(
     }
     if !url.starts_with("http://") && !url.starts_with("https://") {
         // Defaulting to http:// could send the key over the network in plaintext.
-        return Err(wrong("must begin with http:// or https://"));
+        return Err(invalid_url(url, "must begin with http:// or https://"));
     }
-    let parsed = Url::parse(url).map_err(|error| wrong(&format!("is not valid: {error}")))?;
+    let parsed =
+        Url::parse(url).map_err(|error| invalid_url(url, &format!("is not valid: {error}")))?;
+
     // reqwest ignores an invalid proxy and would connect directly.
     if let Err(invalid) = variables::check(variables::PROXIES)
         && !is_local(&parsed)
@@ -105,15 +107,19 @@ pub fn client_with(
     if parsed.scheme() == "https" {
         variables::check(variables::CERTIFICATES)?;
     }
+
     // Following a redirect could send a secret to another server.
-    let mut http = Client::builder().redirect(Policy::none());
-    http = http.connect_timeout(CONNECT_MAX).read_timeout(PAUSE_MAX);
+    let mut http = Client::builder()
+        .redirect(Policy::none())
+        .connect_timeout(CONNECT_MAX)
+        .read_timeout(PAUSE_MAX);
     if !uses_proxy(url) {
         http = http.no_proxy();
     }
     if let Some(path) = ca_file {
         http = http.tls_certs_merge(certificates(path)?);
     }
+
     options(http).build().map_err(|error| {
         let message =
             format!("cannot set up TLS: {}. Check the CA certificates", innermost(&error));
@@ -121,10 +127,16 @@ pub fn client_with(
     })
 }
 
+fn invalid_url(url: &str, reason: &str) -> Failure {
+    Failure::new(Exit::Usage, format!("the URL {} {reason}", untrusted::quoted(url)))
+}
+
 fn certificates(path: &str) -> Result<Vec<Certificate>, Failure> {
     let pem = std::fs::read(path).map_err(|error| unreadable(&path, &error))?;
-    let found = Certificate::from_pem_bundle(&pem).ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| Failure::new(Exit::Data, format!("{path} contains no PEM certificate")))
+    match Certificate::from_pem_bundle(&pem) {
+        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
+        _ => Err(Failure::new(Exit::Data, format!("{path} contains no PEM certificate"))),
+    }
 }
 
 fn uses_proxy(url: &str) -> bool {
@@ -141,14 +153,18 @@ fn is_local(url: &Url) -> bool {
 /// address. Sends no packets.
 fn is_this_machine(address: &SocketAddr) -> bool {
     let ip = address.ip();
-    let any: IpAddr =
-        if ip.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let source = || {
-        let socket = UdpSocket::bind((any, 0))?;
-        socket.connect(address)?;
-        socket.local_addr()
+    ip.is_loopback() || ip.is_unspecified() || source_ip(address).is_ok_and(|source| source == ip)
+}
+
+fn source_ip(destination: &SocketAddr) -> std::io::Result<IpAddr> {
+    let any: IpAddr = if destination.is_ipv4() {
+        Ipv4Addr::UNSPECIFIED.into()
+    } else {
+        Ipv6Addr::UNSPECIFIED.into()
     };
-    ip.is_loopback() || ip.is_unspecified() || source().is_ok_and(|source| source.ip() == ip)
+    let socket = UdpSocket::bind((any, 0))?;
+    socket.connect(destination)?;
+    Ok(socket.local_addr()?.ip())
 }
 
 /// Builds the error for a request to `url` that got no complete response.
@@ -179,6 +195,7 @@ pub fn no_response(url: &str, error: &reqwest::Error) -> Failure {
         }
         _ => "Check the URL and that the node is running",
     };
+
     let detail = match fault {
         // The OS error would only restate the cause.
         TransportError::Refused | TransportError::NotTls | TransportError::NotHttp => String::new(),
@@ -197,8 +214,10 @@ fn innermost(error: &reqwest::Error) -> String {
 /// # Errors
 /// If the response is truncated or not JSON, as when it comes from a proxy or another server.
 pub async fn json_of(url: &str, response: Response) -> Result<Value, Failure> {
-    let (status, headers) = (response.status(), response.headers().clone());
+    let status = response.status();
+    let headers = response.headers().clone();
     let body = response.bytes().await.map_err(|error| no_response(url, &error))?;
+
     let why = match serde_json::from_slice::<Value>(&body) {
         Ok(mut document) if !status.is_redirection() => {
             verbatim::keep_calls(&mut document, &String::from_utf8_lossy(&body));
@@ -209,7 +228,8 @@ pub async fn json_of(url: &str, response: Response) -> Result<Value, Failure> {
         }
         _ => FetchError::of_status(status, &headers),
     };
-    let way = if uses_proxy(url) { ", and the proxy in HTTPS_PROXY or HTTP_PROXY" } else { "" };
+
+    let proxy = if uses_proxy(url) { ", and the proxy in HTTPS_PROXY or HTTP_PROXY" } else { "" };
     let exit = if status.is_client_error() { Exit::Negative } else { Exit::Unavailable };
-    Err(Failure::new(exit, format!("{url}: {why}. Check the URL and its scheme{way}")))
+    Err(Failure::new(exit, format!("{url}: {why}. Check the URL and its scheme{proxy}")))
 }

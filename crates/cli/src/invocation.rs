@@ -17,15 +17,16 @@ pub fn with_command(words: usize, command: &str) -> String {
 /// Like [`with_command`], but drops the `file` argument, which the other command does not take.
 pub fn with_command_without(words: usize, command: &str, file: &Path) -> String {
     let flags = env::args_os().skip(1 + words).filter(|flag| Path::new(flag) != file);
-    let flags = flags.map(|flag| quoted(&flag));
-    [program(), command.to_owned()].into_iter().chain(flags).collect::<Vec<_>>().join(" ")
+    let mut line = vec![program(), command.to_owned()];
+    line.extend(flags.map(quoted));
+    line.join(" ")
 }
 
 /// Quotes a word for a shell.
 pub fn quoted(word: impl AsRef<OsStr>) -> String {
     let word = &*word.as_ref().to_string_lossy();
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-./:=,@%+".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
+    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:=,@%+".contains(c));
+    if is_plain && !word.is_empty() {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))

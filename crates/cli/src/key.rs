@@ -38,6 +38,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Environment::Live => KeyKind::ApiLive,
         Environment::Test => KeyKind::ApiTest,
     };
+
     if io::stdout().is_terminal() {
         output::note(
             "this key works only with `authrai dev --api-key KEY`. For any other node, use \

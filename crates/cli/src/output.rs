@@ -32,18 +32,19 @@ pub fn buffered<R: io::Read>(file: R) -> BufReader<R> {
 
 /// Opens a large file for sequential reading, with a progress bar.
 pub fn open(file: &Path) -> Result<BufReader<ProgressBarIter<File>>, Failure> {
-    let open = || {
-        let opened = File::open(file)?;
-        let bar = progress::of_bytes(Some(opened.metadata()?.len()));
-        Ok(buffered(bar.wrap_read(opened)))
-    };
-    open().map_err(|error: io::Error| unreadable(&file.display(), &error))
+    let name = file.display();
+    let file = File::open(file).map_err(|error| unreadable(&name, &error))?;
+    let metadata = file.metadata().map_err(|error| unreadable(&name, &error))?;
+
+    let bar = progress::of_bytes(Some(metadata.len()));
+    Ok(buffered(bar.wrap_read(file)))
 }
 
 /// Creates or replaces the file atomically.
 pub fn replace(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
-    let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist(path)?));
-    written.map(drop).map_err(|error| unwritable(path, &error))
+    let file = draft(path, mode, bytes).map_err(|error| unwritable(path, &error))?;
+    file.persist(path).map_err(|error| unwritable(path, &error.into()))?;
+    Ok(())
 }
 
 /// Writes a temporary file next to `path`.
@@ -58,13 +59,13 @@ pub fn draft(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<NamedTempFile> 
 
 /// Builds the error for an unreadable file.
 pub fn unreadable(name: &dyn Display, error: &io::Error) -> Failure {
-    let here = std::env::current_dir().ok().filter(|_| error.kind() == io::ErrorKind::NotFound);
-    let remedy =
-        here.map(|here| format!(". Check the path; the working directory is {}", here.display()));
-    Failure::new(
-        Exit::NoInput,
-        format!("cannot read {name}: {error}{}", remedy.unwrap_or_default()),
-    )
+    let mut message = format!("cannot read {name}: {error}");
+    if error.kind() == io::ErrorKind::NotFound
+        && let Ok(dir) = std::env::current_dir()
+    {
+        message += &format!(". Check the path; the working directory is {}", dir.display());
+    }
+    Failure::new(Exit::NoInput, message)
 }
 
 /// Builds the error for an unwritable file or directory.
@@ -78,22 +79,27 @@ pub fn unwritable(path: &Path, error: &io::Error) -> Failure {
 
 /// Returns a parser for an output file name that rejects `-` (standard output).
 pub fn new_file() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| match path.as_os_str() == "-" {
-        true => Err("this command cannot write to standard output. Specify a file"),
-        false => Ok(path),
+    PathBufValueParser::new().try_map(|path| {
+        if path.as_os_str() == "-" {
+            return Err("this command cannot write to standard output. Specify a file");
+        }
+        Ok(path)
     })
 }
 
 /// Runs `write` on its own thread, returning `None` on timeout. Otherwise a full pipe that nobody
 /// reads would block the process forever.
 pub fn within_timeout<T: Send + 'static>(write: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-    let (ended, end) = mpsc::channel();
-    let writing = thread::Builder::new().name("output".to_owned()).spawn(move || {
-        // The receiver is gone after the timeout.
-        let _ = ended.send(write());
-    });
-    writing.ok()?;
-    end.recv_timeout(Duration::from_millis(OUTPUT_PATIENCE_MS)).ok()
+    let (sender, receiver) = mpsc::channel();
+    thread::Builder::new()
+        .name("output".to_owned())
+        .spawn(move || {
+            // The receiver is gone after the timeout.
+            let _ = sender.send(write());
+        })
+        .ok()?;
+
+    receiver.recv_timeout(Duration::from_millis(OUTPUT_PATIENCE_MS)).ok()
 }
 
 /// Writes `text` to stdout from a running node. A failure is logged and does not stop the node;

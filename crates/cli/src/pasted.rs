@@ -19,11 +19,16 @@ fn unquoted(text: &str) -> &str {
 
 /// Strips quotes, whitespace, `Bearer`, and any header or variable name from a key or token.
 pub fn secret(text: &str) -> String {
-    let is_variable = |name: &str| name.trim_start_matches("export ").starts_with("AUTHRAI_");
-    let assigned = text.trim().split_once('=').filter(|(name, _)| is_variable(name));
-    let words = unquoted(assigned.map_or(text, |(_, value)| value)).split_whitespace();
-    let is_label = |word: &&str| matches!(&*word.to_lowercase(), "authorization:" | "bearer");
-    unquoted(&words.skip_while(is_label).collect::<String>()).to_owned()
+    let value = match text.trim().split_once('=') {
+        Some((name, value)) if name.trim_start_matches("export ").starts_with("AUTHRAI_") => value,
+        _ => text,
+    };
+
+    let secret: String = unquoted(value)
+        .split_whitespace()
+        .skip_while(|word| matches!(&*word.to_lowercase(), "authorization:" | "bearer"))
+        .collect();
+    unquoted(&secret).to_owned()
 }
 
 /// Returns the [`secret`] from an argument, or from stdin for `-`.
@@ -42,27 +47,32 @@ pub fn secret_or_input(text: &str) -> Result<String, Failure> {
 /// Returns whether the string looks like a key or token, which must stay out of URLs and messages.
 pub fn is_secret(text: &str) -> bool {
     let secret = secret(text);
-    secret.len() >= SECRET_MIN_BYTES && SECRET_PREFIXES.iter().any(|it| secret.starts_with(it))
+    secret.len() >= SECRET_MIN_BYTES
+        && SECRET_PREFIXES.iter().any(|prefix| secret.starts_with(prefix))
 }
 
 /// Replaces every key or token in a message with `SECRET`.
 pub fn redacted(message: &str) -> String {
-    let is_end = |c: char| c.is_whitespace() || "\"'`".contains(c);
-    let redact = |part: &str| {
-        let word = part.trim_end_matches(is_end);
-        match SECRET_PREFIXES.iter().filter_map(|prefix| word.find(prefix)).min() {
-            Some(at) if is_secret(&word[at..]) => {
-                format!("{}SECRET{}", &word[..at], &part[word.len()..])
-            }
-            _ => part.to_owned(),
-        }
-    };
-    message.split_inclusive(is_end).map(redact).collect()
+    message.split_inclusive(ends_word).map(redacted_word).collect()
+}
+
+/// Redacts one word, and keeps the delimiter that follows it.
+fn redacted_word(part: &str) -> String {
+    let word = part.trim_end_matches(ends_word);
+    let delimiter = &part[word.len()..];
+    match SECRET_PREFIXES.iter().filter_map(|prefix| word.find(prefix)).min() {
+        Some(start) if is_secret(&word[start..]) => format!("{}SECRET{delimiter}", &word[..start]),
+        _ => part.to_owned(),
+    }
+}
+
+fn ends_word(c: char) -> bool {
+    c.is_whitespace() || "\"'`".contains(c)
 }
 
 /// Returns whether the string is a masked secret, as displayed on a page.
 pub fn is_masked(text: &str) -> bool {
-    SECRET_PREFIXES.iter().any(|it| text.starts_with(it))
+    SECRET_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
         && ["…", "...", "*", "•"].iter().any(|gap| text.contains(gap))
 }
 

@@ -34,17 +34,17 @@ fn styled(bar: ProgressBar, template: &str) -> ProgressBar {
     }
 }
 
-/// Streams the body of `answer` to `out`, showing progress.
+/// Streams the body of `response` to `out`, showing progress.
 pub async fn download<E>(
-    mut answer: reqwest::Response,
+    mut response: reqwest::Response,
     out: &mut impl Write,
     broken: impl Fn(reqwest::Error) -> E,
     unwritable: impl Fn(io::Error) -> E,
 ) -> Result<(), E> {
-    let bar = of_bytes(answer.content_length());
-    while let Some(piece) = answer.chunk().await.map_err(&broken)? {
-        out.write_all(&piece).map_err(&unwritable)?;
-        bar.inc(piece.len() as u64);
+    let bar = of_bytes(response.content_length());
+    while let Some(chunk) = response.chunk().await.map_err(&broken)? {
+        out.write_all(&chunk).map_err(&unwritable)?;
+        bar.inc(chunk.len() as u64);
     }
     bar.finish_and_clear();
     Ok(())

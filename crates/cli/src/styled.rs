@@ -33,7 +33,7 @@ pub enum Look {
 impl Look {
     /// Returns `text` in this style, with hidden characters escaped.
     pub fn of(self, text: impl AsRef<str>) -> Text {
-        Text(untrusted::line(text.as_ref()).chars().map(|c| (c, self)).collect())
+        Text { chars: untrusted::line(text.as_ref()).chars().map(|c| (c, self)).collect() }
     }
 
     fn style(self) -> Style {
@@ -51,9 +51,15 @@ impl Look {
 
 /// A line or part of one. Widths are in terminal columns. `Display` omits colors.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Text(Vec<(char, Look)>);
+pub struct Text {
+    chars: Vec<(char, Look)>,
+}
 
 impl Text {
+    fn from_chars(chars: &[(char, Look)]) -> Self {
+        Self { chars: chars.to_vec() }
+    }
+
     /// Returns the parts with `separator` between them.
     pub fn join(parts: impl IntoIterator<Item = Self>, separator: &str) -> Self {
         parts.into_iter().reduce(|before, part| before + separator + part).unwrap_or_default()
@@ -61,15 +67,15 @@ impl Text {
 
     /// Returns `columns` spaces.
     pub fn blank(columns: usize) -> Self {
-        Self(vec![(' ', Look::Plain); columns])
+        Self { chars: vec![(' ', Look::Plain); columns] }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.chars.is_empty()
     }
 
     pub fn width(&self) -> usize {
-        self.0.iter().map(|(c, _)| width(*c)).sum()
+        self.chars.iter().map(|(c, _)| width(*c)).sum()
     }
 
     /// Truncates the text to `columns`, with an ellipsis.
@@ -77,7 +83,9 @@ impl Text {
         if self.width() <= columns {
             return self.clone();
         }
-        Self(self.0[..fitting(&self.0, columns.saturating_sub(1))].to_vec()) + Look::Faint.of("…")
+
+        let end = fitting(&self.chars, columns.saturating_sub(1));
+        Self::from_chars(&self.chars[..end]) + Look::Faint.of("…")
     }
 
     /// Like [`Text::cut`], but keeps the end too.
@@ -85,9 +93,11 @@ impl Text {
         if self.width() <= columns {
             return self.clone();
         }
-        let reversed: Vec<_> = self.0.iter().rev().copied().collect();
-        let end = Self(self.0[self.0.len() - fitting(&reversed, columns / 3)..].to_vec());
-        self.cut(columns - end.width()) + end
+
+        let reversed: Vec<_> = self.chars.iter().rev().copied().collect();
+        let tail_start = self.chars.len() - fitting(&reversed, columns / 3);
+        let tail = Self::from_chars(&self.chars[tail_start..]);
+        self.cut(columns - tail.width()) + tail
     }
 
     /// Pads the text to `columns`.
@@ -99,15 +109,21 @@ impl Text {
     /// Wraps the text into one or more lines of at most `columns`. Breaks a word only if it is
     /// wider than a line.
     pub fn wrapped(&self, columns: usize) -> Vec<Self> {
-        let (mut lines, mut rest) = (Vec::new(), &self.0[..]);
+        let mut lines = Vec::new();
+        let mut rest = &self.chars[..];
         loop {
-            let most = fitting(rest, columns).max(1);
-            let Some(reach) = rest.get(..=most) else { break };
-            let space = reach.iter().rposition(|(c, _)| *c == ' ').filter(|space| *space > 0);
-            lines.push(Self(rest[..space.unwrap_or(most)].to_vec()));
-            rest = &rest[space.map_or(most, |space| space + 1)..];
+            let limit = fitting(rest, columns).max(1);
+            let Some(window) = rest.get(..=limit) else { break };
+
+            let (line, after) = match window.iter().rposition(|(c, _)| *c == ' ') {
+                Some(space @ 1..) => (&rest[..space], &rest[space + 1..]),
+                _ => rest.split_at(limit),
+            };
+            lines.push(Self::from_chars(line));
+            rest = after;
         }
-        lines.push(Self(rest.to_vec()));
+
+        lines.push(Self::from_chars(rest));
         lines
     }
 
@@ -116,11 +132,12 @@ impl Text {
     pub fn folded(&self, mark: &str, columns: usize) -> Vec<Self> {
         let mut lines = Vec::new();
         let mut head = Self::default();
-        let mut rest = &self.0[..];
+        let mut rest = &self.chars[..];
+
         while !rest.is_empty() {
-            let most = fitting(rest, columns.saturating_sub(head.width())).max(1);
-            let (line, after) = rest.split_at(most);
-            lines.push(head + Self(line.to_vec()));
+            let limit = fitting(rest, columns.saturating_sub(head.width())).max(1);
+            let (line, after) = rest.split_at(limit);
+            lines.push(head + Self::from_chars(line));
             head = Look::Faint.of(mark);
             rest = after;
         }
@@ -135,14 +152,14 @@ impl Text {
 
     /// Like [`Text::behind`], using the first `chars` characters as the head.
     pub fn hanging(&self, chars: usize, columns: usize) -> Vec<Self> {
-        let (head, rest) = self.0.split_at(chars.min(self.0.len()));
-        Self(rest.to_vec()).behind(Self(head.to_vec()), columns)
+        let (head, rest) = self.chars.split_at(chars.min(self.chars.len()));
+        Self::from_chars(rest).behind(Self::from_chars(head), columns)
     }
 
     /// Returns the width of the widest word, the minimum at which [`Text::wrapped`] keeps words
     /// intact.
     pub fn widest_word(&self) -> usize {
-        let words = self.0.split(|(c, _)| *c == ' ');
+        let words = self.chars.split(|(c, _)| *c == ' ');
         words.map(|word| word.iter().map(|(c, _)| width(*c)).sum()).max().unwrap_or_default()
     }
 
@@ -155,12 +172,15 @@ impl Text {
 
     /// Renders the line without trailing spaces, in color if stdout supports it.
     fn painted(&self) -> String {
-        let end = self.0.iter().rposition(|(c, _)| *c != ' ').map_or(0, |last| last + 1);
-        let paint = |run: &[(char, Look)]| {
+        let end = self.chars.iter().rposition(|(c, _)| *c != ' ').map_or(0, |last| last + 1);
+
+        let mut painted = String::new();
+        for run in self.chars[..end].chunk_by(|(_, left), (_, right)| left == right) {
+            let (_, look) = run[0];
             let text: String = run.iter().map(|(c, _)| c).collect();
-            run[0].1.style().apply_to(text).to_string()
-        };
-        self.0[..end].chunk_by(|a, b| a.1 == b.1).map(paint).collect()
+            painted += &look.style().apply_to(text).to_string();
+        }
+        painted
     }
 }
 
@@ -171,11 +191,13 @@ fn width(c: char) -> usize {
 /// Returns how many leading characters fit in `columns`.
 fn fitting(text: &[(char, Look)], columns: usize) -> usize {
     let mut used = 0;
-    let fits = |(c, _): &&(char, Look)| {
+    for (index, (c, _)) in text.iter().enumerate() {
         used += width(*c);
-        used <= columns
-    };
-    text.iter().take_while(fits).count()
+        if used > columns {
+            return index;
+        }
+    }
+    text.len()
 }
 
 impl<T: AsRef<str>> From<T> for Text {
@@ -188,25 +210,24 @@ impl<T: Into<Text>> Add<T> for Text {
     type Output = Self;
 
     fn add(mut self, next: T) -> Self {
-        self.0.extend(next.into().0);
+        self.chars.extend(next.into().chars);
         self
     }
 }
 
 impl fmt::Display for Text {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|(c, _)| fmt::Write::write_char(out, *c))
+        self.chars.iter().try_for_each(|(c, _)| fmt::Write::write_char(out, *c))
     }
 }
 
 /// Returns the width of standard output, which is [`UNLIMITED`] unless it is a terminal.
 pub fn columns() -> usize {
     let terminal = Term::stdout();
-    match terminal.size_checked() {
-        _ if !terminal.is_term() => UNLIMITED,
-        Some((_, columns)) => columns.into(),
-        None => USUAL_COLUMNS,
+    if !terminal.is_term() {
+        return UNLIMITED;
     }
+    terminal.size_checked().map_or(USUAL_COLUMNS, |(_, columns)| columns.into())
 }
 
 /// Joins the lines for stdout, each ending in a newline.

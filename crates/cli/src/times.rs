@@ -32,12 +32,19 @@ pub fn seconds(text: &str) -> Result<u64, &'static str> {
 /// # Errors
 /// Returns a description of the expected format.
 pub fn positive_seconds(text: &str) -> Result<u64, &'static str> {
-    Some(seconds(text)?).filter(|seconds| *seconds > 0).ok_or("must be at least one second")
+    match seconds(text)? {
+        0 => Err("must be at least one second"),
+        seconds => Ok(seconds),
+    }
 }
 
 fn with_units(text: &str) -> Option<u64> {
     // `humantime` reads `1M` as a month, but the user may have meant a minute.
-    let duration = humantime::parse_duration(text).ok().filter(|_| !text.contains('M'))?;
+    if text.contains('M') {
+        return None;
+    }
+
+    let duration = humantime::parse_duration(text).ok()?;
     (duration.subsec_nanos() == 0).then_some(duration.as_secs())
 }
 
@@ -47,11 +54,13 @@ fn with_units(text: &str) -> Option<u64> {
 /// Returns a description of the expected format.
 pub fn moment(text: &str, purpose: Purpose, now_s: u64) -> Result<String, &'static str> {
     let text = text.trim();
-    let written = text.replacen(' ', "T", 1);
-    let completed = ["", "Z", ":00Z"].map(|ending| format!("{written}{ending}"));
-    if let Some(complete) = completed.into_iter().find(|it| rfc3339::parse_ms(it).is_some()) {
-        return Ok(complete);
+    for suffix in ["", "Z", ":00Z"] {
+        let timestamp = text.replacen(' ', "T", 1) + suffix;
+        if rfc3339::parse_ms(&timestamp).is_some() {
+            return Ok(timestamp);
+        }
     }
+
     match (day(text, now_s), purpose) {
         (Some(start_s), Purpose::From) => Ok(rfc3339::seconds(start_s)),
         (Some(start_s), Purpose::To | Purpose::Expiry) => {
@@ -78,7 +87,7 @@ fn day(text: &str, now_s: u64) -> Option<u64> {
 fn relative(text: &str, purpose: Purpose, now_s: u64) -> Option<u64> {
     match text.parse::<u64>() {
         Ok(ms) if ms >= UNIX_TIME_MIN_S * 1_000 => Some(ms / 1_000),
-        Ok(number) => Some(number).filter(|number| *number >= UNIX_TIME_MIN_S),
+        Ok(seconds) => (seconds >= UNIX_TIME_MIN_S).then_some(seconds),
         // The API has millisecond precision, so round up to include events from the current second.
         _ if text == "now" => Some(now_s + 1),
         _ if purpose == Purpose::Expiry => {

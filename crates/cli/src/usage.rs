@@ -14,6 +14,7 @@ use crate::{Exit, Failure, pasted};
 /// Converts a clap `error` into a failure. `arguments` excludes the binary's name.
 pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Failure {
     suggest_nouns(&mut error, program, arguments);
+
     for kind in [ContextKind::InvalidSubcommand, ContextKind::InvalidArg, ContextKind::InvalidValue]
     {
         if let Some(ContextValue::String(typed)) = error.get(kind) {
@@ -22,12 +23,14 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
             error.insert(kind, ContextValue::String(safe));
         }
     }
+
     // clap's own tips repeat the raw argument, to suggest passing it after `--`.
     error.remove(ContextKind::Suggested);
     if let Some(tip) = tip(&error, arguments) {
         error.remove(ContextKind::SuggestedArg);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
+
     // A value parser's own message may also quote its input.
     let message = pasted::redacted(&error.to_string());
     Failure::new(Exit::Usage, message.trim_start_matches("error: ").trim_end())
@@ -59,12 +62,18 @@ fn suggest_nouns(error: &mut Error, program: &Command, arguments: &[String]) {
     if error.kind() != ErrorKind::InvalidSubcommand || program.find_subcommand(verb).is_some() {
         return;
     }
-    let named = rest.first().and_then(|noun| program.find_subcommand(noun));
-    let nouns = named.map_or_else(|| program.get_subcommands().collect(), |noun| vec![noun]);
-    let command = |noun: &Command| {
-        Some(format!("{} {}", noun.get_name(), noun.find_subcommand(verb)?.get_name()))
+
+    let nouns = match rest.first().and_then(|noun| program.find_subcommand(noun)) {
+        Some(noun) => vec![noun],
+        None => program.get_subcommands().collect(),
     };
-    let commands: Vec<String> = nouns.into_iter().filter_map(command).collect();
+    let mut commands = Vec::new();
+    for noun in nouns {
+        if let Some(command) = noun.find_subcommand(verb) {
+            commands.push(format!("{} {}", noun.get_name(), command.get_name()));
+        }
+    }
+
     if !commands.is_empty() {
         error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(commands));
     }

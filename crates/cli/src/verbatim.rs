@@ -49,16 +49,16 @@ fn keep_calls_of(object: &mut Value, source: &Verbatim<'_>) {
 pub fn expanded(value: &Value) -> Verbatim<'_> {
     match value {
         Value::Null => Verbatim::Null,
-        Value::Bool(truth) => Verbatim::Bool(*truth),
+        Value::Bool(boolean) => Verbatim::Bool(*boolean),
         Value::Number(number) => Verbatim::Number(number.to_string().into()),
         Value::String(text) => Verbatim::String(text.as_str().into()),
         Value::Array(items) => Verbatim::Array(items.iter().map(expanded).collect()),
         Value::Object(members) => unwrapped(value).unwrap_or_else(|| {
-            let mut all = Vec::new();
+            let mut entries = Vec::new();
             for (name, member) in members {
-                all.push((name.as_str().into(), expanded(member)));
+                entries.push((name.as_str().into(), expanded(member)));
             }
-            Verbatim::Object(all)
+            Verbatim::Object(entries)
         }),
     }
 }
