@@ -10,10 +10,35 @@ use std::{
 
 use authrai_client::Identity;
 use authrai_sys::clock;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::output;
+
+/// The fields of an OAuth token response that the CLI reads (RFC 6749, section 5.1).
+#[derive(Default, Deserialize)]
+pub struct TokenResponse {
+    pub access_token: String,
+    pub expires_in: Option<u64>,
+}
+
+/// The contents of a cache file.
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    #[serde(rename = "answer")]
+    response: Value,
+    /// In seconds since the Unix epoch.
+    expires_at: u64,
+    fingerprint: String,
+}
+
+impl TokenResponse {
+    /// Reads a response that the SDK has already validated.
+    pub fn of(response: &Value) -> Self {
+        Self::deserialize(response).unwrap_or_default()
+    }
+}
 
 /// The cache file for one token request.
 pub struct Cache {
@@ -32,6 +57,7 @@ impl Cache {
             eprintln!("Cannot cache the token in {}: {error}", dir.display());
             return None;
         }
+
         let request = json!([issuer, identity.to_string(), parameters]).to_string();
         let name = hex::encode(&Sha256::digest(request)[..16]);
         Some(Self { path: dir.join(format!("{name}.json")), fingerprint: identity.fingerprint()? })
@@ -39,21 +65,31 @@ impl Cache {
 
     /// Returns the cached response, unless less than a tenth of the token's lifetime remains.
     pub fn read(&self) -> Option<Value> {
-        let mut kept: Value = serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
-        let left_s = kept["expires_at"].as_u64()?.saturating_sub(clock::now_ms() / 1000);
-        let lifetime_s = kept["answer"]["expires_in"].as_u64()?;
-        let mut response = kept["answer"].take();
-        response["expires_in"] = left_s.into();
-        (kept["fingerprint"] == self.fingerprint && left_s > lifetime_s / 10).then_some(response)
+        let bytes = fs::read(&self.path).ok()?;
+        let Entry { mut response, expires_at, fingerprint } =
+            serde_json::from_slice(&bytes).ok()?;
+
+        let left_s = expires_at.saturating_sub(clock::now_ms() / 1000);
+        let lifetime_s = TokenResponse::of(&response).expires_in?;
+        if fingerprint != self.fingerprint || left_s <= lifetime_s / 10 {
+            return None;
+        }
+
+        response.as_object_mut()?.insert("expires_in".into(), left_s.into());
+        Some(response)
     }
 
     /// Caches a response. Failure is only a warning, since the token is still usable.
     pub fn write(&self, response: &Value) {
-        let lifetime_s = response["expires_in"].as_u64().unwrap_or_default();
-        let expires_at = (clock::now_ms() / 1000).saturating_add(lifetime_s);
-        let kept =
-            json!({"expires_at": expires_at, "fingerprint": self.fingerprint, "answer": response});
-        if let Err(failure) = output::replace(&self.path, 0o600, kept.to_string().as_bytes()) {
+        let lifetime_s = TokenResponse::of(response).expires_in.unwrap_or_default();
+        let entry = Entry {
+            response: response.clone(),
+            expires_at: (clock::now_ms() / 1000).saturating_add(lifetime_s),
+            fingerprint: self.fingerprint.clone(),
+        };
+
+        let bytes = serde_json::to_vec(&entry).unwrap_or_default();
+        if let Err(failure) = output::replace(&self.path, 0o600, &bytes) {
             eprintln!("Cannot cache the token: {}", failure.message);
         }
     }
@@ -62,9 +98,10 @@ impl Cache {
 /// Creates the directory if needed. Fails if another user could plant a token in it.
 fn create_private(dir: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-    let found = fs::symlink_metadata(dir)?;
-    match found.uid() == rustix::process::geteuid().as_raw() && found.mode() & 0o077 == 0 {
-        true => Ok(()),
-        false => Err(io::Error::other("other users have access to it. Delete the directory")),
+
+    let metadata = fs::symlink_metadata(dir)?;
+    if metadata.uid() != rustix::process::geteuid().as_raw() || metadata.mode() & 0o077 != 0 {
+        return Err(io::Error::other("other users have access to it. Delete the directory"));
     }
+    Ok(())
 }

@@ -12,9 +12,10 @@ use serde_json::{Value, json};
 use super::flags::{connect, connection, resource, resource_flag, scope, scope_flag, text};
 use crate::{
     Exit, Failure, flag, http,
+    model::{self, CallDecision},
     output::{HOW_TO_GET_APPROVAL, print, unreadable},
     pasted,
-    remote::{self, Access, tenant},
+    remote::{Access, tenant},
     verbatim,
 };
 
@@ -37,6 +38,7 @@ pub fn command() -> Command {
     let format = flag::with_value("format", "FORMAT", "Output format");
     let environment =
         flag::with_value("environment", "NAME", "Environment that the token must be from");
+
     Command::new("decide")
         .about("Ask whether a tool call may run, with an agent's token")
         .after_help(NOTES)
@@ -79,7 +81,8 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         .json_text(verbatim::expanded(&body).to_string())
         .access_token(&token);
     let response = transport.call(request).await?;
-    let outcome = outcome(&response);
+
+    let outcome = outcome(&model::parse_or_default(&response));
     match text(flags, "format") {
         Some("json") => print(&format!("{response:#}\n"))?,
         _ if outcome.is_ok() => print("The call is allowed.\n")?,
@@ -109,6 +112,7 @@ fn body(flags: &ArgMatches) -> Result<Value, Failure> {
         "required_scope": scope(flags).split_whitespace().collect::<Vec<_>>(),
         "attempt_id": hex::encode(*secrets::random::<16>()),
     });
+
     for (field, flag) in [
         ("call_id", "call-id"),
         ("approval_id", "approval-id"),
@@ -128,20 +132,21 @@ fn arguments(given: &str) -> Result<Value, Failure> {
         Some(path) => std::fs::read(path).map_err(|error| unreadable(&path, &error))?,
         None => given.into(),
     };
+
     json::parse(&bytes, DETAILS_JSON).map_err(|why| {
         Failure::new(Exit::Usage, format!("--arguments is not valid JSON: {why}"))
     })?;
     Ok(verbatim::wrap(&String::from_utf8_lossy(&bytes)))
 }
 
-fn outcome(response: &Value) -> Result<(), Failure> {
-    let message = untrusted::line(response["message"].as_str().unwrap_or_default());
-    let (exit, message) = match response["decision"].as_str() {
+fn outcome(response: &CallDecision) -> Result<(), Failure> {
+    let message = untrusted::line(response.message.as_deref().unwrap_or_default());
+    let (exit, message) = match response.decision.as_deref() {
         Some("allowed") => return Ok(()),
         Some("denied") => (Exit::Denied, format!("denied: {message}")),
         Some("throttled") => (Exit::Throttled, format!("throttled: {message}")),
         Some("pending") => {
-            let url = remote::text(&response["approval_url"]);
+            let url = untrusted::word(response.approval_url.as_deref().unwrap_or("-"));
             (Exit::TryAgain, format!("the call needs approval at {url}\n{HOW_TO_GET_APPROVAL}"))
         }
         _ => (Exit::Unavailable, "the response has no decision. Check the node's URL".to_owned()),

@@ -40,17 +40,21 @@ pub(super) fn scope(flags: &ArgMatches) -> String {
     flags.get_many::<String>("scope").into_iter().flatten().cloned().collect::<Vec<_>>().join(" ")
 }
 
+fn urls(flags: &ArgMatches, name: &str) -> Option<String> {
+    text(flags, name).filter(|urls| !urls.is_empty()).map(pasted::node_urls)
+}
+
 /// Returns the transport and the issuer.
 pub(super) fn connect(flags: &ArgMatches) -> Result<(Transport, String), Failure> {
-    let [urls, issuer] = ["url", "issuer"]
-        .map(|name| text(flags, name).filter(|it| !it.is_empty()).map(pasted::node_urls));
-    let (urls, issuer) = (urls.as_deref(), issuer.as_deref());
-    let issuer = issuer.or_else(|| urls?.split(',').next()).ok_or_else(|| {
+    let nodes = urls(flags, "url");
+    let first_node = nodes.as_deref().and_then(|nodes| nodes.split(',').next());
+    let Some(issuer) = urls(flags, "issuer").or(first_node.map(str::to_owned)) else {
         let message =
             "no issuer is configured. Set AUTHRAI_ISSUER to the URL shown by `authrai whoami`";
-        Failure::new(Exit::Usage, message)
-    })?;
+        return Err(Failure::new(Exit::Usage, message));
+    };
+
     let cluster = issuer.split("/o/").next().unwrap_or_default();
-    let transport = http::transport(urls.unwrap_or(cluster), text(flags, "ca-file"))?;
-    Ok((transport, issuer.to_owned()))
+    let transport = http::transport(nodes.as_deref().unwrap_or(cluster), text(flags, "ca-file"))?;
+    Ok((transport, issuer))
 }

@@ -18,10 +18,15 @@ use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 
 use self::{
-    cache::Cache,
+    cache::{Cache, TokenResponse},
     flags::{connect, connection, resource, resource_flag, scope, scope_flag, text},
 };
-use super::{Exit, Failure, flag, output::print, pasted, remote, times};
+use super::{
+    Exit, Failure, flag,
+    model::{self, Verdict},
+    output::print,
+    pasted, remote, times,
+};
 
 /// Timeout for verifying a cached token. On timeout the token is printed anyway, since no node
 /// could replace it.
@@ -64,6 +69,7 @@ pub fn delegate_command() -> Command {
 fn with_request(command: Command) -> Command {
     let ttl = flag::with_value("ttl", "DURATION", "Token lifetime, such as 90s or 1h");
     let format = flag::with_value("format", "FORMAT", "Output format");
+
     command
         .args(connection())
         .arg(resource_flag("Resource that the token is for; a name requires an API key"))
@@ -98,19 +104,19 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     // An action-bound token cannot be reused, and its details may contain personal data.
     let is_bound = flags.get_flag("single-use") || flags.contains_id("authorization-details");
     let parameters = json!([scope(flags), resource, helper, flags.get_one::<u64>("ttl")]);
-    let cache = (!is_bound).then(|| Cache::of(&issuer, &identity, &parameters)).flatten();
-    let kept = cache.as_ref().filter(|_| !flags.get_flag("no-cache")).and_then(Cache::read);
-    let response = match kept {
-        Some(response) if !is_rejected(&transport, &response).await => response,
-        _ => {
-            let agent = Agent::new(transport, &issuer, identity)?;
-            let response = ask(agent, resource, helper, flags).await?;
-            if let Some(cache) = cache {
-                cache.write(&response);
-            }
-            response
-        }
-    };
+    let cache = if is_bound { None } else { Cache::of(&issuer, &identity, &parameters) };
+    if !flags.get_flag("no-cache")
+        && let Some(response) = cache.as_ref().and_then(Cache::read)
+        && !is_rejected(&transport, &response).await
+    {
+        return show(&response, flags);
+    }
+
+    let agent = Agent::new(transport, &issuer, identity)?;
+    let response = request_token(agent, resource, helper, flags).await?;
+    if let Some(cache) = cache {
+        cache.write(&response);
+    }
     show(&response, flags)
 }
 
@@ -126,17 +132,18 @@ pub async fn delegate(flags: &ArgMatches) -> Result<(), Failure> {
     let resource = resource(flags).await?;
     let helper = helper(flags).await?;
 
-    let response = ask(agent.acting_for(&subject), resource, helper, flags).await?;
+    let response = request_token(agent.acting_for(&subject), resource, helper, flags).await?;
     show(&response, flags)
 }
 
 /// Reads the agent's identity from the environment.
 fn identity() -> Result<Identity, Failure> {
-    let is_name = |id: String| !id.is_empty() && !id.starts_with("agent_") && !id.contains("://");
-    if std::env::var("AUTHRAI_CLIENT_ID").is_ok_and(is_name) {
+    let id = std::env::var("AUTHRAI_CLIENT_ID").unwrap_or_default();
+    if !id.is_empty() && !id.starts_with("agent_") && !id.contains("://") {
         let message = "AUTHRAI_CLIENT_ID must be an agent ID. Run `authrai agent list` to find it";
         return Err(Failure::new(Exit::Usage, message));
     }
+
     Identity::from_env().map_err(|error| or_with_api_key(error.into()))
 }
 
@@ -152,13 +159,14 @@ async fn helper(flags: &ArgMatches) -> Result<Option<String>, Failure> {
 
 /// Returns whether the cluster reports a cached token as invalid.
 async fn is_rejected(transport: &Transport, response: &Value) -> bool {
-    let question = Request::post("/v1/tokens/verify", &json!({"token": response["access_token"]}));
-    let verdict = transport.call(question.timeout(CHECK_TIMEOUT)).await;
-    verdict.is_ok_and(|verdict| verdict["valid"] == false)
+    let token = TokenResponse::of(response).access_token;
+    let request = Request::post("/v1/tokens/verify", &json!({"token": token}));
+    let Ok(verdict) = transport.call(request.timeout(CHECK_TIMEOUT)).await else { return false };
+    matches!(model::parse(&verdict), Ok(Verdict { valid: Some(false), .. }))
 }
 
 /// Requests the token described by the flags and returns the token endpoint's response.
-async fn ask(
+async fn request_token(
     agent: Agent,
     resource: Option<String>,
     helper: Option<String>,
@@ -167,6 +175,7 @@ async fn ask(
     let agent = agent.on_approval(|approval| {
         eprintln!("Waiting for a reviewer to approve at {}", word(&approval.url));
     });
+
     let mut request = agent.token(&scope(flags)).wait(!flags.get_flag("no-wait"));
     if let Some(resource) = &resource {
         request = request.resource(resource);
@@ -186,20 +195,8 @@ async fn ask(
     if flags.get_flag("single-use") {
         request = request.single_use();
     }
-    let token = request.await.map_err(|error| match error.approval() {
-        Some(approval) => {
-            let message = format!(
-                "the request needs approval at {}\n{}",
-                word(&approval.url),
-                crate::output::HOW_TO_GET_APPROVAL
-            );
-            Failure::new(Exit::TryAgain, message)
-        }
-        None => {
-            let Failure { exit, message } = error.into();
-            Failure::new(exit, remote::translated(message))
-        }
-    })?;
+
+    let token = request.await.map_err(token_failure)?;
     let missing = token.missing_scope().join(" ");
     if !missing.is_empty() {
         eprintln!("The token omits scopes that the agent or the resource does not have: {missing}");
@@ -207,8 +204,22 @@ async fn ask(
     Ok(token.expose_response().clone())
 }
 
+fn token_failure(error: authrai_client::Error) -> Failure {
+    if let Some(approval) = error.approval() {
+        let message = format!(
+            "the request needs approval at {}\n{}",
+            word(&approval.url),
+            crate::output::HOW_TO_GET_APPROVAL
+        );
+        return Failure::new(Exit::TryAgain, message);
+    }
+
+    let Failure { exit, message } = error.into();
+    Failure::new(exit, remote::translated(message))
+}
+
 fn show(response: &Value, flags: &ArgMatches) -> Result<(), Failure> {
-    let token = response["access_token"].as_str().unwrap_or_default();
+    let token = TokenResponse::of(response).access_token;
     print(&match text(flags, "format").unwrap_or_default() {
         "json" => format!("{response:#}\n"),
         "headers" => format!("{}\n", json!({"Authorization": format!("Bearer {token}")})),
