@@ -56,8 +56,10 @@ pub fn extend(program: Command, only: Option<&str>) -> Command {
         .subcommand(configuration::apply_command())
         .subcommand(configuration::export_command())
         .subcommand(configuration::schema_command());
-    let wanted = operations::all().filter(|it| only.is_none_or(|noun| it.noun == noun));
-    let single = wanted.map(|it| (it.noun, call::command(it)));
+
+    let single = operations::all()
+        .filter(|operation| only.is_none_or(|noun| operation.noun == noun))
+        .map(|operation| (operation.noun, call::command(operation)));
     let combined = COMBINED.iter().map(|(noun, command)| (*noun, flags::with_flags(command())));
     for (noun, command) in single.chain(combined) {
         program = match program.find_subcommand(noun) {
@@ -90,10 +92,14 @@ pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failur
         "export" => return Some(configuration::export(inner).boxed_local()),
         _ => {}
     }
+
     let (verb, flags) = inner.subcommand().unwrap_or(("", inner));
-    if let Some(operation) = operations::all().find(|it| (it.noun, it.verb) == (noun, verb)) {
+    let generated =
+        operations::all().find(|operation| operation.noun == noun && operation.verb == verb);
+    if let Some(operation) = generated {
         return Some(call::run(operation, flags).boxed_local());
     }
+
     Some(match (noun, verb) {
         ("approval", "watch") => watch::run(flags).boxed_local(),
         ("token", "tree") => tree::run(flags).boxed_local(),

@@ -71,8 +71,10 @@ impl Access {
     pub fn of(flags: &ArgMatches, by_operator: bool) -> Result<Self, Failure> {
         // Agent commands have no such flag.
         let named = flags.try_get_one::<String>("context").ok().flatten();
-        let is_in_environment = flags.value_source("url") == Some(ValueSource::EnvVariable);
-        let url = flags.get_one::<String>("url").filter(|_| named.is_none() || !is_in_environment);
+        let is_overridden =
+            named.is_some() && flags.value_source("url") == Some(ValueSource::EnvVariable);
+        let url = if is_overridden { None } else { flags.get_one::<String>("url") };
+
         Self::new(url, named, flags.get_one::<String>("ca-file").cloned(), by_operator)
     }
 
@@ -89,20 +91,29 @@ impl Access {
         let contexts = Contexts::load()?;
         let context = contexts.find(named)?;
         let name = named.map_or(contexts.current(), String::as_str);
-        let url = url.or(context.map(|it| &it.url)).map_or(DEFAULT_URL, String::as_str);
+        let url = url.or(context.map(|context| &context.url)).map_or(DEFAULT_URL, String::as_str);
         let url = pasted::node_urls(url);
+
         // A stored key is sent only to its context's nodes.
-        let stored = context.filter(|it| it.url == url).and_then(|it| it.key_for(by_operator));
-        let stored = stored.map(|key| Key::new(&key, format!("the context {name}")));
+        let stored = context
+            .filter(|context| context.url == url)
+            .and_then(|context| context.key_for(by_operator))
+            .map(|key| Key::new(&key, format!("the context {name}")));
         let key = match named {
             Some(_) => stored.or_else(|| in_environment(by_operator)),
             None => in_environment(by_operator).or(stored),
         };
-        let elsewhere = context.filter(|it| it.url != url);
-        let elsewhere =
-            elsewhere.map(|it| format!("\nThe key in the context {name} is only for {}.", it.url));
-        let key = key.ok_or_else(|| no_key(&url, by_operator) + &elsewhere.unwrap_or_default());
-        let ca_file = ca_file.or_else(|| context.and_then(|it| it.ca_file.clone()));
+        let key = key.ok_or_else(|| {
+            let mut message = no_key(&url, by_operator);
+            if let Some(context) = context
+                && context.url != url
+            {
+                message += &format!("\nThe key in the context {name} is only for {}.", context.url);
+            }
+            message
+        });
+
+        let ca_file = ca_file.or_else(|| context.and_then(|context| context.ca_file.clone()));
         Ok(Self { url, ca_file, key })
     }
 
@@ -117,17 +128,24 @@ impl Access {
 
 /// Returns the key from the environment. An operator key is accepted in either variable.
 fn in_environment(by_operator: bool) -> Option<Key> {
-    let is_of_operator = |text: String| text.contains(KeyKind::Operator.prefix());
-    let takes_api_key = !by_operator || std::env::var(API_KEY).is_ok_and(is_of_operator);
-    let own = Key::of_variable(OPERATOR_KEY).filter(|_| by_operator);
-    own.or_else(|| Key::of_variable(API_KEY).filter(|_| takes_api_key))
+    if !by_operator {
+        return Key::of_variable(API_KEY);
+    }
+    if let Some(key) = Key::of_variable(OPERATOR_KEY) {
+        return Some(key);
+    }
+
+    let text = std::env::var(API_KEY).ok()?;
+    text.contains(KeyKind::Operator.prefix()).then(|| Key::new(&text, API_KEY))
 }
 
 fn no_key(url: &str, by_operator: bool) -> String {
-    let (kind, variable) = match by_operator {
-        true => ("operator key (rai_op_…)", OPERATOR_KEY),
-        false => ("API key (rai_pk_…)", API_KEY),
+    let (kind, variable) = if by_operator {
+        ("operator key (rai_op_…)", OPERATOR_KEY)
+    } else {
+        ("API key (rai_pk_…)", API_KEY)
     };
+
     format!(
         "no {kind} found for {url}. Run `authrai login {url}`, or set {variable}. `authrai dev` \
          prints both kinds of key when it starts.{}{}",
@@ -138,11 +156,13 @@ fn no_key(url: &str, by_operator: bool) -> String {
 
 /// Returns a hint line for each misnamed variable that is set instead of `variable`.
 pub fn misnamed(variable: &str) -> String {
-    let is_set = |name: &str| std::env::var_os(name).is_some();
-    let found = MISNAMED
+    if std::env::var_os(variable).is_some() {
+        return String::new();
+    }
+
+    MISNAMED
         .iter()
-        .filter(|(typed, meant)| *meant == variable && is_set(typed) && !is_set(meant));
-    found
+        .filter(|(typed, meant)| *meant == variable && std::env::var_os(typed).is_some())
         .map(|(typed, meant)| format!("\n{typed} is set, but this command reads {meant}."))
         .collect()
 }

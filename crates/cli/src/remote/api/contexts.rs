@@ -28,11 +28,12 @@ pub struct Context {
 impl Context {
     /// Returns the key for operator routes, or the key for all other routes.
     pub fn key_for(&self, by_operator: bool) -> Option<String> {
-        match by_operator {
-            true => self.operator_key.clone(),
-            // Some routes accept both kinds.
-            false => self.api_key.clone().or_else(|| self.operator_key.clone()),
+        if by_operator {
+            return self.operator_key.clone();
         }
+
+        // Some routes accept both kinds.
+        self.api_key.clone().or_else(|| self.operator_key.clone())
     }
 }
 
@@ -45,9 +46,10 @@ pub struct Contexts {
 
 impl Contexts {
     fn path() -> Option<PathBuf> {
-        let set =
-            |name: &str| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
-        let folder = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")))?;
+        let folder = match path_variable("XDG_CONFIG_HOME") {
+            Some(folder) => folder,
+            None => path_variable("HOME")?.join(".config"),
+        };
         Some(folder.join("authrai/contexts.json"))
     }
 
@@ -59,6 +61,7 @@ impl Contexts {
         let Some(path) = Self::path().filter(|path| path.exists()) else {
             return Ok(Self::default());
         };
+
         let text = std::fs::read_to_string(&path)
             .map_err(|error| output::unreadable(&path.display(), &error))?;
         serde_json::from_str(&text).map_err(|error| {
@@ -78,19 +81,18 @@ impl Contexts {
     /// # Errors
     /// If there is no context with this name.
     pub fn find(&self, name: Option<&String>) -> Result<Option<&Context>, Failure> {
-        let found = self.contexts.get(name.unwrap_or(&self.current));
-        match (name, found) {
-            (Some(name), None) => {
-                let known: Vec<_> = self.contexts.keys().map(String::as_str).collect();
-                let remedy = match known.is_empty() {
-                    true => format!("Create it with `authrai login URL --name {name}`"),
-                    false => format!("`authrai context` lists them: {}", known.join(", ")),
-                };
-                let message = format!("there is no context {name}. {remedy}");
-                Err(Failure::new(Exit::Usage, message))
-            }
-            _ => Ok(found),
+        let Some(name) = name else { return Ok(self.contexts.get(&self.current)) };
+        if let Some(context) = self.contexts.get(name) {
+            return Ok(Some(context));
         }
+
+        let names: Vec<_> = self.contexts.keys().map(String::as_str).collect();
+        let remedy = if names.is_empty() {
+            format!("Create it with `authrai login URL --name {name}`")
+        } else {
+            format!("`authrai context` lists them: {}", names.join(", "))
+        };
+        Err(Failure::new(Exit::Usage, format!("there is no context {name}. {remedy}")))
     }
 
     /// Adds a key to the context `name` and makes it current. Replaces the context if it has a
@@ -106,10 +108,17 @@ impl Contexts {
         key: String,
         is_operator: bool,
     ) -> Result<(), Failure> {
-        let old = self.contexts.remove(name).filter(|it| it.url == url);
-        let mut context = old.unwrap_or_else(|| Context { url: url.into(), ..Context::default() });
+        let mut context = match self.contexts.remove(name) {
+            Some(context) if context.url == url => context,
+            _ => Context { url: url.into(), ..Context::default() },
+        };
         context.ca_file = ca_file.or(context.ca_file);
-        *(if is_operator { &mut context.operator_key } else { &mut context.api_key }) = Some(key);
+        if is_operator {
+            context.operator_key = Some(key);
+        } else {
+            context.api_key = Some(key);
+        }
+
         self.contexts.insert(name.to_owned(), context);
         name.clone_into(&mut self.current);
         self.save()
@@ -124,12 +133,15 @@ impl Contexts {
         if self.find(name)?.is_none() {
             return Ok(None);
         }
+
         let name = name.unwrap_or(&self.current).clone();
         self.contexts.remove(&name);
         if self.current == name {
             self.current.clear();
         }
-        self.save().map(|()| Some(name))
+
+        self.save()?;
+        Ok(Some(name))
     }
 
     fn save(&self) -> Result<(), Failure> {
@@ -137,9 +149,14 @@ impl Contexts {
             .ok_or_else(|| Failure::new(Exit::Config, "cannot store the key: HOME is not set"))?;
         let dir = path.parent().unwrap_or(&path);
         std::fs::create_dir_all(dir).map_err(|error| output::unwritable(dir, &error))?;
+
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
         output::replace(&path, 0o600, text.as_bytes())
     }
+}
+
+fn path_variable(name: &str) -> Option<PathBuf> {
+    std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
 }
 
 /// `authrai context`
@@ -155,20 +172,24 @@ pub fn context_command() -> Command {
 /// If there is no such context.
 pub fn choose(flags: &ArgMatches) -> Result<(), Failure> {
     let mut contexts = Contexts::load()?;
-    let is_name = |word: &&String| {
-        !matches!(word.as_str(), "list" | "ls") || contexts.contexts.contains_key(*word)
-    };
-    if let Some(name) = flags.get_one::<String>("name").filter(is_name) {
+
+    // `list` and `ls` are verbs, unless a context has that name.
+    if let Some(name) = flags.get_one::<String>("name")
+        && (contexts.contexts.contains_key(name) || !matches!(name.as_str(), "list" | "ls"))
+    {
         contexts.find(Some(name))?;
         contexts.current.clone_from(name);
         contexts.save()?;
     }
+
     if contexts.contexts.is_empty() {
         return print("No context. Create one: authrai login URL\n");
     }
-    let line = |(name, context): (&String, &Context)| {
+
+    let mut listing = String::new();
+    for (name, context) in &contexts.contexts {
         let mark = if *name == contexts.current { "*" } else { " " };
-        format!("{mark} {name:<16} {}\n", context.url)
-    };
-    print(&contexts.contexts.iter().map(line).collect::<String>())
+        listing += &format!("{mark} {name:<16} {}\n", context.url);
+    }
+    print(&listing)
 }

@@ -11,21 +11,29 @@ pub static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
 
 /// Returns the lowercase method, path and definition of the operation with this ID.
 pub fn route(id: &str) -> Option<(&'static str, &'static str, &'static Value)> {
-    let mut all = DOCUMENT["paths"].as_object()?.iter().flat_map(|(path, item)| {
-        let methods = item.as_object().into_iter().flatten();
-        methods.map(move |(method, operation)| (method.as_str(), path.as_str(), operation))
-    });
-    all.find(|(_, _, operation)| operation["operationId"] == id)
+    for (path, item) in DOCUMENT["paths"].as_object()? {
+        for (method, operation) in item.as_object().into_iter().flatten() {
+            if operation["operationId"] == id {
+                return Some((method, path, operation));
+            }
+        }
+    }
+    None
 }
 
 /// Resolves references and unwraps nullable schemas.
 pub fn resolved(schema: &Value) -> &Value {
     if let Some(reference) = schema["$ref"].as_str() {
-        let found = DOCUMENT.pointer(reference.trim_start_matches('#'));
-        return found.map_or(schema, resolved);
+        let target = DOCUMENT.pointer(reference.trim_start_matches('#'));
+        return target.map_or(schema, resolved);
     }
-    let choices = schema["oneOf"].as_array().into_iter().flatten();
-    let choices: Vec<_> = choices.filter(|choice| choice["type"] != "null").collect();
+
+    let choices: Vec<_> = schema["oneOf"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|choice| choice["type"] != "null")
+        .collect();
     match choices[..] {
         [choice] => resolved(choice),
         _ => schema,

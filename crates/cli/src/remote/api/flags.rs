@@ -9,11 +9,10 @@ use crate::{Exit, Failure, flag, output::unreadable, verbatim};
 /// Adds the connection flags.
 pub fn with_connection(command: Command) -> Command {
     let url = "Comma-separated node URLs [default: from the context]";
-    let url = flag::with_value("url", "URL", url);
     let context = "Context from `authrai login` [default: the current one]";
     command
         .next_help_heading("Connection and output")
-        .arg(url.env(access::URL))
+        .arg(flag::with_value("url", "URL", url).env(access::URL))
         .arg(flag::with_value("context", "NAME", context))
         .arg(flag::ca_file())
 }
@@ -49,11 +48,11 @@ pub fn file_flag(help: &'static str) -> Arg {
 /// # Errors
 /// If it cannot be read.
 pub fn read_text(path: &str) -> Result<String, Failure> {
-    let read = match path {
+    let text = match path {
         "-" => std::io::read_to_string(std::io::stdin()),
         path => std::fs::read_to_string(path),
     };
-    read.map_err(|error| unreadable(&path, &error))
+    text.map_err(|error| unreadable(&path, &error))
 }
 
 /// Reads a JSON or YAML document from a file, or from standard input for `-`.

@@ -73,8 +73,9 @@ pub fn of_pattern(pattern: &str) -> Vec<&'static Noun> {
 /// Returns the prefix of a string that looks like an ID.
 pub fn prefix_of(text: &str) -> Option<&str> {
     let (prefix, ulid) = text.split_once('_')?;
-    let is_digit = |byte: u8| byte.is_ascii_digit() || byte.is_ascii_lowercase();
-    let is_ulid = ulid.len() == ULID_CHARS && ulid.starts_with('0') && ulid.bytes().all(is_digit);
+    let is_ulid = ulid.len() == ULID_CHARS
+        && ulid.starts_with('0')
+        && ulid.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_lowercase());
     (is_ulid || text == "org_system").then_some(prefix)
 }
 
@@ -92,8 +93,14 @@ impl Noun {
     /// Returns all of an object's names. Tables show a webhook by its host, so the host counts as a
     /// name.
     pub fn names_of(&self, item: &Value) -> Vec<String> {
-        let names = self.names.iter().filter_map(|field| item[field].as_str()).map(str::to_owned);
-        let url = item["url"].as_str().and_then(|url| url::Url::parse(url).ok());
-        names.chain(url.and_then(|url| url.host_str().map(str::to_owned))).collect()
+        let mut names: Vec<_> =
+            self.names.iter().filter_map(|field| item[field].as_str()).map(str::to_owned).collect();
+        if let Some(url) = item["url"].as_str()
+            && let Ok(url) = url::Url::parse(url)
+            && let Some(host) = url.host_str()
+        {
+            names.push(host.to_owned());
+        }
+        names
     }
 }

@@ -79,7 +79,7 @@ pub fn all() -> impl Iterator<Item = &'static Operation> {
 
 /// Returns one of the [`OPERATIONS`].
 pub fn with_id(id: &str) -> &'static Operation {
-    OPERATIONS.iter().find(|it| it.id == id).expect("a listed operation")
+    OPERATIONS.iter().find(|operation| operation.id == id).expect("a listed operation")
 }
 
 /// Help text for each noun.

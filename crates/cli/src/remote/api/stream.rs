@@ -1,15 +1,19 @@
 //! Reads a node's audit stream, one event at a time.
 
+use authrai_sys::untrusted::word;
 use reqwest::Response;
 use serde_json::Value;
 
-use super::{client::Client, render::text, request::Request};
-use crate::{Exit, Failure, http};
+use super::{client::Client, request::Request};
+use crate::{
+    Exit, Failure, http,
+    model::{self, Problem},
+};
 
 /// An open audit stream.
 pub struct Stream<'a> {
     client: &'a Client,
-    answer: Response,
+    response: Response,
     unread: Vec<u8>,
     /// Names by ID for the most recently read event.
     pub names: Value,
@@ -22,9 +26,12 @@ impl<'a> Stream<'a> {
     /// If no node responds or the request is rejected.
     pub async fn open(client: &'a Client, after: Option<u64>) -> Result<Self, Failure> {
         let mut request = Request::get("/v1/audit/stream");
-        request.query.extend(after.map(|seq| ("after_seq".into(), seq.to_string())));
-        let answer = client.open(&request).await?;
-        Ok(Self { client, answer, unread: Vec::new(), names: Value::Null })
+        if let Some(seq) = after {
+            request.query.push(("after_seq".into(), seq.to_string()));
+        }
+
+        let response = client.open(&request).await?;
+        Ok(Self { client, response, unread: Vec::new(), names: Value::Null })
     }
 
     /// Waits for the next event.
@@ -34,15 +41,17 @@ impl<'a> Stream<'a> {
     pub async fn event(&mut self) -> Result<Value, Failure> {
         loop {
             let message = self.message().await?;
-            let field = |name: &str| message.lines().find_map(|line| line.strip_prefix(name));
-            let data = field("data:").and_then(|data| serde_json::from_str::<Value>(data).ok());
-            match (field("event:").map(str::trim), data) {
-                (_, None) => {}
-                (Some("names"), Some(names)) => self.names = names,
-                (Some("problem"), Some(problem)) => {
-                    return Err(Failure::new(Exit::Data, text(&problem["detail"])));
+            let Some(Ok(data)) = field(&message, "data:").map(serde_json::from_str) else {
+                continue;
+            };
+
+            match field(&message, "event:").map(str::trim) {
+                Some("names") => self.names = data,
+                Some("problem") => {
+                    let problem: Problem = model::parse(&data)?;
+                    return Err(Failure::new(Exit::Data, word(&problem.detail)));
                 }
-                (_, Some(event)) => return Ok(event),
+                _ => return Ok(data),
             }
         }
     }
@@ -54,11 +63,23 @@ impl<'a> Stream<'a> {
                 let message: Vec<u8> = self.unread.drain(..end + 2).collect();
                 return Ok(String::from_utf8_lossy(&message).into_owned());
             }
-            let piece = self.answer.chunk().await;
-            let piece = piece.map_err(|error| http::no_response(&self.client.url, &error))?;
-            let ended =
-                "the node closed the stream: it is shutting down, or the key is no longer valid";
-            self.unread.extend(piece.ok_or_else(|| Failure::new(Exit::Unavailable, ended))?);
+
+            let chunk = self
+                .response
+                .chunk()
+                .await
+                .map_err(|error| http::no_response(&self.client.url, &error))?;
+            let Some(chunk) = chunk else {
+                let message = "the node closed the stream: it is shutting down, or the key is no \
+                    longer valid";
+                return Err(Failure::new(Exit::Unavailable, message));
+            };
+            self.unread.extend(chunk);
         }
     }
+}
+
+/// Returns the value of a server-sent event's field.
+fn field<'a>(message: &'a str, prefix: &str) -> Option<&'a str> {
+    message.lines().find_map(|line| line.strip_prefix(prefix))
 }
