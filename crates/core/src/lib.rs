@@ -65,6 +65,7 @@ pub mod verify;
 mod version;
 pub mod webhook;
 pub mod withdrawal;
+pub mod wording;
 
 pub use crate::audit::Head;
 pub use crate::authority::caller::Actor;

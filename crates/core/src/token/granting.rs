@@ -141,7 +141,7 @@ impl Granting<'_> {
 
         for requested in self.request.scope() {
             if !allowed.iter().any(|allowed| scope::covers(allowed, requested)) {
-                let problem = "is outside the agent's allowed_scope";
+                let problem = crate::wording::OUTSIDE_ALLOWED_SCOPE;
                 return Err(text::invalid_scope("scope", requested, problem));
             }
         }

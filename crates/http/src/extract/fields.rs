@@ -239,7 +239,7 @@ impl Fields {
     fn report_unread(&mut self, known: &[String]) {
         let named = limits::FIELD_ERRORS_MAX.saturating_sub(self.faults.0.len());
         for (place, (name, _)) in self.unread.iter().take(named).enumerate() {
-            let mut message = "is not a field of this request".to_owned();
+            let mut message = authrai_core::wording::UNKNOWN_FIELD.to_owned();
             let known = known.iter().map(String::as_str).filter(|_| place < SUGGESTIONS_MAX);
             if let Some(nearest) = nearest(name, known) {
                 message += &format!("; did you mean {nearest}?");

@@ -1,18 +1,26 @@
 //! The CLI's HTTP client, which calls one cluster's API with one key.
 
 use authrai_client::Transport;
+use authrai_sys::untrusted::word;
 use clap::ArgMatches;
 use reqwest::{Method, Response, StatusCode};
 use secrecy::ExposeSecret;
-use serde_json::Value;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 use url::form_urlencoded::Serializer;
 
 use super::{
     access::{self, Access, Key},
-    nouns, rejection, render,
+    nouns,
+    rejection::{self, Terms},
+    render,
     request::Request,
 };
-use crate::{Exit, Failure, http, pasted, verbatim};
+use crate::{
+    Exit, Failure, http,
+    model::{self, Identity, Problem},
+    pasted, verbatim,
+};
 
 /// The largest page that every list returns.
 const PAGE_MAX: usize = 100;
@@ -33,6 +41,7 @@ pub struct Client {
     key: Option<Key>,
     /// Appended to `missing_permission` errors.
     permission_hint: &'static str,
+    terms: Terms,
 }
 
 impl Client {
@@ -52,21 +61,16 @@ impl Client {
     pub fn with(urls: &str, key: Key, ca_file: Option<&str>) -> Result<Self, Failure> {
         let url = pasted::node_urls(urls);
         let transport = http::transport(&url, ca_file)?;
-        let text = key.secret.expose_secret();
-        // Such a key cannot be sent in a header. The node diagnoses all other invalid keys.
-        let fault = match text.bytes().all(|byte| byte.is_ascii_graphic()) {
-            true if nouns::prefix_of(text).is_some() => "is only an ID",
-            true if !text.is_empty() => {
-                return Ok(Self { transport, url, key: Some(key), permission_hint: "" });
-            }
-            true => "is empty",
-            false => "is truncated or contains invalid characters",
-        };
-        let message = format!(
-            "the key from {} {fault}. Use the full key that was shown when it was created",
-            key.source
-        );
-        Err(Failure::new(Exit::Usage, message))
+
+        if let Some(defect) = key_defect(key.secret.expose_secret()) {
+            let message = format!(
+                "the key from {} {defect}. Use the full key that was shown when it was created",
+                key.source
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
+
+        Ok(Self { transport, url, key: Some(key), permission_hint: "", terms: Terms::default() })
     }
 
     /// Creates a client without a key, for public routes.
@@ -75,12 +79,23 @@ impl Client {
     /// As [`Client::with`].
     pub fn anonymous(access: Access) -> Result<Self, Failure> {
         let transport = http::transport(&access.url, access.ca_file.as_deref())?;
-        Ok(Self { transport, url: access.url, key: None, permission_hint: "" })
+        Ok(Self {
+            transport,
+            url: access.url,
+            key: None,
+            permission_hint: "",
+            terms: Terms::default(),
+        })
     }
 
     /// Sets the hint that is appended to `missing_permission` errors.
     pub fn with_permission_hint(self, hint: &'static str) -> Self {
         Self { permission_hint: hint, ..self }
+    }
+
+    /// Words error messages in terms of one command's flags and objects.
+    pub(crate) fn with_terms(self, terms: Terms) -> Self {
+        Self { terms, ..self }
     }
 
     /// Returns the variable or context that the key came from.
@@ -93,7 +108,8 @@ impl Client {
     /// # Errors
     /// If no node responds or the request is rejected.
     pub async fn open(&self, request: &Request) -> Result<Response, Failure> {
-        self.successful(self.prepare(request).stream().timeout(http::PAUSE_MAX)).await
+        self.successful(&request.path, self.prepare(request).stream().timeout(http::PAUSE_MAX))
+            .await
     }
 
     /// Sends a request, and returns the JSON body of a successful response.
@@ -101,7 +117,24 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn send(&self, request: &Request) -> Result<Value, Failure> {
-        http::json_of(&self.url, self.successful(self.prepare(request)).await?).await
+        let response = self.successful(&request.path, self.prepare(request)).await?;
+        http::json_of(&self.url, response).await
+    }
+
+    /// Like [`Client::send`], but reads the body as a type from [`model`].
+    ///
+    /// # Errors
+    /// As [`Client::open`] and [`model::parse`].
+    pub async fn fetch<T: DeserializeOwned>(&self, request: &Request) -> Result<T, Failure> {
+        model::parse(&self.send(request).await?)
+    }
+
+    /// Returns who the client's key belongs to.
+    ///
+    /// # Errors
+    /// As [`Client::fetch`].
+    pub async fn identity(&self) -> Result<Identity, Failure> {
+        self.fetch(&Request::get("/v1/session")).await
     }
 
     /// Like [`Client::send`], but does not treat `confirmation_required` as a failure.
@@ -109,13 +142,16 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn send_unconfirmed(&self, request: &Request) -> Result<Outcome, Failure> {
-        match self.send_or_problem(request).await? {
-            Ok(body) => Ok(Outcome::Done(body)),
-            Err((problem, _)) if problem["code"] == "confirmation_required" => {
-                Ok(Outcome::NeedsConfirmation(render::text(&problem["detail"])))
-            }
-            Err((_, failure)) => Err(failure),
+        let (body, failure) = match self.send_or_problem(request).await? {
+            Ok(body) => return Ok(Outcome::Done(body)),
+            Err(rejection) => rejection,
+        };
+
+        let problem: Problem = model::parse_or_default(&body);
+        if problem.code != "confirmation_required" {
+            return Err(failure);
         }
+        Ok(Outcome::NeedsConfirmation(word(&problem.detail)))
     }
 
     /// Like [`Client::send`], but returns a rejection's body along with its failure.
@@ -127,11 +163,13 @@ impl Client {
         request: &Request,
     ) -> Result<Result<Value, (Value, Failure)>, Failure> {
         let response = self.exchange(self.prepare(request)).await?;
-        let (status, body) = (response.status(), http::json_of(&self.url, response).await?);
+        let status = response.status();
+        let body = http::json_of(&self.url, response).await?;
         if status.is_success() {
             return Ok(Ok(body));
         }
-        let failure = self.rejection(status, &body);
+
+        let failure = self.rejection(status, &request.path, &body);
         Ok(Err((body, failure)))
     }
 
@@ -140,7 +178,7 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn text(&self, request: &Request) -> Result<String, Failure> {
-        let response = self.successful(self.prepare(request)).await?;
+        let response = self.successful(&request.path, self.prepare(request)).await?;
         response.text().await.map_err(|error| http::no_response(&self.url, &error))
     }
 
@@ -150,6 +188,7 @@ impl Client {
             path.push(if path.contains('?') { '&' } else { '?' });
             path += &Serializer::new(String::new()).extend_pairs(&request.query).finish();
         }
+
         let mut prepared = authrai_client::Request::new(request.method.clone(), path);
         if let Some(key) = &self.key {
             prepared = prepared.key(key.secret.expose_secret());
@@ -157,16 +196,23 @@ impl Client {
         if let Some(body) = &request.body {
             prepared = prepared.json_text(verbatim::expanded(body).to_string());
         }
+
         if is_retryable(request) { prepared } else { prepared.once() }
     }
 
-    async fn successful(&self, request: authrai_client::Request) -> Result<Response, Failure> {
+    async fn successful(
+        &self,
+        path: &str,
+        request: authrai_client::Request,
+    ) -> Result<Response, Failure> {
         let response = self.exchange(request).await?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
         }
-        Err(self.rejection(status, &http::json_of(&self.url, response).await?))
+
+        let body = http::json_of(&self.url, response).await?;
+        Err(self.rejection(status, path, &body))
     }
 
     async fn exchange(&self, request: authrai_client::Request) -> Result<Response, Failure> {
@@ -176,11 +222,21 @@ impl Client {
         })
     }
 
-    fn rejection(&self, status: StatusCode, problem: &Value) -> Failure {
+    fn rejection(&self, status: StatusCode, path: &str, body: &Value) -> Failure {
+        let problem: Problem = model::parse_or_default(body);
+        let context = rejection::Context {
+            url: &self.url,
+            path,
+            key_source: self.source(),
+            terms: &self.terms,
+        };
+        let mut message = rejection::message(&problem, status.as_u16(), &context);
+        if problem.code == "missing_permission" {
+            message += self.permission_hint;
+        }
+
         let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
-        let message = rejection::message(problem, status.as_u16(), &self.url, self.source());
-        let hint = if problem["code"] == "missing_permission" { self.permission_hint } else { "" };
-        Failure::new(exit, message + hint)
+        Failure::new(exit, message)
     }
 
     /// Fetches a page and advances `request` to the next one, or to `None` after the last. Paging
@@ -189,12 +245,15 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn next_page(&self, request: &mut Option<Request>) -> Result<Option<Value>, Failure> {
-        let Some(mut this) = request.take() else { return Ok(None) };
-        let page = self.send(&this).await?;
+        let Some(mut current) = request.take() else { return Ok(None) };
+        let page = self.send(&current).await?;
+
         if !page["next_starting_after"].is_null() {
-            this.query.retain(|(name, _)| name != "starting_after" && name != "offset");
-            this.query.push(("starting_after".into(), render::text(&page["next_starting_after"])));
-            *request = Some(this);
+            current.query.retain(|(name, _)| name != "starting_after" && name != "offset");
+            current
+                .query
+                .push(("starting_after".into(), render::text(&page["next_starting_after"])));
+            *request = Some(current);
         }
         Ok(Some(page))
     }
@@ -204,20 +263,29 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn up_to_limit(&self, request: &Request) -> Result<Value, Failure> {
-        let limit = request.parameter("limit").and_then(|it| it.parse::<usize>().ok());
-        let Some(limit) = limit.filter(|it| *it > PAGE_MAX) else {
-            return self.send(request).await;
+        let limit = match request.parameter("limit").map(str::parse::<usize>) {
+            Some(Ok(limit)) if limit > PAGE_MAX => limit,
+            _ => return self.send(request).await,
         };
-        let (mut next, mut last) = (Some(request.clone()), Value::Null);
-        let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
-        while let Some(mut this) = next.take().filter(|_| data.len() < limit) {
-            this.query.retain(|(name, _)| name != "limit");
-            next = Some(this.or_query("limit", &PAGE_MAX.min(limit - data.len()).to_string()));
+
+        let mut next = Some(request.clone());
+        let mut last = Value::Null;
+        let mut data = Vec::new();
+        let mut names = Map::new();
+        while data.len() < limit
+            && let Some(request) = &mut next
+        {
+            let page_size = PAGE_MAX.min(limit - data.len());
+            request.query.retain(|(name, _)| name != "limit");
+            request.query.push(("limit".into(), page_size.to_string()));
+
             last = self.next_page(&mut next).await?.unwrap_or_default();
             data.extend_from_slice(render::items(&last["data"]));
             names.extend(last["names"].as_object().cloned().unwrap_or_default());
         }
-        (last["data"], last["names"]) = (data.into(), names.into());
+
+        last["data"] = data.into();
+        last["names"] = names.into();
         Ok(last)
     }
 
@@ -227,8 +295,9 @@ impl Client {
     /// As [`Client::open`].
     pub async fn all(&self, request: Request) -> Result<Value, Failure> {
         let mut request = Some(request.or_query("limit", &PAGE_MAX.to_string()));
-        let (mut data, mut names) = (Vec::new(), serde_json::Map::new());
-        let mut merged = serde_json::Map::new();
+        let mut data = Vec::new();
+        let mut names = Map::new();
+        let mut merged = Map::new();
         while let Some(page) = self.next_page(&mut request).await? {
             data.extend_from_slice(render::items(&page["data"]));
             names.extend(page["names"].as_object().cloned().unwrap_or_default());
@@ -246,16 +315,29 @@ impl Client {
     }
 }
 
+/// Says why a key cannot be sent. The node diagnoses all other invalid keys.
+fn key_defect(key: &str) -> Option<&'static str> {
+    if !key.bytes().all(|byte| byte.is_ascii_graphic()) {
+        Some("is truncated or contains invalid characters")
+    } else if nouns::prefix_of(key).is_some() {
+        Some("is only an ID")
+    } else if key.is_empty() {
+        Some("is empty")
+    } else {
+        None
+    }
+}
+
 /// Returns whether a request may be retried, including on another node. Returns `false` if the
 /// request is not idempotent, the operator must see a rejection immediately, or a single attempt
 /// needs the whole timeout.
 fn is_retryable(Request { method, path, .. }: &Request) -> bool {
+    if *method == Method::GET {
+        return !["/readyz", "/v1/cluster/backup"].contains(&path.as_str());
+    }
+
     let acts_twice =
         path.starts_with("/v1/cluster/") || path.ends_with("/test") || path.ends_with("/retry");
-    match *method {
-        Method::GET => !["/readyz", "/v1/cluster/backup"].contains(&path.as_str()),
-        _ => {
-            !acts_twice && path != "/v1/policies/replay" && !path.starts_with("/v1/configuration/")
-        }
-    }
+    let is_slow = path == "/v1/policies/replay" || path.starts_with("/v1/configuration/");
+    !acts_twice && !is_slow
 }

@@ -8,6 +8,7 @@ use authrai_sys::{
     untrusted::{quoted, word},
 };
 use clap::ArgMatches;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{
@@ -17,7 +18,11 @@ use super::{
     render::{items, text},
     request::Request,
 };
-use crate::{Exit, Failure, flag, pasted};
+use crate::{
+    Exit, Failure, flag,
+    model::{Agent, Identity, SearchResults},
+    pasted,
+};
 
 /// Maximum number of candidates listed in a message.
 const CANDIDATES_MAX: usize = 10;
@@ -41,23 +46,36 @@ pub enum Match {
     AnyCase,
 }
 
+impl Match {
+    fn normalize(self, name: &str) -> String {
+        let name = name.trim_end_matches('/');
+        match self {
+            Self::Exact => name.to_owned(),
+            Self::AnyCase => name.to_lowercase(),
+        }
+    }
+}
+
 /// An object in a list.
-struct Found {
+struct Candidate {
     noun: &'static Noun,
     item: Value,
 }
 
-impl Found {
+impl Candidate {
     fn all(noun: &'static Noun, page: &Value) -> impl Iterator<Item = Self> {
         items(&page["data"]).iter().map(move |item| Self { noun, item: item.clone() })
     }
 
     fn is_named(&self, name: &str, how: Match) -> bool {
-        let form = |name: &str| match how {
-            Match::Exact => name.trim_end_matches('/').to_owned(),
-            Match::AnyCase => name.trim_end_matches('/').to_lowercase(),
-        };
-        self.noun.names_of(&self.item).iter().any(|own| form(own) == form(name))
+        let name = how.normalize(name);
+        self.noun.names_of(&self.item).iter().any(|alias| how.normalize(alias) == name)
+    }
+
+    /// Orders the matches for `name`, best first. Exact matches beat case-insensitive ones, and
+    /// live objects beat those in a terminal status.
+    fn rank(&self, name: &str) -> (bool, bool) {
+        (!self.is_named(name, Match::Exact), self.has_ended())
     }
 
     fn has_ended(&self) -> bool {
@@ -66,19 +84,17 @@ impl Found {
 
     /// Returns a line that distinguishes the object from others with the same name.
     fn line(&self) -> String {
-        let fields = self.noun.names.iter().chain(&[
-            "owner",
-            "organization_id",
-            "environment",
-            "status",
-            "created_at",
-        ]);
-        let facts = fields.map(|field| &self.item[field]).filter(|value| !value.is_null());
-        format!(
-            "\n  {}  {}",
-            word(id_of(&self.item)),
-            facts.map(text).collect::<Vec<_>>().join("  ")
-        )
+        let details = ["owner", "organization_id", "environment", "status", "created_at"];
+        let facts: Vec<_> = self
+            .noun
+            .names
+            .iter()
+            .chain(&details)
+            .map(|field| &self.item[field])
+            .filter(|value| !value.is_null())
+            .map(text)
+            .collect();
+        format!("\n  {}  {}", word(id_of(&self.item)), facts.join("  "))
     }
 }
 
@@ -96,11 +112,13 @@ pub async fn id(
     if pasted::is_secret(given) {
         return of_secret(flags, nouns, &pasted::secret(given)).await;
     }
+
     // An actor can also be a node or the cluster's initial setup.
     let is_actor = nouns.len() > 1 && (given == "setup" || given.parse::<u64>().is_ok());
     if is_actor || nouns::prefix_of(given).is_some() {
-        return fitting(nouns, given);
+        return check_kind(nouns, given);
     }
+
     let similar = containing(flags, nouns, given).await?;
     match named(&similar, given, how)[..] {
         [only] => Ok(id_of(&only.item).to_owned()),
@@ -122,6 +140,7 @@ pub async fn id_of_agent(flags: &ArgMatches, given: &str) -> Result<String, Fail
         );
         return Err(Failure::new(Exit::Usage, message));
     }
+
     id(flags, nouns::with_prefix("agent").as_slice(), given, Match::Exact).await
 }
 
@@ -144,14 +163,16 @@ pub fn among(what: &str, items: &[Value], given: &str) -> Result<String, Failure
     if nouns::prefix_of(given).is_some() {
         return Ok(given.to_owned());
     }
-    let found = |item: &Value| Found { noun: &nouns::ANY, item: item.clone() };
-    let all: Vec<Found> = items.iter().map(found).collect();
-    match named(&all, given, Match::Exact)[..] {
+
+    let candidates: Vec<_> =
+        items.iter().map(|item| Candidate { noun: &nouns::ANY, item: item.clone() }).collect();
+    match named(&candidates, given, Match::Exact)[..] {
         [only] => Ok(id_of(&only.item).to_owned()),
         [] => {
-            let others = match lines(&all.iter().collect::<Vec<_>>()).as_str() {
-                "" => "There are none".to_owned(),
-                lines => format!("Choose one of these:{lines}"),
+            let others = if candidates.is_empty() {
+                "There are none".to_owned()
+            } else {
+                format!("Choose one of these:{}", lines(&candidates.iter().collect::<Vec<_>>()))
             };
             let message = format!("there is no {what} named {}. {others}", safe(given));
             Err(Failure::new(Exit::Negative, message))
@@ -166,29 +187,31 @@ fn safe(given: &str) -> String {
 }
 
 /// Returns a warning if another unrevoked agent has the same name as `agent`.
-pub async fn namesakes(flags: &ArgMatches, agent: &Value) -> Option<String> {
-    let name = agent["name"].as_str()?;
+pub async fn namesakes(flags: &ArgMatches, Agent { id, name, .. }: &Agent) -> Option<String> {
     let mut agents = containing(flags, &[nouns::with_prefix("agent")?], name).await.ok()?;
-    agents.retain(|other| id_of(&other.item) != id_of(agent) && !other.has_ended());
+    agents.retain(|other| id_of(&other.item) != id && !other.has_ended());
     let others = named(&agents, name, Match::Exact);
-    (!others.is_empty()).then(|| {
-        format!(
-            "the name {} already belongs to another agent:{}\nRefer to these agents by ID until \
-             you rename one: authrai agent update {} --name NAME",
-            quoted(name),
-            lines(&others),
-            word(id_of(agent))
-        )
-    })
+    if others.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "the name {} already belongs to another agent:{}\nRefer to these agents by ID until you \
+         rename one: authrai agent update {} --name NAME",
+        quoted(name),
+        lines(&others),
+        word(id)
+    ))
 }
 
 /// Returns `id`, or fails if it identifies a different kind of object.
-fn fitting(nouns: &[&Noun], id: &str) -> Result<String, Failure> {
+fn check_kind(nouns: &[&Noun], id: &str) -> Result<String, Failure> {
     match nouns::prefix_of(id).and_then(nouns::with_prefix) {
         Some(other) if nouns.iter().all(|noun| noun.prefix != other.prefix) => {
-            let (wanted, other) = (one(&words(nouns)), one(other.word));
+            let expected = with_article(&words(nouns));
+            let other = with_article(other.word);
             let message =
-                format!("{id} is {other}, but this command needs {wanted}. {}", listed(nouns));
+                format!("{id} is {other}, but this command needs {expected}. {}", listed(nouns));
             Err(Failure::new(Exit::Usage, message))
         }
         _ => Ok(id.to_owned()),
@@ -199,21 +222,17 @@ fn fitting(nouns: &[&Noun], id: &str) -> Result<String, Failure> {
 /// proxies log URLs.
 async fn of_secret(flags: &ArgMatches, nouns: &[&Noun], secret: &str) -> Result<String, Failure> {
     if let Some(id) = authrai_token::peek_id(secret) {
-        return fitting(nouns, &word(&String::from_utf8_lossy(&id)));
+        return check_kind(nouns, &word(&String::from_utf8_lossy(&id)));
     }
+
     let request = Request::post("/v1/search", json!({"q": secret}));
-    let found = Client::new(flags, false)?.send(&request).await?;
-    match found["data"][0]["id"].as_str() {
-        Some(id) => fitting(nouns, id),
-        None => {
-            let message = format!(
-                "this secret does not belong to any {} here. {}",
-                words(nouns),
-                listed(nouns)
-            );
-            Err(Failure::new(Exit::Negative, message))
-        }
-    }
+    let results: SearchResults = Client::new(flags, false)?.fetch(&request).await?;
+    let Some(owner) = results.data.first() else {
+        let message =
+            format!("this secret does not belong to any {} here. {}", words(nouns), listed(nouns));
+        return Err(Failure::new(Exit::Negative, message));
+    };
+    check_kind(nouns, &owner.id)
 }
 
 /// Returns a superset of the objects whose names contain `part`. Given several nouns, skips those
@@ -222,23 +241,30 @@ async fn containing(
     flags: &ArgMatches,
     nouns: &[&'static Noun],
     part: &str,
-) -> Result<Vec<Found>, Failure> {
-    let (mut found, mut rejection, mut has_read) = (Vec::new(), None, false);
+) -> Result<Vec<Candidate>, Failure> {
+    let mut candidates = Vec::new();
+    let mut rejection = None;
+    let mut has_read = false;
     for &noun in nouns.iter().filter(|noun| !noun.names.is_empty()) {
-        let page = async {
-            let client = Client::new(flags, noun.is_of_operators())?;
-            client.with_permission_hint(PERMISSION_HINT).all(list(noun, part)).await
-        };
-        match page.await {
+        match list_all(flags, noun, part).await {
             Ok(page) => {
-                found.extend(Found::all(noun, &page));
+                candidates.extend(Candidate::all(noun, &page));
                 has_read = true;
             }
             Err(failure) if failure.exit == Exit::Unavailable => return Err(failure),
             Err(failure) => rejection = rejection.or(Some(failure)),
         }
     }
-    rejection.filter(|_| !has_read).map_or(Ok(found), Err)
+
+    match rejection {
+        Some(failure) if !has_read => Err(failure),
+        _ => Ok(candidates),
+    }
+}
+
+async fn list_all(flags: &ArgMatches, noun: &Noun, part: &str) -> Result<Value, Failure> {
+    let client = Client::new(flags, noun.is_of_operators())?;
+    client.with_permission_hint(PERMISSION_HINT).all(list(noun, part)).await
 }
 
 /// Builds the list request. Lists that may be long are filtered by the node.
@@ -248,17 +274,16 @@ fn list(noun: &Noun, part: &str) -> Request {
     if is_long && !part.trim().is_empty() { request.or_query("q", part) } else { request }
 }
 
-/// Returns the best matches. Exact matches beat case-insensitive ones, and live objects beat those
-/// in a terminal status.
-fn named<'a>(all: &'a [Found], name: &str, how: Match) -> Vec<&'a Found> {
-    let rank = |found: &Found| (!found.is_named(name, Match::Exact), found.has_ended());
-    let matching = all.iter().filter(|found| found.is_named(name, how));
-    let best = matching.clone().map(rank).min();
-    matching.filter(|found| Some(rank(found)) == best).collect()
+/// Returns the matches with the best [`Candidate::rank`].
+fn named<'a>(candidates: &'a [Candidate], name: &str, how: Match) -> Vec<&'a Candidate> {
+    let matching = candidates.iter().filter(|candidate| candidate.is_named(name, how));
+    let best = matching.clone().map(|candidate| candidate.rank(name)).min();
+    matching.filter(|candidate| Some(candidate.rank(name)) == best).collect()
 }
 
-fn ambiguous(name: &str, candidates: &[&Found]) -> Failure {
-    let (name, count) = (quoted(name), candidates.len());
+fn ambiguous(name: &str, candidates: &[&Candidate]) -> Failure {
+    let name = quoted(name);
+    let count = candidates.len();
     let message =
         format!("{name} is ambiguous. Use the ID of one of these {count}:{}", lines(candidates));
     Failure::new(Exit::Usage, message)
@@ -269,7 +294,7 @@ async fn unknown(
     flags: &ArgMatches,
     nouns: &[&'static Noun],
     name: &str,
-    mut all: Vec<Found>,
+    mut candidates: Vec<Candidate>,
 ) -> Failure {
     let lower = name.to_ascii_lowercase();
     if nouns::prefix_of(&lower).is_some() {
@@ -280,59 +305,73 @@ async fn unknown(
             format!("this is only part of a secret. Pass a name or an ID: {}", listed(nouns));
         return Failure::new(Exit::Usage, message);
     }
-    let is_like_id = |noun: &&Noun| name.starts_with(&format!("{}_0", noun.prefix));
-    if nouns.iter().any(is_like_id) || nouns.iter().all(|noun| noun.names.is_empty()) {
+    let is_partial_id = nouns.iter().any(|noun| name.starts_with(&format!("{}_0", noun.prefix)));
+    if is_partial_id || nouns.iter().all(|noun| noun.names.is_empty()) {
         let message = format!(
             "{} is not the full ID of {}. {}",
             quoted(name),
-            one(&words(nouns)),
+            with_article(&words(nouns)),
             listed(nouns)
         );
         return Failure::new(Exit::Usage, message);
     }
-    // These requests only add hints, so their errors are ignored.
-    let get = async |request: Request| {
-        Client::new(flags, nouns[0].is_of_operators()).ok()?.send(&request).await.ok()
-    };
+
+    let noun = nouns[0];
     let stem: String = name.chars().take(STEM_CHARS).collect();
     let end: String = name.chars().skip(name.chars().count().saturating_sub(STEM_CHARS)).collect();
     for part in [stem.as_str(), end.as_str(), ""] {
-        let page = get(list(nouns[0], part)).await.unwrap_or_default();
-        all.extend(Found::all(nouns[0], &page));
+        let page = fetch_hint(flags, noun, &list(noun, part)).await.unwrap_or_default();
+        candidates.extend(Candidate::all(noun, &page));
     }
-    let session = get(Request::get("/v1/session")).await.unwrap_or_default();
-    let place =
-        session["environment"].as_str().map(|it| format!(" in the {} environment", word(it)));
-    let place = place.unwrap_or_default();
-    let similar: Vec<String> = similar(name, &all).iter().map(|name| quoted(name)).collect();
-    let remedy = match similar.is_empty() {
-        true => listed(nouns),
-        false => format!("Did you mean {}?", similar.join(" or ")),
+
+    let identity: Option<Identity> = fetch_hint(flags, noun, &Request::get("/v1/session")).await;
+    let place = match identity.and_then(|identity| identity.environment) {
+        Some(environment) => format!(" in the {} environment", word(environment.as_str())),
+        None => String::new(),
+    };
+
+    let similar: Vec<String> = similar(name, &candidates).iter().map(|name| quoted(name)).collect();
+    let remedy = if similar.is_empty() {
+        listed(nouns)
+    } else {
+        format!("Did you mean {}?", similar.join(" or "))
     };
     let message = format!("there is no {} named {}{place}. {remedy}", words(nouns), quoted(name));
     Failure::new(Exit::Negative, message)
 }
 
+/// Sends a request that only improves an error message, so its own errors are ignored.
+async fn fetch_hint<T: DeserializeOwned>(
+    flags: &ArgMatches,
+    noun: &Noun,
+    request: &Request,
+) -> Option<T> {
+    let client = Client::new(flags, noun.is_of_operators()).ok()?;
+    client.fetch(request).await.ok()
+}
+
 /// Returns the closest spelling to `name`, and some names that contain it.
-fn similar(name: &str, all: &[Found]) -> Vec<String> {
+fn similar(name: &str, candidates: &[Candidate]) -> Vec<String> {
     let names: Vec<String> =
-        all.iter().flat_map(|found| found.noun.names_of(&found.item)).collect();
+        candidates.iter().flat_map(|candidate| candidate.noun.names_of(&candidate.item)).collect();
     let lower = name.to_lowercase();
     let near = nearest(name, names.iter().map(String::as_str));
     let containing =
-        names.iter().map(String::as_str).filter(|it| it.to_lowercase().contains(&lower));
+        names.iter().map(String::as_str).filter(|other| other.to_lowercase().contains(&lower));
+
     let mut similar: Vec<String> = Vec::new();
     for name in containing.take(CANDIDATES_MAX / 2).chain(near) {
-        if !similar.iter().any(|it| it == name) {
+        if !similar.iter().any(|other| other == name) {
             similar.push(name.to_owned());
         }
     }
     similar
 }
 
-fn lines(candidates: &[&Found]) -> String {
+fn lines(candidates: &[&Candidate]) -> String {
     let more = if candidates.len() > CANDIDATES_MAX { "\n  …" } else { "" };
-    candidates.iter().take(CANDIDATES_MAX).map(|found| found.line()).collect::<String>() + more
+    candidates.iter().take(CANDIDATES_MAX).map(|candidate| candidate.line()).collect::<String>()
+        + more
 }
 
 fn words(nouns: &[&Noun]) -> String {
@@ -342,7 +381,7 @@ fn words(nouns: &[&Noun]) -> String {
     }
 }
 
-fn one(word: &str) -> String {
+fn with_article(word: &str) -> String {
     format!("{} {word}", if word.starts_with(['a', 'A', 'i', 'o']) { "an" } else { "a" })
 }
 

@@ -1,95 +1,148 @@
 //! Error messages for rejected requests and invalid tokens.
 //!
-//! API messages refer to routes and fields. This module adds the equivalent commands.
+//! API messages refer to routes and fields. This module refers to commands and flags instead, and
+//! picks a remedy by the problem's code.
 
-use authrai_core::policy::path_in_words;
-use authrai_sys::untrusted;
-use percent_encoding::percent_decode_str;
-use serde_json::Value;
-
-use super::{
-    access, document, nouns,
-    operations::OPERATIONS,
-    render::{items, text},
-    request::Request,
+use authrai_core::{
+    policy::path_in_words,
+    wording::{OUTSIDE_ALLOWED_SCOPE, UNKNOWN_FIELD},
 };
+use authrai_sys::untrusted;
 
-/// The prefix of each invalid field's line.
-pub const FIELD: &str = "\n  ";
+use super::{access, document, operations::OPERATIONS};
+use crate::model::{FieldError, Problem, Reason};
 
-/// API sentences and their CLI equivalents.
-const TRANSLATED: [(&str, &str); 8] = [
-    ("POST /v1/calls", "`authrai call decide`"),
-    ("GET /v1/cluster lists", "`authrai cluster status` lists"),
-    ("`GET /v1/cluster`", "`authrai cluster status`"),
-    ("PATCH it with {\"enabled\": true}", "`authrai webhook enable WEBHOOK`"),
-    ("Set its status to active first", "Resume it: `authrai agent resume AGENT`"),
-    ("Create a new agent", "Create a new one: `authrai agent create NAME --owner OWNER`"),
-    (
-        "outside the agent's allowed_scope",
-        "outside the agent's allowed_scope. To allow it, run `authrai agent update AGENT \
-         --add-scope SCOPE`",
-    ),
-    ("This route requires", "This command requires"),
-];
+/// Operations whose commands are written by hand, each with its command.
+const MANUAL_COMMANDS: [(&str, &str); 2] =
+    [("decideCall", "call decide"), ("getCluster", "cluster status")];
 
-/// Formats an API `problem` from `url`. `source` is where the key came from.
-pub fn message(problem: &Value, status: u16, url: &str, source: Option<&str>) -> String {
-    let Some(detail) = problem["detail"].as_str() else {
+/// How a command refers to the parts of its request.
+#[derive(Default)]
+pub struct Terms {
+    /// Each field's name and the flag that sets it.
+    pub flags: Vec<(String, String)>,
+    /// Whether the body came from a file.
+    pub has_file: bool,
+    pub agent_id: Option<String>,
+    pub webhook_id: Option<String>,
+}
+
+impl Terms {
+    fn agent(&self) -> &str {
+        self.agent_id.as_deref().unwrap_or("AGENT")
+    }
+
+    /// Names a field by its flag, if it has one: `--scope[1]` for `scope[1]`.
+    fn label(&self, field: &str) -> String {
+        let path = path_in_words(&untrusted::word(field));
+        let (name, rest) = path.split_at(path.find(['[', '.']).unwrap_or(path.len()));
+        match self.flags.iter().find(|(field, _)| field == name) {
+            Some((_, flag)) => format!("{flag}{rest}"),
+            None => path,
+        }
+    }
+}
+
+/// The request that was rejected.
+pub struct Context<'a> {
+    /// The node URLs.
+    pub url: &'a str,
+    pub path: &'a str,
+    /// The variable or context that supplied the key.
+    pub key_source: Option<&'a str>,
+    pub terms: &'a Terms,
+}
+
+/// Formats the `problem` in a response with this `status`.
+pub fn message(problem: &Problem, status: u16, context: &Context<'_>) -> String {
+    let Context { url, terms, .. } = context;
+    if problem.detail.is_empty() {
         return format!(
             "{url} returned {status} and does not look like an AuthRAI node. Check the URL and \
              port"
         );
-    };
-    let errors = items(&problem["errors"]);
-    let field = |error: &Value| {
-        let message = translated(untrusted::line(error["message"].as_str().unwrap_or_default()));
-        format!("{FIELD}{}: {message}", path_in_words(&text(&error["field"])))
-    };
-    let fields: String = errors.iter().map(field).collect();
-    // This detail only restates the field errors.
-    if problem["code"] == "validation_failed" && !errors.is_empty() {
-        return format!("the request is not valid:{fields}");
     }
-    let detail = translated(untrusted::line(detail));
-    let remedy = remedy(problem["code"].as_str().unwrap_or_default(), &detail, url, source);
-    detail + &fields + &remedy.map(|remedy| format!("\n{remedy}")).unwrap_or_default()
-}
 
-/// Replaces routes with commands in an API message.
-pub fn translated(mut text: String) -> String {
-    for (said, typed) in TRANSLATED {
-        text = text.replace(said, typed);
+    let mut message = summary(problem, terms);
+    let errors = problem.errors.as_deref().unwrap_or_default();
+    for error in errors {
+        message += &field_line(error, terms);
     }
-    for operation in OPERATIONS {
-        let Some((method, path, _)) = document::route(operation.id) else { continue };
-        let command = format!("authrai {} {}", operation.noun, operation.verb);
-        // Require a delimiter, so that a longer path with the same prefix does not match.
-        for end in [' ', '.', ','] {
-            let route = format!("{} {path}{end}", method.to_uppercase());
-            text = text.replace(&route, &format!("`{}`{end}", command.trim_end()));
-        }
-    }
-    text
-}
 
-/// Replaces placeholders such as `AGENT` in suggested commands with the IDs in `request`.
-pub fn with_ids(mut message: String, request: &Request) -> String {
-    let path = percent_decode_str(&request.path).decode_utf8_lossy();
-    let agent = request.body.as_ref().and_then(|body| body["agent_id"].as_str());
-    for id in path.split('/').chain(agent) {
-        let Some(noun) = nouns::prefix_of(id).and_then(nouns::with_prefix) else { continue };
-        for end in ["`", " --"] {
-            let placeholder = format!(" {}{end}", noun.word.to_uppercase());
-            message = message.replace(&placeholder, &format!(" {id}{end}"));
-        }
+    if let Some(remedy) = remedy(&problem.code, context) {
+        message += &format!("\n{remedy}");
+    }
+    if terms.has_file && errors.iter().any(|error| error.message == UNKNOWN_FIELD) {
+        message += "\nRemove these fields from the file: `get` also prints read-only fields. To \
+            change a few fields, pass only their flags.";
     }
     message
 }
 
-fn remedy(code: &str, detail: &str, url: &str, source: Option<&str>) -> Option<String> {
+/// Returns the problem's detail, unless that is only useful to API callers.
+fn summary(problem: &Problem, terms: &Terms) -> String {
+    match problem.code.as_str() {
+        "validation_failed" if problem.errors.is_some() => "the request is not valid:".into(),
+        "agent_paused" => format!(
+            "The agent is paused and cannot get tokens. Resume it: `authrai agent resume {}`.",
+            terms.agent()
+        ),
+        "agent_revoked" => "The agent is permanently revoked. Create a new one: `authrai agent \
+            create NAME --owner OWNER`."
+            .into(),
+        "webhook_disabled" => format!(
+            "The webhook is disabled, so nothing is sent to it. Enable it first: `authrai webhook \
+             enable {}`.",
+            terms.webhook_id.as_deref().unwrap_or("WEBHOOK")
+        ),
+        _ => for_command(untrusted::line(&problem.detail), terms),
+    }
+}
+
+fn field_line(error: &FieldError, terms: &Terms) -> String {
+    let message = for_command(untrusted::line(&error.message), terms);
+    format!("\n  {}: {message}", terms.label(&error.field))
+}
+
+/// Replaces routes with commands in an API message.
+pub fn translated(text: String) -> String {
+    for_command(text, &Terms::default())
+}
+
+fn for_command(mut text: String, terms: &Terms) -> String {
+    for (operation_id, command) in MANUAL_COMMANDS {
+        text = replace_route(text, operation_id, command);
+    }
+    for operation in OPERATIONS {
+        let command = format!("{} {}", operation.noun, operation.verb);
+        text = replace_route(text, operation.id, command.trim_end());
+    }
+
+    if let Some(start) = text.find(OUTSIDE_ALLOWED_SCOPE) {
+        let agent = terms.agent();
+        let remedy = format!(". To allow it, run `authrai agent update {agent} --add-scope SCOPE`");
+        text.insert_str(start + OUTSIDE_ALLOWED_SCOPE.len(), &remedy);
+    }
+    text
+}
+
+fn replace_route(mut text: String, operation_id: &str, command: &str) -> String {
+    let Some((method, path, _)) = document::route(operation_id) else { return text };
+    let route = format!("{} {path}", method.to_uppercase());
+    let command = format!("`authrai {command}`");
+
+    // Require a delimiter, so that a longer path with the same prefix does not match.
+    for end in [' ', '.', ','] {
+        text = text.replace(&format!("{route}{end}"), &format!("{command}{end}"));
+    }
+    text.replace(&format!("`{route}`"), &command)
+}
+
+fn remedy(code: &str, context: &Context<'_>) -> Option<String> {
+    let url = context.url;
     Some(match code {
-        "invalid_api_key" | "wrong_kind_of_key" | "missing_permission" => match source? {
+        "invalid_api_key" | "wrong_kind_of_key" | "missing_permission" => match context.key_source?
+        {
             access::INPUT => format!("Nothing was stored. Check that the key belongs to {url}."),
             variable if variable.starts_with("AUTHRAI_") => {
                 format!("The key for {url} is from {variable}. Set it to a different key.")
@@ -99,7 +152,7 @@ fn remedy(code: &str, detail: &str, url: &str, source: Option<&str>) -> Option<S
             }
         },
         // Search does not cover cluster objects.
-        "not_found" if !detail.contains("`authrai cluster ") => {
+        "not_found" if !context.path.starts_with("/v1/cluster/") => {
             "`authrai search ID` also finds inactive objects, and `authrai whoami` shows your \
              key's organization and environment."
                 .into()
@@ -117,24 +170,28 @@ fn remedy(code: &str, detail: &str, url: &str, source: Option<&str>) -> Option<S
 }
 
 /// Formats the message for a token that is invalid for `reason`.
-pub fn of_token(reason: &Value) -> String {
-    let remedy = match reason.as_str().unwrap_or_default() {
-        "malformed" => {
+pub fn of_token(reason: &Reason) -> String {
+    let remedy = match reason {
+        Reason::Malformed => {
             "Pass the whole token, which starts with rai_live_, rai_test_ or eyJ. `authrai \
              search` identifies any other secret.\nTo read a file, use - < FILE. In a pipe, add \
              -q to `authrai token issue` to print only the token"
         }
-        "unknown_key" | "bad_signature" => "It is incomplete, or from another cluster",
-        "expired" | "revoked" | "consumed" => "Issue a new one with `authrai token issue`",
-        "agent_revoked" => "This is permanent: create a new agent",
-        "agent_paused" | "origin_paused" => "Resume the agent with `authrai agent resume AGENT`",
-        "wrong_environment" => "Use a key for the token's environment, or pass --environment",
-        "wrong_target" => "Pass the token's resource with --resource",
-        "insufficient_scope" => "Omit --required-scope to see the token's scopes",
-        "single_use" => "Only `authrai token consume` accepts it",
-        "not_single_use" => "Use `authrai token verify` instead",
-        "wrong_details" => "Pass the token's call with --authorization-details",
+        Reason::UnknownKey | Reason::BadSignature => "It is incomplete, or from another cluster",
+        Reason::Expired | Reason::Revoked | Reason::Consumed => {
+            "Issue a new one with `authrai token issue`"
+        }
+        Reason::AgentRevoked => "This is permanent: create a new agent",
+        Reason::AgentPaused | Reason::OriginPaused => {
+            "Resume the agent with `authrai agent resume AGENT`"
+        }
+        Reason::WrongEnvironment => "Use a key for the token's environment, or pass --environment",
+        Reason::WrongTarget => "Pass the token's resource with --resource",
+        Reason::InsufficientScope => "Omit --required-scope to see the token's scopes",
+        Reason::SingleUse => "Only `authrai token consume` accepts it",
+        Reason::NotSingleUse => "Use `authrai token verify` instead",
+        Reason::WrongDetails => "Pass the token's call with --authorization-details",
         _ => "`authrai audit list --token-id TOKEN` shows its history",
     };
-    format!("the token is not valid: {}. {remedy}", text(reason))
+    format!("the token is not valid: {}. {remedy}", untrusted::word(reason.as_str()))
 }

@@ -1,7 +1,10 @@
 //! A transport-independent API request.
 
+use percent_encoding::percent_decode_str;
 use reqwest::Method;
 use serde_json::Value;
+
+use super::nouns;
 
 /// An API request.
 #[derive(Debug, Clone, Default)]
@@ -27,7 +30,13 @@ impl Request {
 
     /// Returns the value of a query parameter.
     pub fn parameter(&self, name: &str) -> Option<&str> {
-        self.query.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
+        self.query.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the ID with this prefix in the path, if there is one.
+    pub fn id_in_path(&self, prefix: &str) -> Option<String> {
+        let path = percent_decode_str(&self.path).decode_utf8_lossy();
+        path.split('/').find(|part| nouns::prefix_of(part) == Some(prefix)).map(str::to_owned)
     }
 
     /// Adds a query parameter unless it is already set.

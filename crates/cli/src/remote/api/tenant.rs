@@ -1,36 +1,36 @@
 //! The organization and environment whose tokens a command accepts.
 //!
-//! They come from whoever runs the command, and never from the token that it judges. Otherwise a
-//! test token, or another organization's, would vouch for itself.
+//! They come from the user's configuration, never from the token being checked. Otherwise a test
+//! token, or another organization's, would vouch for itself.
 
 use clap::ArgMatches;
 use serde_json::Value;
 
-use super::{access::Access, client::Client, request::Request};
+use super::{access::Access, client::Client};
 use crate::{Exit, Failure};
 
 const ORGANIZATION: &str = "AUTHRAI_ORGANIZATION";
 const ISSUER: &str = "AUTHRAI_ISSUER";
 
-/// Sets `organization_id` and `environment` in a request's `body`, unless flags have.
+/// Sets `organization_id` and `environment` in a request's `body`, unless flags already did.
 ///
-/// The organization is that of `AUTHRAI_ORGANIZATION`, the issuer or the API key, in that order. The
-/// environment is that of the issuer or key that names the organization, and otherwise `live`.
+/// The organization comes from `AUTHRAI_ORGANIZATION`, the issuer or the API key, in that order. If
+/// the issuer or key belongs to it, that also determines the environment. The default is `live`.
 ///
 /// # Errors
 /// If nothing names an organization, or the key is rejected.
 pub async fn complete(flags: &ArgMatches, body: &mut Value) -> Result<(), Failure> {
-    let named = body["organization_id"].as_str().map(str::to_owned);
-    let named = named.or_else(|| variable(ORGANIZATION));
+    let named =
+        body["organization_id"].as_str().map(str::to_owned).or_else(|| variable(ORGANIZATION));
 
-    let own = match of_issuer(flags) {
+    let implied = match of_issuer(flags) {
         None if named.is_none() => Some(of_key(flags).await?),
-        own => own,
+        implied => implied,
     };
-    let tenant = match (named, own) {
-        (Some(named), Some(own)) if own.organization == named => own,
+    let tenant = match (named, implied) {
+        (Some(named), Some(implied)) if implied.organization == named => implied,
         (Some(organization), _) => Tenant { organization, environment: "live".to_owned() },
-        (None, own) => own.ok_or_else(unconfigured)?,
+        (None, implied) => implied.ok_or_else(unconfigured)?,
     };
 
     body["organization_id"] = tenant.organization.into();
@@ -72,14 +72,10 @@ async fn of_key(flags: &ArgMatches) -> Result<Tenant, Failure> {
         return Err(unconfigured());
     }
 
-    let session = Client::new(flags, false)?.send(&Request::get("/v1/session")).await?;
-    match (session["organization_id"].as_str(), session["environment"].as_str()) {
-        (Some(organization), Some(environment)) => Ok(Tenant {
-            organization: organization.to_owned(),
-            environment: environment.to_owned(),
-        }),
-        _ => Err(unconfigured()),
-    }
+    let identity = Client::new(flags, false)?.identity().await?;
+    let organization = identity.organization_id.ok_or_else(unconfigured)?;
+    let environment = identity.environment.ok_or_else(unconfigured)?;
+    Ok(Tenant { organization, environment: environment.as_str().to_owned() })
 }
 
 fn unconfigured() -> Failure {

@@ -17,8 +17,10 @@ use crate::{
         document::{resolved, route},
         flags::{file_flag, read_document, with_flags},
         lookup::{self, Match},
+        nouns,
         operations::{Operation, Preset},
-        rejection::FIELD,
+        rejection::Terms,
+        render::items,
         request::Request,
     },
 };
@@ -67,16 +69,24 @@ impl Input<'_> {
     }
 
     fn arg(&self, operation: &Described<'_>) -> Arg {
-        let help = operation.help(self.help);
-        let help = if matches!(self.kind, Kind::Seconds) { help::with_unit(&help) } else { help };
-        let agent = self.is_approval().then(|| "or an agent that has one pending request".into());
-        let more =
-            agent.or_else(|| self.kind.help()).map(|more| format!(" [{more}]")).unwrap_or_default();
-        let arg = Arg::new(self.flag()).help(help.trim_end_matches('.').to_owned() + &more);
-        let arg = match self.is_positional {
-            true => arg.value_name(self.label()),
-            false => arg.long(self.flag()).value_name(self.kind.value_name()),
+        let mut help = operation.help(self.help);
+        if matches!(self.kind, Kind::Seconds) {
+            help = help::with_unit(&help);
+        }
+        let mut help = help.trim_end_matches('.').to_owned();
+        if self.is_approval() {
+            help += " [or an agent that has one pending request]";
+        } else if let Some(hint) = self.kind.help() {
+            help += &format!(" [{hint}]");
+        }
+
+        let arg = Arg::new(self.flag()).help(help);
+        let arg = if self.is_positional {
+            arg.value_name(self.label())
+        } else {
+            arg.long(self.flag()).value_name(self.kind.value_name())
         };
+
         match &self.kind {
             Kind::Flag => arg
                 .num_args(0..=1)
@@ -132,6 +142,58 @@ async fn target(flags: &ArgMatches) -> Result<Option<Value>, Failure> {
     Ok(None)
 }
 
+/// Returns the operation's parameters in one `location`: `path` or `query`.
+fn parameters<'a>(command: &Operation, operation: &'a Value, location: &str) -> Vec<Input<'a>> {
+    items(&operation["parameters"])
+        .iter()
+        .filter(|parameter| parameter["in"] == location)
+        .map(|parameter| {
+            let name = parameter["name"].as_str().unwrap_or_default();
+            Input {
+                name,
+                help: parameter["description"].as_str().unwrap_or_default(),
+                kind: Kind::of(name, &parameter["schema"]),
+                is_required: parameter["required"] == true,
+                is_positional: location == "path" || command.positional == Some(name),
+            }
+        })
+        .collect()
+}
+
+/// Returns the body fields that get a flag.
+fn body_fields<'a>(command: &Operation, operation: &'a Value) -> Vec<Input<'a>> {
+    if command.preset.is_some() {
+        return Vec::new();
+    }
+
+    let body = resolved(&operation["requestBody"]["content"]["application/json"]["schema"]);
+    let variants = match body["oneOf"].as_array() {
+        Some(variants) => variants.iter().map(resolved).collect(),
+        None => vec![body],
+    };
+
+    let mut inputs = Vec::new();
+    let properties = variants.iter().filter_map(|variant| variant["properties"].as_object());
+    for (name, schema) in properties.flatten() {
+        // The prompt or --yes sets `confirm`, and policy changes are left to `authrai plan`.
+        if name == "confirm" || name == "changes" {
+            continue;
+        }
+
+        let help = schema["description"].as_str().or(schema["oneOf"][0]["description"].as_str());
+        let is_required =
+            variants.iter().all(|variant| items(&variant["required"]).contains(&json!(name)));
+        inputs.push(Input {
+            name,
+            help: help.unwrap_or_default(),
+            kind: Kind::of(name, schema),
+            is_required,
+            is_positional: command.positional == Some(name),
+        });
+    }
+    inputs
+}
+
 /// An operation with its inputs.
 struct Described<'a> {
     method: &'a str,
@@ -147,62 +209,31 @@ impl<'a> Described<'a> {
     /// Looks up a command's operation.
     fn find(command: &'a Operation) -> Option<Self> {
         let (method, path, operation) = route(command.id)?;
-        let parameters = |place: &str| {
-            let all = operation["parameters"].as_array().into_iter().flatten();
-            let all = all.filter(|it| it["in"] == place);
-            let input = |it: &'a Value| {
-                let name = it["name"].as_str().unwrap_or_default();
-                Input {
-                    name,
-                    help: it["description"].as_str().unwrap_or_default(),
-                    kind: Kind::of(name, &it["schema"]),
-                    is_required: it["required"] == true,
-                    is_positional: place == "path" || command.positional == Some(name),
-                }
-            };
-            all.map(input).collect()
-        };
-        let body = &operation["requestBody"]["content"]["application/json"]["schema"];
-        let body = resolved(body);
-        // A field is not required if only some variants of the body need it.
-        let forms = body["oneOf"].as_array().map_or_else(|| vec![body], |all| all.iter().collect());
-        let forms: Vec<_> = forms.into_iter().map(resolved).collect();
-        let needs = |form: &Value, name: &str| {
-            form["required"].as_array().is_some_and(|required| required.contains(&json!(name)))
-        };
-        let fields =
-            forms.iter().flat_map(|form| form["properties"].as_object().into_iter().flatten());
-        let preset = command.preset.as_ref();
-        // The prompt or --yes sets `confirm`.
-        let fields = fields.filter(|(name, _)| *name != "confirm" && preset.is_none());
-        // The only file format for policies is that of `authrai plan`.
-        let fields = fields.filter(|(name, _)| *name != "changes");
-        let in_body = fields.map(|(name, schema)| Input {
-            name,
-            help: schema["description"]
-                .as_str()
-                .or_else(|| schema["oneOf"][0]["description"].as_str())
-                .unwrap_or_default(),
-            kind: Kind::of(name, schema),
-            is_required: forms.iter().all(|form| needs(form, name)),
-            is_positional: command.positional == Some(name),
-        });
-        let (in_path, in_query) = (parameters("path"), parameters("query"));
         Some(Self {
             method,
             path,
             operation,
-            in_path,
-            in_query,
-            in_body: in_body.collect(),
-            preset,
+            in_path: parameters(command, operation, "path"),
+            in_query: parameters(command, operation, "query"),
+            in_body: body_fields(command, operation),
+            preset: command.preset.as_ref(),
         })
+    }
+
+    /// Returns the query parameters and body fields.
+    fn inputs(&self) -> impl Iterator<Item = &Input<'a>> {
+        self.in_query.iter().chain(&self.in_body)
+    }
+
+    /// Returns whether the operation accepts this security scheme.
+    fn accepts(&self, scheme: &str) -> bool {
+        items(&self.operation["security"]).iter().any(|option| !option[scheme].is_null())
     }
 
     /// Converts an API description into help text, replacing fields with flags.
     fn help(&self, description: &str) -> String {
         help::of(description, &|field| {
-            self.in_query.iter().chain(&self.in_body).find(|it| it.name == field).map(Input::label)
+            self.inputs().find(|input| input.name == field).map(Input::label)
         })
     }
 
@@ -211,19 +242,48 @@ impl<'a> Described<'a> {
         if self.in_body.is_empty() {
             return Ok(self.preset.map(Preset::json));
         }
-        let file = flags.get_one::<String>("file");
-        let Value::Object(mut fields) = file.map_or(Ok(json!({})), |file| read_document(file))?
-        else {
+
+        let document = match flags.get_one::<String>("file") {
+            Some(file) => read_document(file)?,
+            None => json!({}),
+        };
+        let Value::Object(mut fields) = document else {
             let message = "the file must contain one object with the request's fields, which \
                 `--help` lists as flags. To read a single field from a file, pass @FILE to its \
                 flag, such as --rules";
             return Err(Failure::new(Exit::Data, message));
         };
+
         for input in &self.in_body {
-            fields
-                .extend(input.value(flags, how).await?.map(|value| (input.name.to_owned(), value)));
+            if let Some(value) = input.value(flags, how).await? {
+                fields.insert(input.name.to_owned(), value);
+            }
         }
         Ok(Some(fields.into()))
+    }
+
+    async fn query(
+        &self,
+        flags: &ArgMatches,
+        how: Match,
+    ) -> Result<Vec<(String, String)>, Failure> {
+        let mut query = Vec::new();
+        for input in &self.in_query {
+            let name = input.name;
+            match input.value(flags, how).await? {
+                Some(Value::Object(pairs)) => {
+                    for (key, value) in &pairs {
+                        query.push((format!("{name}.{key}"), plain(value)));
+                    }
+                }
+                Some(Value::Array(items)) => {
+                    query.extend(items.iter().map(|item| (name.to_owned(), plain(item))));
+                }
+                Some(value) => query.push((name.to_owned(), plain(&value))),
+                None => {}
+            }
+        }
+        Ok(query)
     }
 
     /// Rejects an empty update. Also rejects a webhook URL mistakenly passed as `--url`, which
@@ -232,25 +292,30 @@ impl<'a> Described<'a> {
         let url = flags.get_one::<String>("url").map(|url| pasted::node_urls(url));
         let has_path = url.is_some_and(|url| !url.contains(',') && url.matches('/').count() > 2);
         let is_typed = flags.value_source("url") == Some(clap::parser::ValueSource::CommandLine);
-        let has = |name: &str| flags.contains_id(name);
-        let message = match self.in_body.iter().find(|input| input.name == "url") {
-            Some(field) if has_path && is_typed && !has("new-url") => format!(
+        if has_path
+            && is_typed
+            && let Some(field) = self.in_body.iter().find(|input| input.name == "url")
+            && !flags.contains_id("new-url")
+        {
+            let message = format!(
                 "--url is the AuthRAI node's URL; use {} for the webhook's URL. If your node's \
                  URL has a path, set AUTHRAI_URL",
                 field.label()
-            ),
-            _ if self.method == "patch"
-                && self.preset.is_none()
-                && !has("file")
-                && !scopes::are_edited(flags)
-                && !self.in_body.iter().any(|it| has(&it.flag())) =>
-            {
-                let labels: Vec<_> = self.in_body.iter().map(Input::label).collect();
-                format!("nothing to change. Pass at least one of: {}", labels.join(", "))
-            }
-            _ => return Ok(()),
-        };
-        Err(Failure::new(Exit::Usage, message))
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
+
+        let is_empty_update = self.method == "patch"
+            && self.preset.is_none()
+            && !flags.contains_id("file")
+            && !scopes::are_edited(flags)
+            && !self.in_body.iter().any(|input| flags.contains_id(&input.flag()));
+        if is_empty_update {
+            let labels: Vec<_> = self.in_body.iter().map(Input::label).collect();
+            let message = format!("nothing to change. Pass at least one of: {}", labels.join(", "));
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        Ok(())
     }
 }
 
@@ -259,11 +324,16 @@ pub fn command(operation: &Operation) -> Command {
     let Some(described) = Described::find(operation) else {
         return Command::new(operation.verb).hide(true);
     };
-    let text = |name: &str| described.help(described.operation[name].as_str().unwrap_or_default());
+
+    let summary = described.operation["summary"].as_str().unwrap_or_default();
+    let description = described.operation["description"].as_str().unwrap_or_default();
     let mut command = match described.preset {
         Some(preset) => Command::new(operation.verb).about(preset.about),
-        None => Command::new(operation.verb).about(text("summary")).long_about(text("description")),
+        None => Command::new(operation.verb)
+            .about(described.help(summary))
+            .long_about(described.help(description)),
     };
+
     for input in described.in_path.iter().chain(&described.in_query) {
         command = command.arg(input.arg(&described).required(input.is_required));
     }
@@ -281,8 +351,8 @@ pub fn command(operation: &Operation) -> Command {
             _ => arg,
         });
     }
-    command =
-        command.args(described.in_query.iter().chain(&described.in_body).filter_map(Input::twin));
+
+    command = command.args(described.inputs().filter_map(Input::twin));
     command = command.args(scopes::flags(operation));
     if operation.has_pages() {
         command = command.arg(flag::switch("all", "Show all pages"));
@@ -293,6 +363,7 @@ pub fn command(operation: &Operation) -> Command {
              override its fields",
         ));
     }
+
     // Every write accepts the flag, so scripts need not know which ones prompt.
     with_flags(if described.method == "get" { command } else { Confirm::add_to(command) })
 }
@@ -306,36 +377,27 @@ pub async fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, 
         Failure::new(Exit::Internal, format!("the API has no operation {}", operation.id))
     })?;
     described.check(flags)?;
+
     let how = if described.method == "get" { Match::AnyCase } else { Match::Exact };
     let body = described.body(flags, how).await?;
-    let mut query = Vec::new();
-    for input in &described.in_query {
-        match input.value(flags, how).await? {
-            Some(Value::Object(pairs)) => query.extend(
-                pairs.iter().map(|(key, value)| (format!("{}.{key}", input.name), plain(value))),
-            ),
-            Some(Value::Array(items)) => {
-                query.extend(items.iter().map(|item| (input.name.to_owned(), plain(item))));
-            }
-            value => query.extend(value.map(|value| (input.name.to_owned(), plain(&value)))),
-        }
-    }
+    let query = described.query(flags, how).await?;
+
     let mut path = described.path.to_owned();
     for input in &described.in_path {
-        let text = plain(&input.value(flags, how).await?.unwrap_or_default());
-        let text = utf8_percent_encode(&text, NON_ALPHANUMERIC).to_string();
-        path = path.replace(&format!("{{{}}}", input.name), &text);
+        let value = input.value(flags, how).await?.unwrap_or_default();
+        let segment = utf8_percent_encode(&plain(&value), NON_ALPHANUMERIC).to_string();
+        path = path.replace(&format!("{{{}}}", input.name), &segment);
     }
-    let security = &described.operation["security"];
-    let takes =
-        |kind: &str| security.as_array().into_iter().flatten().any(|it| !it[kind].is_null());
+
     let names_organization = query.iter().any(|(name, _)| name == "organization_id");
+    let by_operator =
+        described.accepts("operator_key") && (names_organization || !described.accepts("api_key"));
     Ok(Request {
         method: described.method.to_uppercase().parse().unwrap_or_default(),
         path,
         query,
         body,
-        by_operator: takes("operator_key") && (names_organization || !takes("api_key")),
+        by_operator,
     })
 }
 
@@ -355,6 +417,7 @@ pub fn check_filters(request: &Request) -> Result<(), Failure> {
     if !request.query.iter().any(|(_, value)| pasted::is_secret(value)) {
         return Ok(());
     }
+
     let message = "filters do not accept tokens or keys. Use `authrai search` to find the object \
         that a secret belongs to";
     Err(Failure::new(Exit::Usage, message))
@@ -365,31 +428,27 @@ fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// Rewrites invalid field names in an error as flags, unless the fields came from a file.
-pub fn in_terms_of_flags(
-    operation: &Operation,
-    flags: &ArgMatches,
-    mut failure: Failure,
-) -> Failure {
-    let Some(Described { in_query, in_body, .. }) = Described::find(operation) else {
-        return failure;
-    };
-    let has_file = !in_body.is_empty() && flags.contains_id("file");
-    for input in
-        in_query.iter().chain(&in_body).filter(|it| !has_file || flags.contains_id(&it.flag()))
-    {
-        for end in [':', '[', '.'] {
-            let (field, label) =
-                (format!("{FIELD}{}{end}", input.name), format!("{FIELD}{}{end}", input.label()));
-            failure.message = failure.message.replace(&field, &label);
-        }
+/// Returns how errors refer to the parts of `request`. Fields from a file keep their names.
+pub fn terms(operation: &Operation, flags: &ArgMatches, request: &Request) -> Terms {
+    let Some(described) = Described::find(operation) else { return Terms::default() };
+    let has_file = !described.in_body.is_empty() && flags.contains_id("file");
+    let labels = described
+        .inputs()
+        .filter(|input| !has_file || flags.contains_id(&input.flag()))
+        .map(|input| (input.name.to_owned(), input.label()))
+        .collect();
+
+    let agent_in_body = request
+        .body
+        .as_ref()
+        .and_then(|body| body["agent_id"].as_str())
+        .filter(|id| nouns::prefix_of(id) == Some("agent"));
+    Terms {
+        flags: labels,
+        has_file,
+        agent_id: request.id_in_path("agent").or(agent_in_body.map(str::to_owned)),
+        webhook_id: request.id_in_path("wh"),
     }
-    if has_file && failure.message.lines().any(|it| it.ends_with("is not a field of this request"))
-    {
-        failure.message += "\nRemove these fields from the file: `get` also prints read-only \
-            fields. To change a few fields, pass only their flags.";
-    }
-    failure
 }
 
 #[cfg(test)]
@@ -397,7 +456,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::remote::api::{nouns, operations};
+    use crate::remote::api::operations;
 
     const AGENT: &str = "agent_01j1qz4zk8e6m2v7x9c3b5n0ah";
     const TOKEN: &str = "tok_01j1qz4zk8e6m2v7x9c3b5n0ah";

@@ -7,83 +7,147 @@ use std::{
     collections::{BTreeMap, HashSet},
 };
 
-use authrai_sys::untrusted::shortened;
-use clap::{Arg, ArgMatches, Command};
+use authrai_sys::untrusted::{shortened, word};
+use clap::{ArgMatches, Command};
 use futures_util::{StreamExt, stream};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::arguments;
 use crate::{
     Exit, Failure,
     confirm::Confirm,
+    model::{self, AgentList, AgentStatus},
     output::counted,
     progress,
     remote::{
         api::{
             client::Client,
             lookup,
-            nouns::id_of,
             operations::{self, Operation},
-            render::{self, Format, items, text},
+            render::{self, Format},
         },
         show::{names, units},
     },
     styled::{self, Look},
 };
 
-/// The flags of `agent list` that select agents.
-const FILTERS: [&str; 5] = ["owner", "metadata", "search", "name", "status"];
+/// The flags of `agent list` that select agents, each with its help.
+const FILTERS: [(&str, &str); 5] = [
+    ("status", "Select agents with this status"),
+    ("owner", "Select agents with this owner, in any case"),
+    ("name", "Select agents whose name starts with this string, in any case"),
+    (
+        "search",
+        "Select agents with all of these words, in any case, in their name or owner, or with this \
+         ID",
+    ),
+    ("metadata", "Select agents with this metadata"),
+];
 const CONCURRENT_REQUESTS: usize = 8;
 /// How many agents a message lists.
 const LISTED_MAX: usize = 10;
 const NAME_MAX_CHARS: usize = 100;
 
-/// What a command does to its agents. In the sentences, `{}` stands for "3 agents".
-pub struct Action {
-    effect: &'static str,
-    done: &'static str,
-    /// Filters skip agents that have this status, and revoked ones.
-    skips: &'static str,
-    is_reversible: bool,
+/// What a command does to its agents.
+#[derive(Clone, Copy)]
+pub enum Action {
+    Pause,
+    Resume,
+    Revoke,
+    RevokeTokens,
 }
 
 impl Action {
     fn of(operation: &Operation) -> Option<Self> {
-        let (effect, done, skips) = match (operation.noun, operation.verb) {
-            ("agent", "pause") => ("pauses {}", "Paused {}.", "paused"),
-            ("agent", "resume") => ("resumes {}", "Resumed {}.", "active"),
-            ("agent", "revoke") => {
-                ("revokes {} and their tokens", "Revoked {} and their tokens.", "revoked")
-            }
-            ("agent", "revoke-tokens") => {
-                ("revokes the tokens of {}", "Revoked the tokens of {}.", "revoked")
-            }
-            _ => return None,
-        };
-        Some(Self { effect, done, skips, is_reversible: operation.preset.is_some() })
+        match (operation.noun, operation.verb) {
+            ("agent", "pause") => Some(Self::Pause),
+            ("agent", "resume") => Some(Self::Resume),
+            ("agent", "revoke") => Some(Self::Revoke),
+            ("agent", "revoke-tokens") => Some(Self::RevokeTokens),
+            _ => None,
+        }
     }
 
     /// Returns the command's action, unless it names exactly one agent.
     pub fn requested(operation: &Operation, flags: &ArgMatches) -> Option<Self> {
-        Self::of(operation).filter(|_| named(flags).len() != 1)
+        let action = Self::of(operation)?;
+        (named(flags).len() != 1).then_some(action)
+    }
+
+    /// Returns the statuses in which the action would have no effect.
+    fn skipped_statuses(self) -> &'static [AgentStatus] {
+        match self {
+            Self::Pause => &[AgentStatus::Paused, AgentStatus::Revoked],
+            Self::Resume => &[AgentStatus::Active, AgentStatus::Revoked],
+            Self::Revoke | Self::RevokeTokens => &[AgentStatus::Revoked],
+        }
+    }
+
+    fn warning(self, agents: &[Selected]) -> String {
+        let count = number_of(agents.len());
+        let list = listed(agents);
+        let caution = "This cannot be undone.";
+        match self {
+            Self::Pause => format!("This pauses {count}:{list}"),
+            Self::Resume => format!("This resumes {count}:{list}"),
+            Self::Revoke => format!("This revokes {count} and their tokens:{list}\n{caution}"),
+            Self::RevokeTokens => format!("This revokes the tokens of {count}:{list}\n{caution}"),
+        }
+    }
+
+    fn success(self, agents: usize) -> String {
+        let count = number_of(agents);
+        match self {
+            Self::Pause => format!("Paused {count}."),
+            Self::Resume => format!("Resumed {count}."),
+            Self::Revoke => format!("Revoked {count} and their tokens."),
+            Self::RevokeTokens => format!("Revoked the tokens of {count}."),
+        }
     }
 }
 
+/// An agent to act on. Its owner and status are known only if a filter selected it.
+#[derive(Clone, Serialize)]
+struct Selected {
+    id: String,
+    name: Option<String>,
+    #[serde(skip)]
+    owner: Option<String>,
+    #[serde(skip)]
+    status: Option<AgentStatus>,
+}
+
+/// An agent whose request failed.
+#[derive(Serialize)]
+struct Failed {
+    #[serde(flatten)]
+    agent: Selected,
+    error: String,
+}
+
 /// Lets `command` take several agents or filters, if its operation has an [`Action`].
-pub fn with_selection(command: Command, operation: &Operation) -> Command {
+pub fn with_selection(mut command: Command, operation: &Operation) -> Command {
     if Action::of(operation).is_none() {
         return command;
     }
+
     let list = arguments::command(operations::with_id("listAgents"));
-    let filters = list.get_arguments().filter(|it| FILTERS.contains(&it.get_id().as_str()));
-    let filter = |arg: &Arg| {
-        let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-        let heading = "Filters, instead of naming the agents";
-        arg.clone().help(help.replace("Only show", "Select")).help_heading(heading)
-    };
-    command.args(filters.map(filter)).mut_arg("id", |agents| {
-        let agents = agents.help("One or more agents, by name or ID").num_args(1..);
-        agents.required(false).required_unless_present_any(FILTERS).conflicts_with_all(FILTERS)
+    for arg in list.get_arguments() {
+        if let Some((_, help)) = FILTERS.into_iter().find(|(flag, _)| arg.get_id() == flag) {
+            let heading = "Filters, instead of naming the agents";
+            command = command.arg(arg.clone().help(help).help_heading(heading));
+        }
+    }
+
+    let filters = FILTERS.map(|(flag, _)| flag);
+    command.mut_arg("id", |agents| {
+        agents
+            .help("One or more agents, by name or ID")
+            .num_args(1..)
+            .required(false)
+            .required_unless_present_any(filters)
+            .conflicts_with_all(filters)
     })
 }
 
@@ -91,50 +155,48 @@ pub fn with_selection(command: Command, operation: &Operation) -> Command {
 ///
 /// # Errors
 /// If the selection is invalid or not confirmed, in which case nothing changes, or a request fails.
-pub async fn run(
-    operation: &Operation,
-    action: &Action,
-    flags: &ArgMatches,
-) -> Result<(), Failure> {
+pub async fn run(operation: &Operation, action: Action, flags: &ArgMatches) -> Result<(), Failure> {
     let client = Client::new(flags, false)?;
-    let mut agents = match named(flags).is_empty() {
-        true => matching(&client, flags).await?,
-        false => resolved(&client, flags).await?,
+    let mut agents = if named(flags).is_empty() {
+        matching(&client, flags).await?
+    } else {
+        resolved(&client, flags).await?
     };
+
     let matched = agents.len();
-    agents.retain(|agent| agent["status"] != action.skips && agent["status"] != "revoked");
-    if !agents.is_empty() {
-        let effect = action.effect.replace("{}", &number_of(agents.len()));
-        let caution = if action.is_reversible { "" } else { "\nThis cannot be undone." };
-        Confirm::of(flags).warn(&format!("This {effect}:{}{caution}", listed(&agents)))?;
+    let skipped = action.skipped_statuses();
+    agents.retain(|agent| agent.status.as_ref().is_none_or(|status| !skipped.contains(status)));
+    let total = agents.len();
+    if total > 0 {
+        Confirm::of(flags).warn(&action.warning(&agents))?;
     }
+
     let results = send(&client, operation, &agents).await;
-    let (mut changed, mut failed, mut exit) = (Vec::new(), Vec::new(), Exit::Negative);
-    for (agent, result) in agents.iter().zip(results) {
-        let mut row = json!({"id": agent["id"], "name": agent["name"]});
+    let mut changed = Vec::new();
+    let mut failed = Vec::new();
+    let mut exit = Exit::Negative;
+    for (agent, result) in agents.into_iter().zip(results) {
         match result {
-            Ok(()) => changed.push(row),
+            Ok(()) => changed.push(agent),
             Err(failure) => {
-                exit = if failure.exit == Exit::Negative { exit } else { failure.exit };
-                row["error"] = failure.message.into();
-                failed.push(row);
+                if failure.exit != Exit::Negative {
+                    exit = failure.exit;
+                }
+                failed.push(Failed { agent, error: failure.message });
             }
         }
     }
+
     match Format::of(flags) {
-        Format::Table if agents.is_empty() => {
-            styled::show(&[nothing_to_do(action, matched).into()])
-        }
-        Format::Table if changed.is_empty() => Ok(()),
-        Format::Table => {
-            let done = action.done.replace("{}", &number_of(changed.len()));
-            styled::show(&[Look::Good.of("✓") + " " + done])
-        }
+        Format::Table if total == 0 => styled::show(&[nothing_to_do(action, matched).into()])?,
+        Format::Table if changed.is_empty() => {}
+        Format::Table => styled::show(&[Look::Good.of("✓") + " " + action.success(changed.len())])?,
         format => {
-            render::print_response(&json!({"data": changed, "failures": failed}), true, format)
+            render::print_response(&json!({"data": changed, "failures": failed}), true, format)?;
         }
-    }?;
-    if failed.is_empty() { Ok(()) } else { Err(Failure::new(exit, report(&failed, agents.len()))) }
+    }
+
+    if failed.is_empty() { Ok(()) } else { Err(Failure::new(exit, report(&failed, total))) }
 }
 
 fn named(flags: &ArgMatches) -> Vec<&String> {
@@ -142,22 +204,29 @@ fn named(flags: &ArgMatches) -> Vec<&String> {
 }
 
 /// Returns the named agents, each once.
-async fn resolved(client: &Client, flags: &ArgMatches) -> Result<Vec<Value>, Failure> {
-    let (mut ids, mut seen) = (Vec::new(), HashSet::new());
+async fn resolved(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, Failure> {
+    let mut ids = Vec::new();
+    let mut seen = HashSet::new();
     for given in named(flags) {
         let id = lookup::id_of_agent(flags, given).await?;
-        ids.extend(seen.insert(id.clone()).then_some(id));
+        if seen.insert(id.clone()) {
+            ids.push(id);
+        }
     }
+
     let mut agents = Vec::new();
     for ids in ids.chunks(names::IDS_MAX) {
         let names = names::of(client, &json!(ids)).await;
-        agents.extend(ids.iter().map(|id| json!({"id": id, "name": names.get(id)})));
+        for id in ids {
+            let name = names.get(id).and_then(Value::as_str).map(str::to_owned);
+            agents.push(Selected { id: id.clone(), name, owner: None, status: None });
+        }
     }
     Ok(agents)
 }
 
 /// Returns the agents that match the filters.
-async fn matching(client: &Client, flags: &ArgMatches) -> Result<Vec<Value>, Failure> {
+async fn matching(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, Failure> {
     let request = arguments::read(operations::with_id("listAgents"), flags).await?;
     // An unset shell variable must not select every agent.
     if request.query.is_empty() || request.query.iter().any(|(_, value)| value.trim().is_empty()) {
@@ -165,73 +234,84 @@ async fn matching(client: &Client, flags: &ArgMatches) -> Result<Vec<Value>, Fai
         return Err(Failure::new(Exit::Usage, message));
     }
     arguments::check_filters(&request)?;
-    match items(&client.all(request).await?["data"]) {
-        [] => Err(Failure::new(Exit::Negative, "no agents match. Try `authrai agent list`")),
-        agents => Ok(agents.to_vec()),
+
+    let page: AgentList = model::parse(&client.all(request).await?)?;
+    if page.data.is_empty() {
+        return Err(Failure::new(Exit::Negative, "no agents match. Try `authrai agent list`"));
     }
+
+    let agents = page.data.into_iter().map(|agent| Selected {
+        id: agent.id,
+        name: Some(agent.name),
+        owner: Some(agent.owner),
+        status: Some(agent.status),
+    });
+    Ok(agents.collect())
 }
 
 /// Sends one request per agent, and returns the results in order.
 async fn send(
     client: &Client,
     operation: &Operation,
-    agents: &[Value],
+    agents: &[Selected],
 ) -> Vec<Result<(), Failure>> {
-    let (bar, is_down) = (&progress::of_items(agents.len()), &Cell::new(false));
+    let bar = &progress::of_items(agents.len());
+    let is_down = &Cell::new(false);
     let requests = agents.iter().map(|agent| async move {
         // Otherwise, each remaining request would wait for its own timeout.
         if is_down.get() {
             let message = "Not attempted, because the node became unavailable.";
             return Err(Failure::new(Exit::Unavailable, message));
         }
-        let result = client.send(&arguments::request_for(operation, id_of(agent))).await;
+
+        let result = client.send(&arguments::request_for(operation, &agent.id)).await;
         if result.as_ref().is_err_and(|failure| failure.exit == Exit::Unavailable) {
             is_down.set(true);
         }
         bar.inc(1);
         result.map(drop)
     });
+
     let results = stream::iter(requests).buffered(CONCURRENT_REQUESTS).collect().await;
     bar.finish_and_clear();
     results
 }
 
-fn nothing_to_do(action: &Action, matched: usize) -> String {
-    let status = match action.skips {
-        "revoked" => "revoked".to_owned(),
-        status => format!("{status} or revoked"),
-    };
+fn nothing_to_do(action: Action, matched: usize) -> String {
+    let statuses: Vec<_> = action.skipped_statuses().iter().map(AgentStatus::as_str).collect();
+    let status = statuses.join(" or ");
     format!("Nothing to do: every matching agent ({matched}) is already {status}.")
 }
 
 /// Lists the failed agents by cause.
-fn report(failed: &[Value], total: usize) -> String {
-    let mut causes: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
-    for row in failed {
-        causes.entry(row["error"].as_str().unwrap_or_default()).or_default().push(row.clone());
+fn report(failed: &[Failed], total: usize) -> String {
+    let mut causes: BTreeMap<&str, Vec<Selected>> = BTreeMap::new();
+    for Failed { agent, error } in failed {
+        causes.entry(error).or_default().push(Selected { owner: None, ..agent.clone() });
     }
-    let cause = |(cause, agents): (&&str, &Vec<Value>)| format!("\n{cause}{}", listed(agents));
-    format!(
-        "the command failed for {} of {}.{}\nIt is safe to run it again. `-o json` lists every \
-         failure.",
-        units::number(failed.len() as u64),
-        number_of(total),
-        causes.iter().take(LISTED_MAX).map(cause).collect::<String>()
-    )
+
+    let count = units::number(failed.len() as u64);
+    let mut report = format!("the command failed for {count} of {}.", number_of(total));
+    for (cause, agents) in causes.iter().take(LISTED_MAX) {
+        report += &format!("\n{cause}{}", listed(agents));
+    }
+    report + "\nIt is safe to run it again. `-o json` lists every failure."
 }
 
 /// Returns a line for each of the first agents.
-fn listed(agents: &[Value]) -> String {
-    let line = |agent: &Value| {
-        let facts = ["id", "name", "owner"].iter().map(|it| &agent[it]).filter(|it| !it.is_null());
-        let facts: Vec<_> = facts.map(|it| shortened(&text(it), NAME_MAX_CHARS)).collect();
-        format!("\n  {}", facts.join("  "))
-    };
-    let more = match agents.len().saturating_sub(LISTED_MAX) {
-        0 => String::new(),
-        more => format!("\n  and {} more", units::number(more as u64)),
-    };
-    agents.iter().take(LISTED_MAX).map(line).collect::<String>() + &more
+fn listed(agents: &[Selected]) -> String {
+    let mut list = String::new();
+    for agent in agents.iter().take(LISTED_MAX) {
+        list.push('\n');
+        for fact in std::iter::once(&agent.id).chain(&agent.name).chain(&agent.owner) {
+            list += &format!("  {}", shortened(&word(fact), NAME_MAX_CHARS));
+        }
+    }
+
+    if agents.len() > LISTED_MAX {
+        list += &format!("\n  and {} more", units::number((agents.len() - LISTED_MAX) as u64));
+    }
+    list
 }
 
 fn number_of(agents: usize) -> String {

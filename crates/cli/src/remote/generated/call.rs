@@ -1,14 +1,18 @@
 //! Runs a single-operation command: builds the request, sends it, and prints the response.
 
-use authrai_core::policy::path_in_words;
-use authrai_core::{id::TokenId, rfc3339};
+use authrai_core::{id::TokenId, policy::path_in_words, rfc3339};
 use authrai_sys::{clock, secrets::KeyKind, untrusted};
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 
 use super::{approvals, arguments, bulk, irreversible, scopes};
 use crate::{
-    Exit, Failure, output, pasted,
+    Exit, Failure,
+    model::{
+        self, AuditVerified, CheckedProvider, CheckedToken, PendingApproval, Policy, Problem,
+        Verdict,
+    },
+    output, pasted,
     remote::{
         api::{
             client::Client,
@@ -48,14 +52,60 @@ pub fn command(operation: &Operation) -> Command {
 /// If the flags are invalid, the node rejects the request, or the result is negative.
 pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failure> {
     if let Some(action) = bulk::Action::requested(operation, flags) {
-        return bulk::run(operation, &action, flags).await;
+        return bulk::run(operation, action, flags).await;
     }
+
     let format = Format::of(flags);
+    let mut request = prepare(operation, flags, format).await?;
+    let client = Client::new(flags, request.by_operator)?;
+    scopes::edit(&client, operation, flags, &mut request).await?;
+
+    if operation.id == "approveApproval" {
+        approvals::review(&client, &request, flags).await?;
+    }
+    irreversible::confirm(&client, operation, &request, flags).await?;
+
+    let client = client.with_terms(arguments::terms(operation, flags, &request));
+    let mut response = send(&client, operation, &request, flags).await?;
+
+    if matches!(operation.id, "createAgent" | "updateAgent")
+        && request.body.as_ref().is_some_and(|body| body["name"].is_string())
+        && let Ok(agent) = model::parse(&response)
+        && let Some(warning) = lookup::namesakes(flags, &agent).await
+    {
+        output::note(&format!("warning: {warning}"));
+    }
+    if WARNING_ABOUT_RULES.contains(&operation.id) {
+        warn_about_rules(&response);
+        if format == Format::Table
+            && let Some(fields) = response.as_object_mut()
+        {
+            fields.remove("warnings");
+        }
+    }
+    if REVOKES_KEYS.contains(&operation.id) {
+        warn_if_locked_out(&client).await;
+    }
+
+    match format {
+        Format::Table => show::answer(&client, operation, &request, &response).await?,
+        format => render::print_response(&response, !operation.columns.is_empty(), format)?,
+    }
+    require_positive(operation, &response)
+}
+
+/// Builds the request from the flags, and checks it for usage mistakes.
+async fn prepare(
+    operation: &Operation,
+    flags: &ArgMatches,
+    format: Format,
+) -> Result<Request, Failure> {
     let mut request = adapted(operation, arguments::read(operation, flags).await?, format);
     arguments::check_filters(&request)?;
     if let Some(mistake) = mistake(operation, &request) {
         return Err(Failure::new(Exit::Usage, mistake));
     }
+
     // A resource belongs to one tenant, although another can register the same URL.
     let verifies_for_resource = operation.id == "verifyToken"
         && matches!(flags.try_contains_id(arguments::RESOURCE), Ok(true))
@@ -63,72 +113,55 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     if operation.id == "consumeToken" || verifies_for_resource {
         tenant::complete(flags, request.body.get_or_insert_default()).await?;
     }
+    Ok(request)
+}
 
-    let client = Client::new(flags, request.by_operator)?;
-    scopes::edit(&client, operation, flags, &mut request).await?;
-    if operation.id == "approveApproval" {
-        approvals::review(&client, &request, flags).await?;
+async fn send(
+    client: &Client,
+    operation: &Operation,
+    request: &Request,
+    flags: &ArgMatches,
+) -> Result<Value, Failure> {
+    if operation.id == "issueToken" {
+        issue_token(client, request).await
+    } else if !operation.has_pages() {
+        irreversible::send(client, request, flags).await
+    } else if flags.get_flag("all") {
+        client.all(request.clone()).await
+    } else {
+        client.up_to_limit(request).await
     }
-    irreversible::confirm(&client, operation, &request, flags).await?;
-    let response = match operation.has_pages() {
-        true if flags.get_flag("all") => client.all(request.clone()).await,
-        true => client.up_to_limit(&request).await,
-        false => irreversible::send(&client, &request, flags).await,
+}
+
+/// Requests a token. If a policy denies it, the error names that policy.
+async fn issue_token(client: &Client, request: &Request) -> Result<Value, Failure> {
+    let (body, mut failure) = match client.send_or_problem(request).await? {
+        Ok(token) => return Ok(token),
+        Err(rejection) => rejection,
     };
-    let response = response.map_err(|Failure { exit, message }| {
-        Failure::new(exit, rejection::with_ids(message, &request))
-    });
-    let mut response = match response {
-        Err(Failure { exit, message })
-            if operation.id == "issueToken" && message.contains(" pol_") =>
-        {
-            return Err(Failure::new(exit, show::names::in_message(&client, message).await));
-        }
-        response => {
-            response.map_err(|failure| arguments::in_terms_of_flags(operation, flags, failure))?
-        }
-    };
-    if matches!(operation.id, "createAgent" | "updateAgent")
-        && request.body.as_ref().is_some_and(|body| body["name"].is_string())
-        && let Some(warning) = lookup::namesakes(flags, &response).await
-    {
-        output::note(&format!("warning: {warning}"));
+
+    if let Ok(Problem { policy_id: Some(id), .. }) = model::parse(&body) {
+        let policy = show::names::with_name(client, &id).await;
+        failure.message = failure.message.replace(&id, &policy);
     }
-    if WARNING_ABOUT_RULES.contains(&operation.id) {
-        warn_about_rules(&response);
-        if let Some(fields) = response.as_object_mut().filter(|_| format == Format::Table) {
-            fields.remove("warnings");
-        }
-    }
-    if REVOKES_KEYS.contains(&operation.id) {
-        warn_if_locked_out(&client).await;
-    }
-    match format {
-        Format::Table => show::answer(&client, operation, &request, &response).await?,
-        format => render::print_response(&response, !operation.columns.is_empty(), format)?,
-    }
-    // Lets scripts test the result by exit code.
-    negative(operation, &response).map_or(Ok(()), |why| Err(Failure::new(Exit::Negative, why)))
+    Err(failure)
 }
 
 /// Prints a response's policy warnings to standard error.
 fn warn_about_rules(response: &Value) {
-    for warning in render::items(&response["warnings"]) {
-        let policy = Some(&warning["policy_name"])
-            .filter(|it| it.is_string())
-            .unwrap_or(&warning["policy_id"]);
-        let [policy, field, message] = [policy, &warning["field"], &warning["message"]]
-            .map(|it| it.as_str().unwrap_or_default());
-        let (policy, message) = (untrusted::quoted(policy), untrusted::line(message));
-        let field = path_in_words(field);
+    // An updated agent or resource has the same `warnings` as a policy.
+    let Policy { warnings, .. } = model::parse_or_default(response);
+    for warning in warnings.unwrap_or_default() {
+        let policy = untrusted::quoted(&warning.policy_name.unwrap_or(warning.policy_id));
+        let field = path_in_words(&warning.field);
+        let message = untrusted::line(&warning.message);
         output::note(&format!("warning: policy {policy}, {field}: {message}"));
     }
 }
 
 /// Warns if the node no longer accepts the client's key.
 async fn warn_if_locked_out(client: &Client) {
-    let session = client.send(&Request::get("/v1/session")).await;
-    if session.is_err_and(|failure| failure.exit == Exit::Negative) {
+    if client.identity().await.is_err_and(|failure| failure.exit == Exit::Negative) {
         output::note(&format!(
             "warning: the key you are using, from {}, no longer works. Replace it. If you have no \
              other key, create one in the dashboard or ask an operator",
@@ -139,7 +172,7 @@ async fn warn_if_locked_out(client: &Client) {
 
 /// Adjusts the request for interactive use.
 fn adapted(operation: &Operation, request: Request, format: Format) -> Request {
-    match (operation.id, request.parameter("q").filter(|it| pasted::is_secret(it))) {
+    match (operation.id, request.parameter("q").filter(|query| pasted::is_secret(query))) {
         // Send a secret in the body, because proxies log URLs.
         ("search", Some(secret)) => {
             Request::post("/v1/search", json!({"q": pasted::secret(secret)}))
@@ -164,6 +197,7 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
     let body = request.body.clone().unwrap_or_default();
     let token = body["token"].as_str().unwrap_or_default();
     let is_id = token.parse::<TokenId>().is_ok();
+
     Some(match operation.id {
         _ if KeyKind::ALL.iter().any(|kind| token.starts_with(kind.prefix())) => {
             "this is a key, not a token. `authrai search KEY` shows its owner and status. To \
@@ -186,7 +220,7 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
                 .into()
         }
         _ if operation.id.starts_with("create")
-            && SECTIONS.iter().any(|it| body[it].is_array()) =>
+            && SECTIONS.iter().any(|section| body[section].is_array()) =>
         {
             "this file contains a configuration. Use `authrai apply -f FILE`".into()
         }
@@ -196,32 +230,53 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
 
 /// Returns why the request's time range is necessarily empty, if it is.
 fn empty_period(request: &Request) -> Option<String> {
-    let time =
-        |name: &str| request.parameter(name).and_then(|it| Some((it, rfc3339::parse_ms(it)?)));
-    let (from, from_ms) = time("from")?;
-    match time("to") {
-        Some((to, to_ms)) if to_ms < from_ms => Some(format!(
+    let from = request.parameter("from")?;
+    let from_ms = rfc3339::parse_ms(from)?;
+
+    if let Some(to) = request.parameter("to")
+        && rfc3339::parse_ms(to).is_some_and(|to_ms| to_ms < from_ms)
+    {
+        return Some(format!(
             "--from ({from}) is later than --to ({to}). Swap them: durations count back from now"
-        )),
-        _ if from_ms > clock::now_ms() + CLOCKS_APART_MS => Some(format!(
+        ));
+    }
+    if from_ms > clock::now_ms() + CLOCKS_APART_MS {
+        return Some(format!(
             "--from ({from}) is in the future. Times are in UTC unless they have an offset, such \
              as 2026-07-01T14:00:00+02:00"
-        )),
-        _ => None,
+        ));
     }
+    None
 }
 
-/// Returns why the command should fail despite a successful response, if it should.
-fn negative(operation: &Operation, response: &Value) -> Option<String> {
-    Some(match operation.noun {
-        _ if response["valid"] == false => rejection::of_token(&response["reason"]),
-        "provider" if response["ok"] == false => "the provider has these problems".into(),
-        _ if response["ok"] == false => "the token was rejected for these reasons".into(),
-        _ if response["status"] == "pending_approval" => format!(
-            "no token yet: the request needs approval at {}\n{}",
-            render::text(&response["approval_url"]),
-            output::HOW_TO_GET_APPROVAL
-        ),
-        _ => return None,
-    })
+/// Fails if a successful response reports a negative result, so scripts can test the exit code.
+fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failure> {
+    let rejected = "the token was rejected for these reasons";
+    let message = match operation.id {
+        "verifyToken" | "consumeToken" => {
+            let verdict: Verdict = model::parse(response)?;
+            if verdict.valid == Some(true) {
+                return Ok(());
+            }
+            rejection::of_token(&verdict.reason.unwrap_or_default())
+        }
+        "checkIdentityProvider" if !model::parse::<CheckedProvider>(response)?.ok => {
+            "the provider has these problems".into()
+        }
+        "checkTrustedIssuer" if !model::parse::<CheckedToken>(response)?.ok => rejected.into(),
+        "verifyAuditLog" if !model::parse::<AuditVerified>(response)?.ok => rejected.into(),
+        "issueToken" => {
+            let pending: PendingApproval = model::parse(response)?;
+            if pending.status != "pending_approval" {
+                return Ok(());
+            }
+            format!(
+                "no token yet: the request needs approval at {}\n{}",
+                untrusted::word(&pending.approval_url),
+                output::HOW_TO_GET_APPROVAL
+            )
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::new(Exit::Negative, message))
 }

@@ -2,17 +2,18 @@
 
 use clap::ArgMatches;
 use percent_encoding::percent_decode_str;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{
     Failure,
     confirm::Confirm,
+    model::Resource,
     output,
     remote::{
         api::{
             client::{Client, Outcome},
             nouns,
-            operations::{OPERATIONS, Operation},
+            operations::{self, Operation},
             render::{self, Format},
             request::Request,
         },
@@ -80,8 +81,11 @@ pub async fn confirm(
     if Confirm::of(flags).yes {
         return Ok(());
     }
-    if let Some(shown) = preview_of(operation).filter(|_| Format::of(flags) == Format::Table) {
-        Box::pin(preview(client, shown, request)).await?;
+
+    if Format::of(flags) == Format::Table
+        && let Some(operation) = preview_of(operation)
+    {
+        Box::pin(preview(client, operation, request)).await?;
     }
     let effect = effect.replace("{}", &object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
@@ -100,9 +104,9 @@ async fn confirm_move(
         return Ok(());
     }
 
-    // A key that cannot read the resource is asked in any case.
-    let current = client.send(&Request::get(&update.path)).await.unwrap_or_default();
-    if current["identifier"] == *new {
+    // If the key cannot read the resource, assume that the identifier changes.
+    let current = client.fetch::<Resource>(&Request::get(&update.path)).await;
+    if current.is_ok_and(|resource| resource.identifier == *new) {
         return Ok(());
     }
 
@@ -115,20 +119,22 @@ async fn confirm_move(
 }
 
 fn preview_of(operation: &Operation) -> Option<&'static Operation> {
-    let previews =
-        [("offboardPerson", "previewOffboarding"), ("containApiKey", "previewContainment")];
-    let (_, preview) = previews.into_iter().find(|(id, _)| *id == operation.id)?;
-    OPERATIONS.iter().find(|it| it.id == preview)
+    match operation.id {
+        "offboardPerson" => Some(operations::with_id("previewOffboarding")),
+        "containApiKey" => Some(operations::with_id("previewContainment")),
+        _ => None,
+    }
 }
 
 /// Shows what `request` would revoke. A preview has the same path.
 async fn preview(client: &Client, operation: &Operation, request: &Request) -> Result<(), Failure> {
-    let since = request.body.as_ref().and_then(|body| body["since"].as_str());
-    let request = since
-        .into_iter()
-        .fold(Request::get(&request.path), |it, since| it.or_query("since", since));
-    let preview = client.send(&request).await?;
-    show::answer(client, operation, &request, &preview).await
+    let mut preview = Request::get(&request.path);
+    if let Some(since) = request.body.as_ref().and_then(|body| body["since"].as_str()) {
+        preview = preview.or_query("since", since);
+    }
+
+    let response = client.send(&preview).await?;
+    show::answer(client, operation, &preview, &response).await
 }
 
 /// Sends a request. If the node requires confirmation, shows the effect that it reports, prompts
@@ -146,11 +152,13 @@ pub async fn send(
         Outcome::Done(response) => return Ok(response),
         Outcome::NeedsConfirmation(effect) => effect,
     };
+
     let confirm = Confirm::of(flags);
     if confirm.yes {
         output::note(&effect);
     }
     confirm.ask(&effect)?;
+
     body["confirm"] = true.into();
     client.send(&Request { body: Some(body), ..request.clone() }).await
 }
@@ -159,14 +167,13 @@ pub async fn send(
 async fn object(client: &Client, request: &Request) -> String {
     let path = percent_decode_str(&request.path).decode_utf8_lossy();
     let id = path.rsplit('/').find(|part| nouns::prefix_of(part).is_some()).unwrap_or_default();
-    let names = names::of(client, &json!({"id": id})).await;
-    names.get(id).map_or_else(|| id.to_owned(), |name| format!("{} ({id})", render::text(name)))
+    names::with_name(client, id).await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::remote::api::document::route;
+    use crate::remote::api::{document::route, operations::OPERATIONS};
 
     #[test]
     fn every_destructive_operation_needs_confirmation() {

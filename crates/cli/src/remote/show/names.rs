@@ -7,11 +7,9 @@ use std::{collections::BTreeSet, time::Duration};
 use serde_json::{Map, Value};
 
 use super::value::can_refer;
-use crate::remote::api::{
-    client::Client,
-    nouns,
-    render::{items, text},
-    request::Request,
+use crate::{
+    model::{SearchKind, SearchResults},
+    remote::api::{client::Client, nouns, render::text, request::Request},
 };
 
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
@@ -20,55 +18,74 @@ pub const IDS_MAX: usize = 100;
 
 /// Returns names by ID, and by URL for targets that are resources.
 pub async fn of(client: &Client, response: &Value) -> Map<String, Value> {
-    let mut wanted = BTreeSet::new();
-    collect("", response, &mut wanted);
+    let mut ids = BTreeSet::new();
+    collect("", response, &mut ids);
     // Look up the response's own object only if the response lacks its name.
     if ["name", "domain", "url"].iter().all(|field| response[field].is_null()) {
-        wanted.extend(response["id"].as_str().filter(|id| is_named(id)));
+        ids.extend(response["id"].as_str().filter(|id| is_named(id)));
     }
-    if wanted.is_empty() {
+    if ids.is_empty() {
         return Map::new();
     }
-    let q = wanted.iter().take(IDS_MAX).copied().collect::<Vec<_>>().join(",");
+
+    let q = ids.iter().take(IDS_MAX).copied().collect::<Vec<_>>().join(",");
     let search =
         Request::get("/v1/search").or_query("q", &q).or_query("limit", &IDS_MAX.to_string());
-    let Ok(Ok(found)) = tokio::time::timeout(LONGEST_WAIT, client.send(&search)).await else {
+    let lookup = tokio::time::timeout(LONGEST_WAIT, client.fetch::<SearchResults>(&search));
+    let Ok(Ok(results)) = lookup.await else {
         return Map::new();
     };
-    let mut names = found["names"].as_object().cloned().unwrap_or_default();
-    for result in items(&found["data"]).iter().filter(|result| result["name"] != result["id"]) {
-        let url = result["detail"].as_str().filter(|_| result["kind"] == "resource");
-        let keys = result["id"].as_str().into_iter().chain(url);
-        names.extend(keys.map(|key| (key.to_owned(), result["name"].clone())));
+
+    let mut names = results.names.as_object().cloned().unwrap_or_default();
+    for result in results.data.into_iter().filter(|result| result.name != result.id) {
+        if result.kind == SearchKind::Resource
+            && let Some(url) = result.detail
+        {
+            names.insert(url, result.name.clone().into());
+        }
+        names.insert(result.id, result.name.into());
     }
     names
 }
 
-/// Inserts the policy's name before each policy ID in a message.
-pub async fn in_message(client: &Client, mut message: String) -> String {
-    let words = message.split(' ').filter(|word| nouns::prefix_of(word) == Some("pol"));
-    for (id, name) in of(client, &words.collect()).await {
-        message = message.replace(&id, &format!("{} ({id})", text(&name)));
+/// Returns `name (id)`, or only the ID if the key cannot look up its name.
+pub async fn with_name(client: &Client, id: &str) -> String {
+    match of(client, &id.into()).await.get(id) {
+        Some(name) => format!("{} ({id})", text(name)),
+        None => id.to_owned(),
     }
-    message
 }
 
 fn is_named(text: &str) -> bool {
     nouns::prefix_of(text).and_then(nouns::with_prefix).is_some_and(|noun| !noun.names.is_empty())
 }
 
-fn collect<'a>(field: &str, value: &'a Value, wanted: &mut BTreeSet<&'a str>) {
-    // A query string may hold a secret, which must not end up in a proxy log.
-    let is_resource = |url: &str| url.starts_with("http") && !url.contains([',', '?', '@', '#']);
+/// Rejects a URL that may hold a secret, which must not end up in a proxy log.
+fn is_searchable_url(url: &str) -> bool {
+    url.starts_with("http") && !url.contains([',', '?', '@', '#'])
+}
+
+fn collect<'a>(field: &str, value: &'a Value, ids: &mut BTreeSet<&'a str>) {
+    if !can_refer(field) {
+        return;
+    }
+
     match value {
-        _ if !can_refer(field) => {}
         Value::String(text)
-            if is_named(text) || (field == "target_service" && is_resource(text)) =>
+            if is_named(text) || (field == "target_service" && is_searchable_url(text)) =>
         {
-            wanted.insert(text);
+            ids.insert(text);
         }
-        Value::Array(all) => all.iter().for_each(|one| collect(field, one, wanted)),
-        Value::Object(members) => members.iter().for_each(|(name, it)| collect(name, it, wanted)),
+        Value::Array(items) => {
+            for item in items {
+                collect(field, item, ids);
+            }
+        }
+        Value::Object(members) => {
+            for (name, member) in members {
+                collect(name, member, ids);
+            }
+        }
         _ => {}
     }
 }
