@@ -30,38 +30,59 @@ const PHRASES: [(&str, &str); 21] = [
 /// Returns a description's first paragraph as plain text, without sentences about HTTP. `label`
 /// maps a field to its flag, if the command has one.
 pub fn of(description: &str, label: &dyn Fn(&str) -> Option<String>) -> String {
-    let first = description.split("\n\n").next().unwrap_or_default().replace('\n', " ");
-    let said = PHRASES.iter().fold(first, |text, (api, typed)| text.replace(api, typed));
-    let said: String = said.split_inclusive(". ").filter(|it| !is_about_http(it)).collect();
-    let code = |code: &str| match code.split_once('=') {
-        _ if code.contains(" /v1/") => rejection::translated(format!("{code} ")).trim_end().into(),
-        Some((field, value)) => format!("{} {value}", label(field).unwrap_or_else(|| field.into())),
-        None => label(code).unwrap_or_else(|| format!("\"{code}\"")),
-    };
+    let mut paragraph = description.split("\n\n").next().unwrap_or_default().replace('\n', " ");
+    for (api_phrase, cli_phrase) in PHRASES {
+        paragraph = paragraph.replace(api_phrase, cli_phrase);
+    }
+    let markdown: String =
+        paragraph.split_inclusive(". ").filter(|sentence| !is_about_http(sentence)).collect();
+
     let mut help = String::new();
-    for (place, part) in said.trim_end().split('`').enumerate() {
-        help += &match place % 2 {
-            0 => part.to_owned(),
+    for (index, part) in markdown.trim_end().split('`').enumerate() {
+        let is_code = index % 2 == 1;
+        if !is_code {
+            help += part;
+        } else if help.ends_with("Defaults to ") {
             // A default value is not a field name, even if it is spelled like one.
-            _ if help.ends_with("Defaults to ") => format!("\"{part}\""),
-            _ => code(part),
-        };
+            help += &format!("\"{part}\"");
+        } else {
+            help += &code_span(part, label);
+        }
     }
     help
 }
 
+/// Turns a route into a command, and a field into its flag. Anything else is quoted.
+fn code_span(code: &str, label: &dyn Fn(&str) -> Option<String>) -> String {
+    if code.contains(" /v1/") {
+        return rejection::translated(format!("{code} ")).trim_end().into();
+    }
+
+    match code.split_once('=') {
+        Some((field, value)) => format!("{} {value}", label(field).unwrap_or_else(|| field.into())),
+        None => label(code).unwrap_or_else(|| format!("\"{code}\"")),
+    }
+}
+
 /// Adds a unit to the default in the help for a value in seconds.
 pub fn with_unit(help: &str) -> String {
-    let with_unit = |sentence: &str| {
-        let number = sentence.strip_prefix("Defaults to ")?.trim_end_matches('.');
-        Some(format!("Defaults to {}", units::duration(number.parse().ok()?)))
-    };
-    help.split_inclusive(". ").map(|it| with_unit(it).unwrap_or_else(|| it.into())).collect()
+    let mut result = String::new();
+    for sentence in help.split_inclusive(". ") {
+        if let Some(default) = sentence.strip_prefix("Defaults to ")
+            && let Ok(seconds) = default.trim_end_matches('.').parse()
+        {
+            result += &format!("Defaults to {}", units::duration(seconds));
+        } else {
+            result += sentence;
+        }
+    }
+    result
 }
 
 fn is_about_http(sentence: &str) -> bool {
-    let is_status = |word: &str| matches!(word.parse::<u16>(), Ok(200 | 400..=503));
-    sentence.starts_with("The body ") || sentence.split([' ', '.']).any(is_status)
+    let has_status =
+        sentence.split([' ', '.']).any(|word| matches!(word.parse::<u16>(), Ok(200 | 400..=503)));
+    has_status || sentence.starts_with("The body ")
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use crate::remote::api::{
     client::Client,
     flags::with_flags,
     nouns::{Noun, id_of},
+    render::items,
     request::Request,
 };
 
@@ -30,20 +31,25 @@ fn ids(noun: &Noun) -> Vec<CompletionCandidate> {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
         return Vec::new();
     };
-    let found = runtime.block_on(async { tokio::time::timeout(LONGEST_WAIT, fetch(noun)).await });
-    let found = found.ok().flatten().unwrap_or_default();
-    let items = found["data"].as_array().into_iter().flatten();
-    let candidate = |item: &Value| {
-        let name = noun.names.iter().chain(&["status"]).find_map(|name| item[name].as_str());
-        CompletionCandidate::new(word(id_of(item)))
-            .help(name.map(|name| shortened(&word(name), NAME_MAX_CHARS).into()))
-    };
-    items.map(candidate).collect()
+
+    match runtime.block_on(async { tokio::time::timeout(LONGEST_WAIT, fetch(noun)).await }) {
+        Ok(Some(page)) => items(&page["data"]).iter().map(|item| candidate(noun, item)).collect(),
+        Ok(None) | Err(_) => Vec::new(),
+    }
+}
+
+fn candidate(noun: &Noun, item: &Value) -> CompletionCandidate {
+    let name = noun.names.iter().chain(&["status"]).find_map(|field| item[field].as_str());
+    CompletionCandidate::new(word(id_of(item)))
+        .help(name.map(|name| shortened(&word(name), NAME_MAX_CHARS).into()))
 }
 
 async fn fetch(noun: &Noun) -> Option<Value> {
+    if noun.list.is_empty() {
+        return None;
+    }
+
     let flags = with_flags(Command::new("ids")).try_get_matches_from(["ids"]).ok()?;
-    let client =
-        Client::new(&flags, noun.is_of_operators()).ok().filter(|_| !noun.list.is_empty())?;
+    let client = Client::new(&flags, noun.is_of_operators()).ok()?;
     client.send(&Request::get(noun.list).or_query("limit", "100")).await.ok()
 }

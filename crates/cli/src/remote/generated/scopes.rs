@@ -10,12 +10,8 @@ use serde_json::{Value, json};
 use super::values;
 use crate::{
     Exit, Failure, flag, invocation,
-    remote::api::{
-        client::Client,
-        operations::Operation,
-        render::{items, text},
-        request::Request,
-    },
+    model::{self, Agent, Resource},
+    remote::api::{client::Client, operations::Operation, request::Request},
 };
 
 const ADD: &str = "add-scope";
@@ -32,13 +28,19 @@ fn field(operation: &Operation) -> Option<&'static str> {
 
 /// Returns the flags, if the operation has them.
 pub fn flags(operation: &Operation) -> Vec<Arg> {
-    let Some(whole) = field(operation).map(|it| it.replace('_', "-")) else { return Vec::new() };
-    let arg = |(name, verb): (&'static str, &str)| {
-        let help = format!("{verb} these scopes and keep the rest, unlike --{whole}");
-        let arg = flag::with_value(name, "LIST", "").help(help).action(ArgAction::Append);
-        arg.conflicts_with(whole.clone()).conflicts_with("file")
-    };
-    [(ADD, "Add"), (REMOVE, "Remove")].map(arg).into()
+    let Some(field) = field(operation) else { return Vec::new() };
+    let whole = field.replace('_', "-");
+
+    [(ADD, "Add"), (REMOVE, "Remove")]
+        .into_iter()
+        .map(|(name, verb)| {
+            flag::with_value(name, "LIST", "")
+                .help(format!("{verb} these scopes and keep the rest, unlike --{whole}"))
+                .action(ArgAction::Append)
+                .conflicts_with(whole.clone())
+                .conflicts_with("file")
+        })
+        .collect()
 }
 
 /// Returns whether the flags name a scope to add or remove.
@@ -56,68 +58,96 @@ pub async fn edit(
     flags: &ArgMatches,
     update: &mut Request,
 ) -> Result<(), Failure> {
-    let Some(field) = field(operation).filter(|_| are_edited(flags)) else { return Ok(()) };
-    let object = client.send(&Request::get(&update.path)).await?;
-    let [added, removed] = [ADD, REMOVE].map(|flag| values::scopes_of(flags, flag));
-    let list = edited(&object, field, &added, &removed)
-        .map_err(|why| Failure::new(Exit::Negative, format!("no changes were made: {why}")))?;
-    update.body.get_or_insert_default()[field] = list.into();
+    let Some(field) = field(operation) else { return Ok(()) };
+    if !are_edited(flags) {
+        return Ok(());
+    }
+
+    let edit =
+        Edit { added: values::scopes_of(flags, ADD), removed: values::scopes_of(flags, REMOVE) };
+    let current = client.send(&Request::get(&update.path)).await?;
+    let scopes = match operation.noun {
+        "agent" => edit.of_agent(&model::parse(&current)?),
+        _ => edit.of_resource(&model::parse(&current)?, &current[field]),
+    }
+    .map_err(|why| Failure::new(Exit::Negative, format!("no changes were made: {why}")))?;
+
+    update.body.get_or_insert_default()[field] = scopes;
     Ok(())
 }
 
-fn edited(
-    object: &Value,
-    field: &str,
-    added: &[String],
-    removed: &[String],
-) -> Result<Vec<Value>, String> {
-    let (name, id, is_agent) = (text(&object["name"]), text(&object["id"]), field != "scopes");
-    if object[field].is_null() {
-        let scopes = if added.is_empty() { "SCOPES".into() } else { added.join(",") };
-        return Err(format!(
-            "{name} has no allowed_scope, so only policies limit its scopes. To limit it to a \
-             list, run `authrai agent update {id} --allowed-scope {}`",
-            word(&invocation::quoted(scopes))
-        ));
-    }
-    let before = items(&object[field]);
-    let mut list = before.to_vec();
-    for new in added {
-        if !list.iter().any(|it| name_of(it) == new) {
-            list.push(if is_agent { json!(new) } else { json!({"name": new}) });
-        }
-    }
-    list.retain(|it| !removed.iter().any(|old| name_of(it) == old));
-    for old in removed {
-        let shown = scope::shown(old);
-        if let Some(wider) = list.iter().map(name_of).find(|it| covers(it, old)) {
+struct Edit {
+    added: Vec<String>,
+    removed: Vec<String>,
+}
+
+impl Edit {
+    /// Returns the agent's new `allowed_scope`.
+    fn of_agent(&self, agent: &Agent) -> Result<Value, String> {
+        let name = word(&agent.name);
+        let id = word(&agent.id);
+        let Some(current) = &agent.allowed_scope else {
+            let scopes = if self.added.is_empty() { "SCOPES".into() } else { self.added.join(",") };
             return Err(format!(
-                "{name} would still have {shown} through '{wider}'. Remove that too, and add the \
-                 scopes that it should keep"
+                "{name} has no allowed_scope, so only policies limit its scopes. To limit it to a \
+                 list, run `authrai agent update {id} --allowed-scope {}`",
+                word(&invocation::quoted(scopes))
+            ));
+        };
+
+        let scopes = self.apply(&name, current)?;
+        if scopes.is_empty() {
+            return Err(format!(
+                "{name} needs at least one allowed scope, because an agent without a list has no \
+                 limit. To stop it, run `authrai agent pause {id}`"
             ));
         }
-        if !before.iter().any(|it| name_of(it) == old) {
-            let names: Vec<_> = before.iter().map(name_of).collect();
-            let hint = nearest(old, names.iter().copied())
-                .map_or_else(|| format!("It has {}", names.join(", ")), did_you_mean);
-            return Err(format!("{name} does not have the scope {shown}. {hint}"));
+        Ok(scopes.into())
+    }
+
+    /// Returns the resource's new `scopes`. Existing entries are copied from `original`.
+    fn of_resource(&self, resource: &Resource, original: &Value) -> Result<Value, String> {
+        let name = word(&resource.name);
+        let current: Vec<_> = resource.scopes.iter().map(|scope| scope.name.clone()).collect();
+        let scopes = self.apply(&name, &current)?;
+        if scopes.is_empty() {
+            return Err(format!("{name} needs at least one scope"));
         }
-    }
-    match list[..] {
-        [] if is_agent => Err(format!(
-            "{name} needs at least one allowed scope, because an agent without a list has no \
-             limit. To stop it, run `authrai agent pause {id}`"
-        )),
-        [] => Err(format!("{name} needs at least one scope")),
-        _ => Ok(list),
-    }
-}
 
-fn did_you_mean(scope: &str) -> String {
-    format!("Did you mean '{scope}'?")
-}
+        let entries =
+            scopes.iter().map(|name| match current.iter().position(|scope| scope == name) {
+                Some(index) => original[index].clone(),
+                None => json!({"name": name}),
+            });
+        Ok(entries.collect())
+    }
 
-/// An agent's scopes are strings, and a resource's are objects.
-fn name_of(scope: &Value) -> &str {
-    scope.as_str().or(scope["name"].as_str()).unwrap_or_default()
+    /// Edits the `current` scopes of the object called `name`.
+    fn apply(&self, name: &str, current: &[String]) -> Result<Vec<String>, String> {
+        let mut scopes = current.to_vec();
+        for added in &self.added {
+            if !scopes.contains(added) {
+                scopes.push(added.clone());
+            }
+        }
+        scopes.retain(|scope| !self.removed.contains(scope));
+
+        for removed in &self.removed {
+            let shown = scope::shown(removed);
+            if let Some(wider) = scopes.iter().find(|scope| covers(scope, removed)) {
+                return Err(format!(
+                    "{name} would still have {shown} through '{wider}'. Remove that too, and add \
+                     the scopes that it should keep"
+                ));
+            }
+            if !current.contains(removed) {
+                let hint = match nearest(removed, current.iter().map(String::as_str)) {
+                    Some(similar) => format!("Did you mean '{similar}'?"),
+                    None => format!("It has {}", current.join(", ")),
+                };
+                return Err(format!("{name} does not have the scope {shown}. {hint}"));
+            }
+        }
+        Ok(scopes)
+    }
 }

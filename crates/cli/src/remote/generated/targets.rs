@@ -15,18 +15,14 @@ use authrai_token::{
     target::is_same,
 };
 use clap::ArgMatches;
-use serde_json::Value;
 use url::Url;
 
 use super::values;
 use crate::{
-    Exit, Failure, output, pasted,
-    remote::api::{
-        access::Access,
-        client::Client,
-        render::{items, text},
-        request::Request,
-    },
+    Exit, Failure,
+    model::{self, Resource, ResourceList},
+    output, pasted,
+    remote::api::{access::Access, client::Client, request::Request},
 };
 
 /// A node without a quorum cannot list resources, but may still verify tokens.
@@ -78,15 +74,15 @@ pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Resul
         Err(_) => return Ok(given.to_owned()),
     };
 
-    let resources = items(&page["data"]);
-    if let Some(resource) = resources.iter().find(|resource| is_same(url(resource), given)) {
+    let resources = &page.data;
+    if let Some(resource) = resources.iter().find(|resource| is_same(&resource.identifier, given)) {
         warn_about_scopes(flags, resource);
         return Ok(given.to_owned());
     }
     if let Some(resource) = resources.iter().find(|resource| is_named(resource, given)) {
-        output::note(&format!("{} is the resource {}", word(given), word(url(resource))));
+        output::note(&format!("{} is the resource {}", word(given), word(&resource.identifier)));
         warn_about_scopes(flags, resource);
-        return Ok(url(resource).to_owned());
+        return Ok(resource.identifier.clone());
     }
 
     let problem =
@@ -103,7 +99,7 @@ pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Resul
     Ok(given.to_owned())
 }
 
-async fn resources(flags: &ArgMatches) -> Result<Value, Failure> {
+async fn resources(flags: &ArgMatches) -> Result<ResourceList, Failure> {
     if Access::of(flags, false)?.key().is_err() {
         return Err(Failure::new(Exit::Usage, "that needs an API key"));
     }
@@ -112,16 +108,17 @@ async fn resources(flags: &ArgMatches) -> Result<Value, Failure> {
     let lookup = async {
         // An operator who names an organization does not mean the resources of their own API key.
         if let Ok(Some(organization)) = flags.try_get_one::<String>("organization-id") {
-            let session = client.send(&Request::get("/v1/session")).await?;
-            if session["organization_id"] != *organization {
+            let identity = client.identity().await?;
+            if identity.organization_id.as_ref() != Some(organization) {
                 return Err(Failure::new(Exit::Usage, "that needs a key of that organization"));
             }
         }
-        client.all(Request::get("/v1/resources")).await
+        model::parse(&client.all(Request::get("/v1/resources")).await?)
     };
 
-    let page = tokio::time::timeout(LONGEST_WAIT, lookup).await;
-    page.map_err(|_| Failure::new(Exit::Unavailable, "no node responded in time"))?
+    tokio::time::timeout(LONGEST_WAIT, lookup)
+        .await
+        .map_err(|_| Failure::new(Exit::Unavailable, "no node responded in time"))?
 }
 
 fn is_url(given: &str) -> bool {
@@ -129,21 +126,23 @@ fn is_url(given: &str) -> bool {
 }
 
 /// Names are unique in an environment, ignoring case.
-fn is_named(resource: &Value, given: &str) -> bool {
-    let name = resource["name"].as_str().unwrap_or_default();
-    resource["id"] == given || name.to_lowercase() == given.to_lowercase()
+fn is_named(resource: &Resource, given: &str) -> bool {
+    resource.id == given || resource.name.to_lowercase() == given.to_lowercase()
 }
 
-fn url(resource: &Value) -> &str {
-    resource["identifier"].as_str().unwrap_or_default()
+/// Lowercases a name and drops its scheme, which would make all URLs look alike.
+fn comparable(name: &str) -> String {
+    name.rsplit("://").next().unwrap_or_default().to_lowercase()
 }
 
-fn suggestion(resources: &[Value], given: &str) -> String {
-    // A common scheme would make all URLs look alike.
-    let form = |name: &str| name.rsplit("://").next().unwrap_or_default().to_lowercase();
-    let names = resources.iter().flat_map(|it| [it["name"].as_str().unwrap_or_default(), url(it)]);
-    let names: Vec<_> = names.map(|name| (form(name), name)).collect();
-    let near = nearest(&form(given), names.iter().map(|(form, _)| form.as_str()));
+fn suggestion(resources: &[Resource], given: &str) -> String {
+    let names: Vec<_> = resources
+        .iter()
+        .flat_map(|resource| [&resource.name, &resource.identifier])
+        .map(|name| (comparable(name), name))
+        .collect();
+
+    let near = nearest(&comparable(given), names.iter().map(|(form, _)| form.as_str()));
     match names.iter().find(|(form, _)| Some(form.as_str()) == near) {
         Some((_, name)) => format!("Did you mean {}?", quoted(name)),
         None => "`authrai resource list` shows them".into(),
@@ -151,14 +150,15 @@ fn suggestion(resources: &[Value], given: &str) -> String {
 }
 
 /// Warns about each scope in `--scope` that `resource` does not define.
-fn warn_about_scopes(flags: &ArgMatches, resource: &Value) {
-    let defined = || items(&resource["scopes"]).iter().filter_map(|it| it["name"].as_str());
+fn warn_about_scopes(flags: &ArgMatches, resource: &Resource) {
+    let defined = resource.scopes.iter().map(|scope| scope.name.as_str());
     for given in values::scopes_of(flags, "scope") {
-        if !defined().any(|it| covers(&given, it)) {
-            let hint = nearest(&given, defined()).map(|it| format!(" Did you mean '{it}'?"));
+        if !defined.clone().any(|scope| covers(&given, scope)) {
+            let hint =
+                nearest(&given, defined.clone()).map(|scope| format!(" Did you mean '{scope}'?"));
             output::note(&format!(
                 "warning: {} does not define the scope {}.{}",
-                text(&resource["name"]),
+                word(&resource.name),
                 scope::shown(&given),
                 hint.unwrap_or_default()
             ));

@@ -60,6 +60,7 @@ impl Kind {
         let schema = resolved(schema);
         let kinds = schema["type"].as_array();
         let kind = kinds.and_then(|kinds| kinds.iter().find(|kind| **kind != "null"));
+
         match kind.unwrap_or(&schema["type"]).as_str() {
             Some("string") => Self::of_text(name, schema),
             Some("integer") if SECONDS.iter().any(|end| name.ends_with(end)) => Self::Seconds,
@@ -81,9 +82,15 @@ impl Kind {
     }
 
     fn of_text(name: &str, schema: &Value) -> Self {
-        let words = schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let words: Vec<String> = words.map(str::to_owned).collect();
+        let words: Vec<String> = schema["enum"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .map(str::to_owned)
+            .collect();
         let nouns = nouns::of_pattern(schema["pattern"].as_str().unwrap_or_default());
+
         match (name, schema["format"].as_str()) {
             _ if !words.is_empty() => Self::Word(words),
             _ if !nouns.is_empty() => Self::Id(nouns),
@@ -144,8 +151,9 @@ impl Kind {
     /// # Errors
     /// If a value is malformed or names an unreadable file.
     pub fn read(&self, label: &str, texts: &[&String]) -> Result<Value, Failure> {
-        let invalid = |fault: &str| Failure::new(Exit::Usage, format!("{label} {fault}"));
+        let invalid = |why: &str| Failure::new(Exit::Usage, format!("{label} {why}"));
         let first = texts.first().map_or("", |text| text.as_str());
+
         Ok(match self {
             Self::Token | Self::Id(_) if first.trim().is_empty() => {
                 return Err(invalid(
@@ -159,13 +167,11 @@ impl Kind {
             }
             Self::Token => json!(pasted::secret_or_input(first)?),
             Self::Text | Self::Resource | Self::Id(_) => json!(first),
-            Self::Word(words) => json!(known(first, words).map_err(|it| invalid(&it))?),
+            Self::Word(words) => json!(matching_word(first, words).map_err(|why| invalid(&why))?),
             Self::Number => {
-                json!(
-                    first
-                        .parse::<u64>()
-                        .map_err(|_| invalid("must be a non-negative whole number"))?
-                )
+                let number: u64 =
+                    first.parse().map_err(|_| invalid("must be a non-negative whole number"))?;
+                json!(number)
             }
             Self::Seconds => json!(times::seconds(first).map_err(invalid)?),
             Self::Time(purpose) => {
@@ -180,21 +186,24 @@ impl Kind {
             Self::List(words) if first == "*" && !words.is_empty() && !words.contains(texts[0]) => {
                 json!(words)
             }
-            Self::List(words) => {
-                let items = texts.iter().flat_map(|text| items(text)).map(|it| known(&it, words));
-                json!(items.collect::<Result<Vec<_>, _>>().map_err(|it| invalid(&it))?)
-            }
+            Self::List(words) => texts
+                .iter()
+                .flat_map(|text| items(text))
+                .map(|item| matching_word(&item, words))
+                .collect::<Result<Value, _>>()
+                .map_err(|why| invalid(&why))?,
             Self::Scopes => json!(texts.iter().flat_map(|text| scopes(text)).collect::<Vec<_>>()),
             Self::Patterns => {
                 json!(texts.iter().flat_map(|text| items(text)).collect::<Vec<_>>().join(","))
             }
             Self::Pairs if is_document(first) => document(label, first)?,
-            Self::Pairs => {
-                let pairs = texts.iter().flat_map(|text| text.split(','));
-                let pairs = pairs.map(|pair| pair.split_once('=').map(entry));
-                let pairs = pairs.collect::<Option<Map<_, _>>>();
-                pairs.ok_or_else(|| invalid("must be KEY=VALUE, such as team=search"))?.into()
-            }
+            Self::Pairs => texts
+                .iter()
+                .flat_map(|text| text.split(','))
+                .map(|pair| pair.split_once('=').map(entry))
+                .collect::<Option<Map<_, _>>>()
+                .ok_or_else(|| invalid("must be KEY=VALUE, such as team=search"))?
+                .into(),
             Self::Objects { by_name } => objects(label, texts, *by_name)?,
             Self::Call => call(label, first)?,
             Self::WordOrJson if !is_document(first) && first.parse::<Value>().is_err() => {
@@ -207,11 +216,12 @@ impl Kind {
 
 /// Splits a comma-separated list or a JSON array of strings.
 fn items(text: &str) -> Vec<String> {
-    serde_json::from_str(text).unwrap_or_else(|_| {
-        let text = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(text);
-        let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-        items.map(str::to_owned).collect()
-    })
+    if let Ok(items) = serde_json::from_str(text) {
+        return items;
+    }
+
+    let text = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+    text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
 /// Scopes cannot contain spaces, and OAuth uses spaces to separate them.
@@ -221,25 +231,27 @@ fn scopes(text: &str) -> Vec<String> {
 
 /// Returns the scopes given for `flag`, which the command need not have.
 pub fn scopes_of(flags: &ArgMatches, flag: &str) -> Vec<String> {
-    let texts = flags.try_get_many::<String>(flag).ok().flatten();
-    texts.into_iter().flatten().flat_map(|text| scopes(text)).collect()
+    let Ok(Some(texts)) = flags.try_get_many::<String>(flag) else { return Vec::new() };
+    texts.flat_map(|text| scopes(text)).collect()
 }
 
 /// Matches `text` against `words` case-insensitively. If `words` is empty, accepts any `text`.
-fn known(text: &str, words: &[String]) -> Result<String, String> {
-    match words.iter().find(|word| word.eq_ignore_ascii_case(text)) {
-        Some(word) => Ok(word.clone()),
-        None if words.is_empty() => Ok(text.to_owned()),
-        None => {
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let remedy = match nearest_in_parts(&text.to_lowercase(), &words).join(" or ").as_str()
-            {
-                "" => format!("\n\nPossible values: {}", words.join(", ")),
-                near => format!(" Did you mean {near}?"),
-            };
-            Err(format!("cannot be {}.{remedy}", word(text)))
-        }
+fn matching_word(text: &str, words: &[String]) -> Result<String, String> {
+    if words.is_empty() {
+        return Ok(text.to_owned());
     }
+    if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(text)) {
+        return Ok(word.clone());
+    }
+
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let similar = nearest_in_parts(&text.to_lowercase(), &words).join(" or ");
+    let remedy = if similar.is_empty() {
+        format!("\n\nPossible values: {}", words.join(", "))
+    } else {
+        format!(" Did you mean {similar}?")
+    };
+    Err(format!("cannot be {}.{remedy}", word(text)))
 }
 
 /// Parses `KEY=TEXT`, or `KEY:=VALUE` with a number, a boolean or null.
@@ -269,20 +281,23 @@ fn call(label: &str, given: &str) -> Result<Value, Failure> {
 
 /// Parses all values and merges their objects into one list.
 fn objects(label: &str, texts: &[&String], by_name: bool) -> Result<Value, Failure> {
-    let mut all = Vec::new();
+    let mut objects = Vec::new();
     for text in texts {
-        let value = match by_name && !is_document(text) {
-            true => json!(scopes(text)),
-            false => document(label, text)?,
+        let value = if by_name && !is_document(text) {
+            json!(scopes(text))
+        } else {
+            document(label, text)?
         };
-        let named =
-            |item: Value| if by_name && item.is_string() { json!({"name": item}) } else { item };
-        match value {
-            Value::Array(items) => all.extend(items.into_iter().map(named)),
-            single => all.push(single),
+        let Value::Array(items) = value else {
+            objects.push(value);
+            continue;
+        };
+
+        for item in items {
+            objects.push(if by_name && item.is_string() { json!({"name": item}) } else { item });
         }
     }
-    Ok(all.into())
+    Ok(objects.into())
 }
 
 /// Parses inline JSON, or the JSON or YAML file named by `@FILE`.
@@ -290,14 +305,16 @@ fn document(label: &str, text: &str) -> Result<Value, Failure> {
     if let Some(path) = text.strip_prefix('@') {
         return read_document(path);
     }
+
     serde_json::from_str(text).map_err(|error| {
-        let message = match std::path::Path::new(text).is_file() {
-            true => format!("{label} takes JSON. To read it from the file, use {label} @{text}"),
-            false => format!(
+        let message = if std::path::Path::new(text).is_file() {
+            format!("{label} takes JSON. To read it from the file, use {label} @{text}")
+        } else {
+            format!(
                 "{label} is not JSON: {error}. Double-quote keys and strings, and single-quote \
                  the whole value, as in '{{\"name\": \"text\"}}'. Use {label} @FILE to read a \
                  JSON or YAML file"
-            ),
+            )
         };
         Failure::new(Exit::Usage, message)
     })
