@@ -25,6 +25,7 @@ impl Format {
         if flags.get_flag("quiet") {
             return Self::Quiet;
         }
+
         match flags.get_one::<String>("output").map(String::as_str) {
             Some("json") => Self::Json,
             Some("yaml") => Self::Yaml,
@@ -68,9 +69,9 @@ impl Serialize for Yaml<'_> {
             }
             Value::Array(items) => serializer.collect_seq(items.iter().map(Yaml)),
             Value::Object(members) => {
-                let mut members = Vec::from_iter(members);
+                let mut members: Vec<_> = members.iter().collect();
                 members.sort_by_key(|(name, _)| {
-                    LEADING.iter().position(|it| it == name).unwrap_or(LEADING.len())
+                    LEADING.iter().position(|leading| leading == name).unwrap_or(LEADING.len())
                 });
                 serializer.collect_map(members.into_iter().map(|(name, value)| (name, Yaml(value))))
             }
@@ -109,26 +110,45 @@ impl Serialize for CallYaml<'_> {
 pub fn yaml(response: &Value) -> Result<String, Failure> {
     let text = serde_saphyr::to_string(&Yaml(response))
         .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
-    // Unlike JSON, YAML has no surrogate pairs.
-    let escaped = |c: char| match c != '\n' && untrusted::is_hidden(c) {
-        true => format!("\\U{:08x}", u32::from(c)),
-        false => c.into(),
-    };
-    Ok(text.chars().map(escaped).collect())
+
+    let mut escaped = String::new();
+    for c in text.chars() {
+        if c != '\n' && untrusted::is_hidden(c) {
+            // Unlike JSON, YAML has no surrogate pairs.
+            escaped += &format!("\\U{:08x}", u32::from(c));
+        } else {
+            escaped.push(c);
+        }
+    }
+    Ok(escaped)
 }
 
 fn quiet(response: &Value, is_list: bool) -> String {
-    let line = |item: &Value| {
-        // Lists contain no secrets, so print IDs.
-        let keys = if is_list { &KEYS[5..] } else { &KEYS[..] };
-        // A key with an ellipsis is only a masked hint.
-        let found = keys.iter().filter_map(|key| item[key].as_str()).find(|it| !it.contains('…'));
-        found.map_or_else(String::new, |found| format!("{found}\n"))
-    };
+    // Lists contain no secrets, so print IDs.
+    let keys = if is_list { &KEYS[5..] } else { &KEYS[..] };
     match response["data"].as_array() {
-        Some(items) if is_list => items.iter().map(line).collect(),
-        _ => line(response),
+        Some(items) if is_list => items.iter().map(|item| quiet_line(item, keys)).collect(),
+        _ => quiet_line(response, keys),
     }
+}
+
+/// Returns the first of `keys` that `item` has. A value with an ellipsis is only a masked hint.
+fn quiet_line(item: &Value, keys: &[&str]) -> String {
+    keys.iter()
+        .filter_map(|key| item[key].as_str())
+        .find(|value| !value.contains('…'))
+        .map(|value| format!("{value}\n"))
+        .unwrap_or_default()
+}
+
+/// Like [`text`], for an optional string.
+pub fn or_dash(value: Option<&str>) -> String {
+    untrusted::word(value.unwrap_or("-"))
+}
+
+/// Like [`text`], for a list of strings.
+pub fn joined(values: &[String], separator: &str) -> String {
+    values.iter().map(|value| untrusted::word(value)).collect::<Vec<_>>().join(separator)
 }
 
 /// Returns an unsigned integer, or 0 for any other value.

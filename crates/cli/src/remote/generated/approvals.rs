@@ -1,19 +1,19 @@
 //! Lets a reviewer refer to a pending request by its agent.
 
+use authrai_sys::untrusted::word;
 use clap::ArgMatches;
 use serde_json::json;
 
 use crate::{
     Exit, Failure,
     confirm::Confirm,
+    model::{self, Approval, ApprovalList},
     output,
     remote::{
         api::{
             client::Client,
             lookup::{self, Match},
-            nouns::{self, id_of},
-            operations,
-            render::{items, text},
+            nouns, operations,
             request::Request,
         },
         manual::watch,
@@ -36,29 +36,34 @@ pub fn is_agent(given: &str) -> bool {
 /// If the agent is unknown or ambiguous, or has no or several pending requests.
 pub async fn of_agent(flags: &ArgMatches, given: &str, how: Match) -> Result<String, Failure> {
     let agent = lookup::id(flags, nouns::with_prefix("agent").as_slice(), given, how).await?;
-    let request = Request::get("/v1/approvals").or_query("agent_id", &agent);
-    let request = request.or_query("status", "pending").or_query("limit", CANDIDATES_MAX);
-    let page = Client::new(flags, false)?.send(&request).await?;
-    let all = format!("`authrai approval list --agent-id {agent}`");
-    match items(&page["data"]) {
-        [only] if page["has_more"] != true => Ok(id_of(only).to_owned()),
-        [] => {
-            let message = format!("this agent has no pending request. {all} shows earlier ones");
-            Err(Failure::new(Exit::Negative, message))
-        }
-        several => {
-            let (list, rows) = (operations::with_id("listApprovals"), json!({"data": several}));
-            let table = list::page(list, &request, &rows, styled::columns());
-            let table = table.iter().map(|line| format!("\n{}", line.to_string().trim_end()));
-            let more = (page["has_more"] == true).then(|| format!("\n{all} shows the rest."));
-            let message = format!(
-                "this agent has several pending requests. Use the ID of one:{}{}",
-                table.collect::<String>(),
-                more.unwrap_or_default()
-            );
-            Err(Failure::new(Exit::Usage, message))
-        }
+    let request = Request::get("/v1/approvals")
+        .or_query("agent_id", &agent)
+        .or_query("status", "pending")
+        .or_query("limit", CANDIDATES_MAX);
+    let response = Client::new(flags, false)?.send(&request).await?;
+    let page: ApprovalList = model::parse(&response)?;
+    if let [only] = page.data.as_slice()
+        && !page.has_more
+    {
+        return Ok(only.id.clone());
     }
+
+    let command = format!("`authrai approval list --agent-id {agent}`");
+    if page.data.is_empty() {
+        let message = format!("this agent has no pending request. {command} shows earlier ones");
+        return Err(Failure::new(Exit::Negative, message));
+    }
+
+    let mut message = "this agent has several pending requests. Use the ID of one:".to_owned();
+    let rows = json!({"data": response["data"]});
+    for line in list::page(operations::with_id("listApprovals"), &request, &rows, styled::columns())
+    {
+        message += &format!("\n{}", line.to_string().trim_end());
+    }
+    if page.has_more {
+        message += &format!("\n{command} shows the rest.");
+    }
+    Err(Failure::new(Exit::Usage, message))
 }
 
 /// Shows the request that `approve` would approve and asks for confirmation, if the reviewer named
@@ -70,10 +75,14 @@ pub async fn review(client: &Client, approve: &Request, flags: &ArgMatches) -> R
     if !flags.get_one::<String>("id").is_some_and(|given| is_agent(given)) {
         return Ok(());
     }
-    let approval = client.send(&Request::get(approve.path.trim_end_matches("/approve"))).await?;
-    let (facts, confirm) = (watch::facts(&approval), Confirm::of(flags));
+
+    let approval: Approval =
+        client.fetch(&Request::get(approve.path.trim_end_matches("/approve"))).await?;
+    let facts = watch::facts(&approval);
+
+    let confirm = Confirm::of(flags);
     if confirm.yes {
         output::note(facts.trim_end());
     }
-    confirm.warn(&format!("{facts}This approves the request {}.", text(&approval["id"])))
+    confirm.warn(&format!("{facts}This approves the request {}.", word(&approval.id)))
 }

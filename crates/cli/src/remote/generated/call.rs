@@ -88,7 +88,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     }
 
     match format {
-        Format::Table => show::answer(&client, operation, &request, &response).await?,
+        Format::Table => show::response(&client, operation, &request, &response).await?,
         format => render::print_response(&response, !operation.columns.is_empty(), format)?,
     }
     require_positive(operation, &response)

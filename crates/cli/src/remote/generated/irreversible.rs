@@ -134,7 +134,7 @@ async fn preview(client: &Client, operation: &Operation, request: &Request) -> R
     }
 
     let response = client.send(&preview).await?;
-    show::answer(client, operation, &preview, &response).await
+    show::response(client, operation, &preview, &response).await
 }
 
 /// Sends a request. If the node requires confirmation, shows the effect that it reports, prompts

@@ -2,7 +2,7 @@
 //! approval.
 //!
 //! Parts of the prompt are written by the requesting agent. That text comes first, and is escaped,
-//! marked and length-limited. The facts come last, next to the question, and are never truncated.
+//! marked and length-limited. The facts come last, next to the choices, and are never truncated.
 
 use std::{
     collections::HashSet,
@@ -10,21 +10,18 @@ use std::{
     time::Duration,
 };
 
-use authrai_sys::untrusted;
+use authrai_sys::untrusted::{self, word};
 use authrai_token::target::normalized;
 use clap::{ArgMatches, Command};
 use rustix::termios::{QueueSelector, tcflush};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     Exit, Failure,
+    model::{self, Approval, ApprovalList, ApprovalStatus, Argument},
     output::{self, print},
     remote::{
-        api::{
-            client::Client,
-            render::{items, text},
-            request::Request,
-        },
+        api::{client::Client, render::or_dash, request::Request},
         show::{headline, review, units},
     },
     styled::Text,
@@ -37,11 +34,11 @@ const LINE_COLUMNS: usize = 64;
 const COLUMNS: usize = 80;
 /// Width of a line of arguments, without its bar.
 const ARGUMENT_COLUMNS: usize = COLUMNS - 4;
-/// How many characters of resource and scopes, and lines of a call, fit on a 24-row terminal along
-/// with the question.
+/// Maximum length of the resource and scopes that fits on a 24-row terminal with the choices.
 const ACCESS_MAX_CHARS: usize = 320;
+/// Like [`ACCESS_MAX_CHARS`], for the lines of a call.
 const CALL_LINES_MAX: usize = 14;
-/// How many short arguments are repeated next to the question, if the call is longer.
+/// How many short arguments are repeated next to the choices, if the call is longer.
 const REPEATED_ARGUMENTS: usize = 8;
 /// What the reviewer must type to approve a request that is too long to fit on screen.
 const APPROVE_ALL: &str = "approve all";
@@ -58,124 +55,98 @@ pub fn command() -> Command {
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let client = Client::new(flags, false)?;
     let _ = writeln!(io::stderr(), "Waiting for requests. Press Ctrl-C to stop.");
-    let mut asked = HashSet::new();
+
+    let mut prompted = HashSet::new();
     loop {
-        for approval in waiting(&client, &asked).await?.iter().rev() {
-            let id = text(&approval["id"]);
-            let question = Prompt::of(approval);
+        for approval in waiting(&client, &prompted).await?.iter().rev() {
+            let prompt = Prompt::of(approval);
             // Discard anything typed before this prompt appeared. Pipes are not affected.
             let _ = tcflush(io::stdin(), QueueSelector::IFlush);
-            print(&format!("{}{}", question.facts, question.question))?;
-            let Some(response) = read_reply().await? else { return Ok(()) };
-            let said = match question.request(&id, &response) {
+            print(&format!("{}{}", prompt.facts, prompt.choices))?;
+            let Some(reply) = read_reply().await? else { return Ok(()) };
+
+            let result = match prompt.request(&word(&approval.id), &reply) {
                 None => "skipped".to_owned(),
-                Some(request) => match client.send(&request).await {
-                    Ok(answered) => outcome(&answered),
+                Some(request) => match client.fetch(&request).await {
+                    Ok(reviewed) => outcome(&reviewed),
                     // Someone else decided first, or this key requested the token.
                     Err(rejected) if rejected.exit == Exit::Negative => rejected.message,
                     Err(failure) => return Err(failure),
                 },
             };
-            print(&format!("{said}\n\n"))?;
-            asked.insert(id);
+            print(&format!("{result}\n\n"))?;
+            prompted.insert(approval.id.clone());
         }
         tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
 /// Returns the newest page of pending approvals that the user has not been asked about.
-async fn waiting(client: &Client, asked: &HashSet<String>) -> Result<Vec<Value>, Failure> {
+async fn waiting(client: &Client, prompted: &HashSet<String>) -> Result<Vec<Approval>, Failure> {
     let mut request = Some(Request::get("/v1/approvals?status=pending&limit=100"));
     while let Some(page) = client.next_page(&mut request).await? {
-        let mut new = page["data"].as_array().cloned().unwrap_or_default();
-        new.retain(|approval| !asked.contains(&text(&approval["id"])));
-        if !new.is_empty() {
-            return Ok(new);
+        let mut page: ApprovalList = model::parse(&page)?;
+        page.data.retain(|approval| !prompted.contains(&approval.id));
+        if !page.data.is_empty() {
+            return Ok(page.data);
         }
     }
     Ok(Vec::new())
 }
 
 /// Describes who requests what, in full lines that the agent cannot forge.
-pub fn facts(approval: &Value) -> String {
+pub fn facts(approval: &Approval) -> String {
     Prompt::of(approval).facts
 }
 
 /// The prompt for one approval.
 struct Prompt {
     facts: String,
-    question: String,
+    choices: String,
     /// Whether part of the requested access may have scrolled off screen.
     is_long: bool,
 }
 
 impl Prompt {
-    fn of(approval: &Value) -> Self {
-        let (request, agent) = (&approval["request"], &approval["agent"]);
-        let mut out = format!("Request {}\n", text(&approval["id"]));
-        out += "Unverified claims from the agent and its owner:\n";
-        out += &statement("name", &agent["name"], 2);
-        out += &statement("owner", &agent["owner"], 2);
-        out += &statement("client", &approval["client"]["name"], 1);
-        out += &statement("intent", &request["intent"], 8);
-        out += &statement("for", &request["subject_name"], 2);
-        out += match request["ttl"].is_null() {
-            true => "The call would be made by:\n",
-            false => "The token would be for:\n",
-        };
-        let is_unverified = approval["client"]["verified"] == false;
-        for (label, value) in [
-            ("agent", &request["agent_id"]),
-            ("client", &json!(is_unverified.then_some("unverified: it chose its own name"))),
-            ("on behalf of", &request["subject"]),
-            ("derived from", &request["parent_token_id"]),
-            ("can be passed to", &request["may_act"]),
-            ("requested by", &approval["asked_by"]),
-            ("could not evaluate", &approval["evaluation_error"]["detail"]),
-            ("waiting for", &approval["waiting_for"]),
-            ("valid for", &json!(request["ttl"].as_u64().map(units::duration))),
-            ("single use", &json!((request["single_use"] == true).then_some("yes"))),
-        ] {
-            let all = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-            for (nth, one) in all.iter().filter(|one| !one.is_null()).enumerate() {
-                out += &format!("  {:<16}  {}\n", if nth == 0 { label } else { "" }, text(one));
-            }
-        }
-        out += &terms(approval);
+    fn of(approval: &Approval) -> Self {
+        let mut facts = format!("Request {}\n", word(&approval.id));
+        facts += &claims(approval);
+        facts += &requester(approval);
+        facts += &terms(approval);
+
         // URL userinfo or a homoglyph can imitate a known resource.
-        let target = normalized(request["target_service"].as_str().unwrap_or_default());
-        let target = untrusted::quoted(&target);
+        let target = untrusted::quoted(&normalized(&approval.request.target_service));
         let target = untrusted::escaped(&target, |c| !c.is_ascii_graphic());
-        let mut scopes: Vec<_> =
-            request["scope"].as_array().into_iter().flatten().map(text).collect();
-        // Put the broadest scopes closest to the question.
+        facts += &row("target", &target);
+
+        // Put the broadest scopes closest to the choices.
+        let mut scopes: Vec<_> = approval.request.scope.iter().map(|scope| word(scope)).collect();
         scopes.sort_by_key(|scope| (scope.ends_with('*'), std::cmp::Reverse(scope.len())));
-        let (number, scopes) = (scopes.len(), scopes.join(" "));
-        out += &format!(
-            "  {:<16}  {target}\n  {:<16}  {scopes}\n",
-            "target",
-            format!("scopes ({number})")
-        );
+        let count = scopes.len();
+        let scopes = scopes.join(" ");
+        facts += &row(&format!("scopes ({count})"), &scopes);
+
         let call = call(approval);
-        out += &call;
-        out += &warnings(approval);
+        facts += &call;
+        facts += &warnings(approval);
 
         let is_long =
             target.len() + scopes.len() > ACCESS_MAX_CHARS || call.lines().count() > CALL_LINES_MAX;
-        let question = match is_long {
-            true => format!(
-                "This may not fit on the screen: read the target, all {number} scopes and any \
+        let choices = if is_long {
+            format!(
+                "This may not fit on the screen: read the target, all {count} scopes and any \
                  arguments.\nType \"{APPROVE_ALL}\", [d]eny [REASON], [s]kip? "
-            ),
-            false => "[a]pprove[: COMMENT], [d]eny [REASON], [s]kip? ".to_owned(),
+            )
+        } else {
+            "[a]pprove[: COMMENT], [d]eny [REASON], [s]kip? ".to_owned()
         };
-        Self { facts: out, question, is_long }
+        Self { facts, choices, is_long }
     }
 
     /// Maps the user's input to a request, or `None` to skip the approval.
-    fn request(&self, id: &str, response: &str) -> Option<Request> {
+    fn request(&self, id: &str, reply: &str) -> Option<Request> {
         // A comment needs the colon, or "a bad idea" would approve the request.
-        let (choice, comment) = response.split_once(':').unwrap_or((response, ""));
+        let (choice, comment) = reply.split_once(':').unwrap_or((reply, ""));
         let is_short_approval = matches!(choice.to_lowercase().as_str(), "a" | "approve");
         if choice == APPROVE_ALL || (is_short_approval && !self.is_long) {
             let comment = Some(comment.trim()).filter(|comment| !comment.is_empty());
@@ -183,40 +154,103 @@ impl Prompt {
             return Some(Request::post(&path, json!({"comment": comment})));
         }
 
-        let (word, rest) = response.split_once(' ').unwrap_or((response, ""));
+        let (choice, rest) = reply.split_once(' ').unwrap_or((reply, ""));
         let reason = Some(rest.trim()).filter(|reason| !reason.is_empty());
-        matches!(word.to_lowercase().as_str(), "d" | "deny")
+        matches!(choice.to_lowercase().as_str(), "d" | "deny")
             .then(|| Request::post(&format!("/v1/approvals/{id}/deny"), json!({"reason": reason})))
     }
 }
 
+/// Formats the text that the agent or its owner wrote.
+fn claims(approval: &Approval) -> String {
+    let mut out = "Unverified claims from the agent and its owner:\n".to_owned();
+    if let Some(agent) = &approval.agent {
+        out += &statement("name", &agent.name, 2);
+        out += &statement("owner", &agent.owner, 2);
+    }
+    if let Some(client) = &approval.client {
+        out += &statement("client", &client.name, 1);
+    }
+    if let Some(intent) = &approval.request.intent {
+        out += &statement("intent", intent, 8);
+    }
+    if let Some(name) = &approval.request.subject_name {
+        out += &statement("for", name, 2);
+    }
+    out
+}
+
+/// Formats who would get the access, and for how long.
+fn requester(approval: &Approval) -> String {
+    let request = &approval.request;
+    let mut out = match request.ttl {
+        Some(_) => "The token would be for:\n".to_owned(),
+        None => "The call would be made by:\n".to_owned(),
+    };
+
+    out += &row("agent", &word(&request.agent_id));
+    if approval.client.as_ref().is_some_and(|client| !client.verified) {
+        out += &row("client", "unverified: it chose its own name");
+    }
+    out += &rows("on behalf of", request.subject.as_slice());
+    out += &rows("derived from", request.parent_token_id.as_slice());
+    out += &rows("can be passed to", request.may_act.as_slice());
+    out += &rows("requested by", &approval.asked_by);
+
+    if let Some(error) = &approval.evaluation_error {
+        out += &row("could not evaluate", &word(&error.detail));
+    }
+    out += &rows("waiting for", approval.waiting_for.as_slice());
+
+    if let Some(ttl) = request.ttl {
+        out += &row("valid for", &units::duration(ttl));
+    }
+    if request.single_use {
+        out += &row("single use", "yes");
+    }
+    out
+}
+
+fn row(label: &str, escaped: &str) -> String {
+    format!("  {label:<16}  {escaped}\n")
+}
+
+/// Escapes each value into a row of its own. Only the first has the label.
+fn rows(label: &str, values: &[String]) -> String {
+    let mut out = String::new();
+    for (index, value) in values.iter().enumerate() {
+        out += &row(if index == 0 { label } else { "" }, &word(value));
+    }
+    out
+}
+
 /// Formats the approval's call, if it has one: its arguments, and then its headline.
-fn call(approval: &Value) -> String {
-    let headline = headline::of(&approval["summary"]);
+fn call(approval: &Approval) -> String {
+    let headline = headline::of(approval.summary.as_deref().unwrap_or_default());
     if headline.is_empty() {
         return String::new();
     }
 
-    let arguments = items(&approval["arguments"]);
-    let count = units::counted(text(&approval["argument_count"]), "argument");
+    let arguments = &approval.arguments;
+    let count = units::counted(approval.argument_count, "argument");
     let mut out = format!("The call has {count}:\n");
     out += &argument_rows(arguments);
     if out.lines().count() > CALL_LINES_MAX {
         // A terminal shows the end of its output, so what comes first has scrolled away.
-        let short = arguments.iter().take_while(|argument| argument["long"] != true);
+        let short = arguments.iter().take_while(|argument| !argument.long);
         let first = &arguments[..short.take(REPEATED_ARGUMENTS).count()];
         if !first.is_empty() {
             out += &format!("The first {} again:\n{}", first.len(), argument_rows(first));
         }
     }
 
-    if let Some(title) = approval["tool_title"].as_str() {
+    if let Some(title) = &approval.tool_title {
         out += &barred("tool", &untrusted::line(title), usize::MAX);
     }
     out + &barred("call", &headline.to_string(), usize::MAX)
 }
 
-fn argument_rows(arguments: &[Value]) -> String {
+fn argument_rows(arguments: &[Argument]) -> String {
     let mut out = String::new();
     for line in review::arguments(arguments, ARGUMENT_COLUMNS) {
         out += &format!("  | {line}\n");
@@ -225,24 +259,25 @@ fn argument_rows(arguments: &[Value]) -> String {
 }
 
 /// Formats why the approval is needed, and its budgets.
-fn terms(approval: &Value) -> String {
+fn terms(approval: &Approval) -> String {
     let mut out = String::new();
-    for reason in items(&approval["requirements"]).iter().flat_map(review::reasons) {
+    for reason in approval.requirements.iter().flat_map(review::reasons) {
         out += &fact("why", &reason);
     }
-    for budget in items(&approval["budgets"]) {
+    for budget in &approval.budgets {
         out += &fact("budget", &review::budget(budget));
     }
     out
 }
 
-/// Formats what would make approving useless.
-fn warnings(approval: &Value) -> String {
+/// Formats the reasons why an approval would fail or have no effect.
+fn warnings(approval: &Approval) -> String {
     let mut out = String::new();
-    for (label, field) in [("warning", "obstacle"), ("cannot approve", "cannot_approve")] {
-        if let Some(sentence) = approval[field].as_str() {
-            out += &fact(label, &sentence.into());
-        }
+    if let Some(obstacle) = &approval.obstacle {
+        out += &fact("warning", &obstacle.into());
+    }
+    if let Some(reason) = &approval.cannot_approve {
+        out += &fact("cannot approve", &reason.into());
     }
     out
 }
@@ -256,26 +291,32 @@ fn fact(label: &str, value: &Text) -> String {
 }
 
 /// Says where a request stands after a decision.
-fn outcome(approval: &Value) -> String {
-    let status = match approval["status"].as_str() {
-        Some("pending") => format!("pending: still waiting for {}", text(&approval["waiting_for"])),
-        _ => text(&approval["status"]),
+fn outcome(approval: &Approval) -> String {
+    let status = match &approval.status {
+        ApprovalStatus::Pending => {
+            format!("pending: still waiting for {}", or_dash(approval.waiting_for.as_deref()))
+        }
+        status => word(status.as_str()),
     };
-    match approval["obstacle"].as_str() {
+
+    match &approval.obstacle {
         Some(obstacle) => format!("{status}. {}", untrusted::line(obstacle)),
         None => status,
     }
 }
 
 /// Quotes untrusted text in at most `lines_max` lines.
-fn statement(label: &str, value: &Value, lines_max: usize) -> String {
-    value.as_str().map(|it| barred(label, &untrusted::quoted(it), lines_max)).unwrap_or_default()
+fn statement(label: &str, text: &str, lines_max: usize) -> String {
+    barred(label, &untrusted::quoted(text), lines_max)
 }
 
 /// Wraps escaped text into at most `lines_max` lines. Each is prefixed with a bar, so untrusted
 /// text never starts a row.
 fn barred(label: &str, text: &str, lines_max: usize) -> String {
-    let (mut out, mut lines, mut columns) = (format!("  {label:<7} | "), 1, 0);
+    let mut out = format!("  {label:<7} | ");
+    let mut lines = 1;
+    let mut columns = 0;
+
     for c in text.chars() {
         // No character is wider than two columns.
         let width = if c.is_ascii() { 1 } else { 2 };
@@ -284,7 +325,8 @@ fn barred(label: &str, text: &str, lines_max: usize) -> String {
                 return out + "…\n          (truncated; see `authrai approval get`)\n";
             }
             out += "\n          | ";
-            (lines, columns) = (lines + 1, 0);
+            lines += 1;
+            columns = 0;
         }
         out.push(c);
         columns += width;
@@ -294,11 +336,10 @@ fn barred(label: &str, text: &str, lines_max: usize) -> String {
 
 /// Reads a line without blocking the runtime. Returns `None` at EOF.
 async fn read_reply() -> Result<Option<String>, Failure> {
-    let read = tokio::task::spawn_blocking(|| {
-        let mut line = String::new();
-        io::stdin().lock().read_line(&mut line).map(|read| (read, line))
-    });
-    let read = read.await.map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
-    let (read, line) = read.map_err(|error| output::unreadable(&"standard input", &error))?;
-    Ok((read > 0).then(|| line.trim().to_owned()))
+    let task = tokio::task::spawn_blocking(|| io::stdin().lock().lines().next().transpose());
+    let line = task
+        .await
+        .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?
+        .map_err(|error| output::unreadable(&"standard input", &error))?;
+    Ok(line.map(|line| line.trim().to_owned()))
 }

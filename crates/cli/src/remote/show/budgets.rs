@@ -2,8 +2,6 @@
 
 use authrai_core::protected_resource::Unit;
 use authrai_sys::untrusted::word;
-use serde::Deserialize;
-use serde_json::Value;
 
 use super::{
     table::{Column, Fit, table},
@@ -11,37 +9,13 @@ use super::{
     value::Reader,
 };
 use crate::{
+    model::{Budget, BudgetList, Per},
     remote::api::request::Request,
     styled::{Look, Text, footnote},
 };
 
 /// A budget is highlighted once this share of it is spent.
 const NEARLY_SPENT_PERCENT: u128 = 80;
-
-/// The response of `GET /v1/budgets`.
-#[derive(Deserialize)]
-pub struct BudgetList {
-    data: Vec<Budget>,
-    names: Value,
-    total: u64,
-}
-
-#[derive(Deserialize)]
-struct Budget {
-    policy_id: String,
-    rule: u16,
-    name: Option<String>,
-    per: String,
-    holder: Option<String>,
-    spent: u64,
-    limit: u64,
-    unit: Option<String>,
-    resets_at: Option<String>,
-    window_seconds: Option<u64>,
-    period: Option<String>,
-    time_zone: Option<String>,
-    tools: Vec<String>,
-}
 
 /// Renders the response to `request` in at most `room` columns.
 pub fn lines(request: &Request, list: &BudgetList, room: usize) -> Vec<Text> {
@@ -56,17 +30,17 @@ pub fn lines(request: &Request, list: &BudgetList, room: usize) -> Vec<Text> {
     }
 
     let reader = Reader::new(&list.names);
-    let budgets = list.data.iter();
+    let budgets = &list.data;
     let columns = vec![
-        Column::new("budget", Fit::Cut, budgets.clone().map(|budget| budget.title(&reader))),
-        Column::new("for", Fit::Cut, budgets.clone().map(|budget| budget.holder(&reader))),
-        Column::new("spent", Fit::Number, budgets.clone().map(Budget::spent)),
-        Column::new("limit", Fit::Number, budgets.clone().map(Budget::limit)),
-        Column::new("left", Fit::Number, budgets.clone().map(Budget::left)),
-        Column::new("resets", Fit::Whole, budgets.clone().map(|budget| budget.resets(&reader))),
-        Column::new("window", Fit::Cut, budgets.clone().map(Budget::window)).optional(),
-        Column::new("covers", Fit::Cut, budgets.clone().map(Budget::covers)).optional(),
-        Column::new("policy", Fit::Cut, budgets.map(|budget| budget.policy(&reader))).optional(),
+        Column::of("budget", Fit::Cut, budgets, |budget| budget.title(&reader)),
+        Column::of("for", Fit::Cut, budgets, |budget| budget.holder(&reader)),
+        Column::of("spent", Fit::Number, budgets, Budget::spent),
+        Column::of("limit", Fit::Number, budgets, Budget::limit),
+        Column::of("left", Fit::Number, budgets, Budget::left),
+        Column::of("resets", Fit::Whole, budgets, |budget| budget.resets(&reader)),
+        Column::of("window", Fit::Cut, budgets, Budget::window).optional(),
+        Column::of("covers", Fit::Cut, budgets, Budget::covers).optional(),
+        Column::of("policy", Fit::Cut, budgets, |budget| budget.policy(&reader)).optional(),
     ];
 
     let mut lines = table(columns, room);
@@ -95,10 +69,10 @@ impl Budget {
     }
 
     fn holder(&self, reader: &Reader<'_>) -> Text {
-        match (self.per.as_str(), &self.holder) {
-            ("organization", _) => "everyone".into(),
-            (per, None) => format!("each {per}").into(),
-            ("owner", Some(owner)) => format!("agents of {}", word(owner)).into(),
+        match (&self.per, &self.holder) {
+            (Per::Organization, _) => "everyone".into(),
+            (per, None) => format!("each {}", per.as_str()).into(),
+            (Per::Owner, Some(owner)) => format!("agents of {}", word(owner)).into(),
             (_, Some(id)) => reader.text("holder", id),
         }
     }
@@ -128,7 +102,7 @@ impl Budget {
 
     fn window(&self) -> Text {
         match (&self.period, &self.time_zone) {
-            (Some(period), Some(zone)) => format!("each {period} ({zone})").into(),
+            (Some(period), Some(zone)) => format!("each {} ({zone})", period.as_str()).into(),
             _ => self.window_seconds.map(duration).unwrap_or_default().into(),
         }
     }

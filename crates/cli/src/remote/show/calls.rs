@@ -1,8 +1,6 @@
 //! Output of `authrai call list` and `authrai call get`: who called what, and what became of it.
 
 use authrai_sys::untrusted::word;
-use serde::Deserialize;
-use serde_json::Value;
 
 use super::{
     table::{Column, Fit, table},
@@ -10,6 +8,9 @@ use super::{
     value::Reader,
 };
 use crate::{
+    model::{
+        ActivityDecision as Decision, ApprovalStatus, AuditedArgument, Call, CallList, CallTotals,
+    },
     output::counted,
     remote::api::request::Request,
     styled::{Look, Text, UNLIMITED, footnote},
@@ -22,80 +23,14 @@ const INDENT_COLUMNS: usize = 2;
 /// The width of the labels in `call get`.
 const LABEL_COLUMNS: usize = 13;
 
-/// The response of `GET /v1/activity`.
-#[derive(Deserialize)]
-pub struct CallList {
-    data: Vec<Call>,
-    names: Value,
-    totals: Totals,
-    /// Absent with `--all`.
-    #[serde(default)]
-    total: u64,
-    next_starting_after: Option<String>,
-    complete_from: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Totals {
-    allowed: u64,
-    denied: u64,
-    throttled: u64,
-    pending: u64,
-}
-
-/// The response of `GET /v1/activity/{id}`, or an item of the list.
-#[derive(Deserialize)]
-pub struct Call {
-    id: String,
-    at: String,
-    decision: Decision,
-    count: u64,
-    first_at: Option<String>,
-    last_at: Option<String>,
-    agent_id: String,
-    person_id: Option<String>,
-    client_name: Option<String>,
-    is_client_unverified: bool,
-    target_service: String,
-    tool: String,
-    tool_title: Option<String>,
-    arguments: Vec<Argument>,
-    reason: Option<String>,
-    policy_id: Option<String>,
-    rule: Option<u16>,
-    condition: Option<String>,
-    rule_changed: bool,
-    approval_id: Option<String>,
-    approval_status: Option<String>,
-    reviewed_by: Vec<String>,
-    #[serde(default)]
-    names: Value,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Decision {
-    Allowed,
-    Denied,
-    Throttled,
-    Pending,
-}
-
-/// An audited argument. The node has escaped its strings.
-#[derive(Deserialize)]
-struct Argument {
-    path: String,
-    text: String,
-    amount: Option<String>,
-}
-
 impl Decision {
-    fn styled(self) -> Text {
+    fn styled(&self) -> Text {
         match self {
             Self::Allowed => Look::Good.of("allowed"),
             Self::Denied => Look::Bad.of("denied"),
             Self::Throttled => Look::Bad.of("throttled"),
             Self::Pending => Look::Waiting.of("pending"),
+            Self::Unrecognized(decision) => Look::Faint.of(decision),
         }
     }
 }
@@ -139,22 +74,21 @@ fn empty(request: &Request, room: usize) -> Vec<Text> {
 /// Returns the table. A pipe gets one line per call, and a terminal gets each reason below its row.
 fn rows(page: &CallList, room: usize) -> Vec<Text> {
     let reader = Reader::new(&page.names);
-    let calls = page.data.iter();
+    let calls = &page.data;
     let has_id_column = room >= ID_COLUMN_MIN_COLUMNS;
 
     let mut columns = vec![
-        Column::new("when", Fit::Whole, calls.clone().map(|call| reader.text("at", &call.at))),
-        Column::new("decision", Fit::Whole, calls.clone().map(Call::outcome)),
-        Column::new("who", Fit::Cut, calls.clone().map(|call| call.who(&reader))),
-        Column::new("call", Fit::Cut, calls.clone().map(Call::action)),
-        Column::new("resource", Fit::Cut, calls.clone().map(|call| call.resource(&reader)))
-            .optional(),
+        Column::of("when", Fit::Whole, calls, |call| reader.text("at", &call.at)),
+        Column::of("decision", Fit::Whole, calls, Call::outcome),
+        Column::of("who", Fit::Cut, calls, |call| call.who(&reader)),
+        Column::of("call", Fit::Cut, calls, Call::action),
+        Column::of("resource", Fit::Cut, calls, |call| call.resource(&reader)).optional(),
     ];
     if has_id_column {
-        columns.push(Column::new("id", Fit::Whole, calls.clone().map(Call::styled_id)));
+        columns.push(Column::of("id", Fit::Whole, calls, Call::styled_id));
     }
     if room == UNLIMITED {
-        let reasons = calls.map(|call| call.reason.as_deref().unwrap_or_default().into());
+        let reasons = calls.iter().map(|call| call.reason.as_deref().unwrap_or_default().into());
         columns.push(Column::new("reason", Fit::Wrap, reasons).optional());
         return table(columns, room);
     }
@@ -174,15 +108,15 @@ fn rows(page: &CallList, room: usize) -> Vec<Text> {
 }
 
 /// Returns a sentence with the totals, unless there are no calls.
-fn totals(request: &Request, totals: &Totals) -> Option<Text> {
+fn totals(request: &Request, totals: &CallTotals) -> Option<Text> {
     let counts = [
         (totals.allowed, Decision::Allowed),
         (totals.denied, Decision::Denied),
         (totals.throttled, Decision::Throttled),
         (totals.pending, Decision::Pending),
     ];
-    let all: u64 = counts.iter().map(|(count, _)| count).sum();
-    if all == 0 {
+    let total: u64 = counts.iter().map(|(count, _)| count).sum();
+    if total == 0 {
         return None;
     }
 
@@ -193,7 +127,7 @@ fn totals(request: &Request, totals: &Totals) -> Option<Text> {
         (None, None) => String::new(),
     };
     let parts = counts.map(|(count, decision)| Text::from(number(count)) + " " + decision.styled());
-    Some(Look::Strong.of(counted(number(all), "call")) + period + ": " + Text::join(parts, ", "))
+    Some(Look::Strong.of(counted(number(total), "call")) + period + ": " + Text::join(parts, ", "))
 }
 
 /// Renders one call in at most `room` columns.
@@ -219,7 +153,7 @@ pub fn detail(call: &Call, room: usize) -> Vec<Text> {
     lines
 }
 
-fn arguments(arguments: &[Argument], room: usize) -> Vec<Text> {
+fn arguments(arguments: &[AuditedArgument], room: usize) -> Vec<Text> {
     if arguments.is_empty() {
         let note = "No arguments were recorded. A tool lists those to record in audit_arguments.";
         return Look::Faint.of(note).wrapped(room);
@@ -266,9 +200,11 @@ impl Call {
         }
 
         let amounts = self.arguments.iter().filter_map(|argument| argument.amount.as_ref());
-        let others = self.arguments.iter().filter(|argument| argument.amount.is_none());
-        let others =
-            others.map(|argument| Look::Faint.of(format!("{}=", argument.path)) + &argument.text);
+        let others = self
+            .arguments
+            .iter()
+            .filter(|argument| argument.amount.is_none())
+            .map(|argument| Look::Faint.of(format!("{}=", argument.path)) + &argument.text);
 
         let tool = Look::Code.of(&self.tool);
         Text::join([tool].into_iter().chain(amounts.map(Text::from)).chain(others), " ")
@@ -313,7 +249,9 @@ impl Call {
             fields.push(("resource", reader.detailed_text("target_service", &self.target_service)));
         }
 
-        if let (Some(policy), Some(rule)) = (&self.policy_id, self.rule) {
+        if let Some(policy) = &self.policy_id
+            && let Some(rule) = self.rule
+        {
             let note = if self.rule_changed { " at the time; it has changed since" } else { "" };
             fields.push(("policy", reader.detailed_text("policy_id", policy)));
             fields.push(("rule", Text::from((rule + 1).to_string()) + Look::Waiting.of(note)));
@@ -323,8 +261,10 @@ impl Call {
             fields.push(("condition", Text::join(lines, " ")));
         }
 
-        if let (Some(id), Some(status)) = (&self.approval_id, &self.approval_status) {
-            let status = if status == "consumed" { "used" } else { status };
+        if let Some(id) = &self.approval_id
+            && let Some(status) = &self.approval_status
+        {
+            let status = if *status == ApprovalStatus::Consumed { "used" } else { status.as_str() };
             fields.push(("approval", Text::from(status) + Look::Faint.of(format!(" ({id})"))));
         }
         if !self.reviewed_by.is_empty() {
@@ -347,7 +287,7 @@ impl Call {
                 let agent = &self.agent_id;
                 Some(("To see what is left:", format!("authrai budget list --agent {agent}")))
             }
-            Decision::Allowed | Decision::Denied => None,
+            Decision::Allowed | Decision::Denied | Decision::Unrecognized(_) => None,
         }
     }
 }

@@ -1,14 +1,21 @@
 //! Success messages: what changed, what was revoked along with it, and any new secret.
 
 use authrai_core::limits::DERIVED_COUNTED_MAX;
+use authrai_sys::untrusted::word;
 use serde_json::Value;
 
 use super::{headline, units, value::Reader};
 use crate::{
+    model::{
+        self, AgentRevoked, Approval, ApprovalStatus, RevokedToken, TestResult, TokensRevoked,
+    },
     output::counted,
-    remote::api::{operations::Operation, render::text},
+    remote::api::{operations::Operation, render::or_dash},
     styled::{Look, Text},
 };
+
+const GRANT_REVOKED: &str = "Revoked the grant {}. Every node now rejects its refresh token, its \
+    tokens, and all tokens derived from them.";
 
 /// The sentence for a change.
 pub struct Confirmation {
@@ -38,8 +45,12 @@ pub fn of(operation: &Operation, response: &Value, reader: &Reader<'_>) -> Optio
         Some(template) => (true, template),
         None => (false, change(operation, response)?),
     };
+
     let parts = template.split("{}").map(Text::from);
-    let subject = subject(response, reader, is_complete);
+    let subject = match operation.noun {
+        "approval" => requested_access(&model::parse_or_default(response), reader),
+        _ => subject(response, reader, is_complete),
+    };
     let sentence = parts.reduce(|before, after| before + subject.clone() + after)?;
     Some(Confirmation { sentence, is_complete })
 }
@@ -47,66 +58,52 @@ pub fn of(operation: &Operation, response: &Value, reader: &Reader<'_>) -> Optio
 /// Names the response's object. `with_id` adds the ID, which is also the fallback if the name is
 /// unknown.
 fn subject(response: &Value, reader: &Reader<'_>, with_id: bool) -> Text {
-    if let Some(request) = response.get("request") {
-        let of = |field: &str| reader.value(field, &request[field]);
-        let access = match headline::of(&response["summary"]) {
-            call if !call.is_empty() => call,
-            _ if of("scope").is_empty() => Text::from("a token at ") + of("target_service"),
-            _ => of("scope") + " at " + of("target_service"),
-        };
-        // A reviewer's key may lack permission to read agents.
-        let agent = response["agent"].get("name").map(|name| reader.value("name", name));
-        let agent = agent.unwrap_or_else(|| of("agent_id"));
-        return access + " for " + agent;
-    }
-    let first = |fields: &[&str]| fields.iter().map(|it| &response[it]).find(|it| it.is_string());
-    let id = first(&["id", "token_id", "grant_id", "kid", "identity_provider_id"])
-        .unwrap_or(&Value::Null);
-    let known = id.as_str().map(|id| &reader.names[id]).filter(|name| name.is_string());
-    match first(&["name", "domain", "url"]).or(known) {
+    let id = first_string(response, &["id", "token_id", "grant_id", "kid", "identity_provider_id"]);
+    let name =
+        first_string(response, &["name", "domain", "url"]).or_else(|| reader.names[id?].as_str());
+
+    let id = or_dash(id);
+    match name {
         Some(name) if with_id => {
-            Look::Strong.of(text(name)) + " " + Look::Faint.of(format!("({})", text(id)))
+            Look::Strong.of(word(name)) + " " + Look::Faint.of(format!("({id})"))
         }
-        Some(name) => Look::Strong.of(text(name)),
-        None => Look::Strong.of(text(id)),
+        Some(name) => Look::Strong.of(word(name)),
+        None => Look::Strong.of(id),
     }
+}
+
+fn first_string<'a>(object: &'a Value, fields: &[&str]) -> Option<&'a str> {
+    fields.iter().find_map(|field| object[field].as_str())
+}
+
+/// Says what an approval is for, and for which agent.
+fn requested_access(approval: &Approval, reader: &Reader<'_>) -> Text {
+    let request = &approval.request;
+    let call = headline::of(approval.summary.as_deref().unwrap_or_default());
+    let resource = reader.text("target_service", &request.target_service);
+    let access = if !call.is_empty() {
+        call
+    } else if request.scope.is_empty() {
+        Text::from("a token at ") + resource
+    } else {
+        reader.list("scope", &request.scope) + " at " + resource
+    };
+
+    // A reviewer's key may lack permission to read agents.
+    let agent = match &approval.agent {
+        Some(agent) => reader.text("name", &agent.name),
+        None => reader.text("agent_id", &request.agent_id),
+    };
+    access + " for " + agent
 }
 
 /// Returns the sentence for an operation that revokes, deletes or decides something, with `{}` in
 /// place of its object.
 fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<String> {
-    let number = |field: &str| response[field].as_u64().unwrap_or_default();
-    let tokens = |field: &str, kind: &str| counted(units::number(number(field)), kind);
     let sentence = match operation {
-        "revokeAgent" if number("tokens_invalidated") == 0 => {
-            "Revoked the agent {}, which had no active tokens. Every node now rejects it."
-        }
-        "revokeAgent" => &format!(
-            "Revoked the agent {{}} and its {}. Every node now rejects the agent, its tokens, and \
-             all tokens derived from them.",
-            tokens("tokens_invalidated", "active token")
-        ),
-        "revokeAgentTokens" => &format!(
-            "Revoked {} of the agent {{}}. Every node now rejects its earlier tokens, all tokens \
-             derived from them, and its refresh tokens. It can get new ones.",
-            tokens("tokens_invalidated", "active token")
-        ),
-        "revokeToken" if response["token_id"].is_null() => {
-            return ending("deleteGrant", response, reader);
-        }
-        "revokeToken" if response["grant_id"].is_string() => &format!(
-            "Revoked the token {{}} and its grant {}. Every node now rejects the grant's tokens, \
-             and the person must reconnect the client.",
-            text(&response["grant_id"])
-        ),
-        "revokeToken" => match number("delegated_tokens") {
-            0 => "Revoked the token {}. Every node now rejects it.",
-            found => &format!(
-                "Revoked the token {{}} and {}{}. Every node now rejects them.",
-                if found >= DERIVED_COUNTED_MAX as u64 { "at least " } else { "" },
-                tokens("delegated_tokens", "delegated token")
-            ),
-        },
+        "revokeAgent" => &agent_revoked(&model::parse(response).ok()?),
+        "revokeAgentTokens" => &tokens_revoked(&model::parse(response).ok()?),
+        "revokeToken" => &token_revoked(&model::parse(response).ok()?),
         "revokePersonTokens" => {
             "Revoked all sessions, grants and tokens of {}. Every node now rejects them. The \
              person keeps their API keys and can sign in again; use `authrai person offboard` to \
@@ -116,10 +113,7 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
             "Erased the person {}. Every node now rejects their sessions, grants and tokens."
         }
         "unblockPerson" => "Unblocked {}. The account can sign in again, as a new person.",
-        "deleteGrant" => {
-            "Revoked the grant {}. Every node now rejects its refresh token, its tokens, and all \
-             tokens derived from them."
-        }
+        "deleteGrant" => GRANT_REVOKED,
         "deleteApiKey" => {
             "Deleted the API key {}. Every node now rejects it and all keys derived from it."
         }
@@ -156,27 +150,81 @@ fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<Stri
         "deleteResource" => "Deleted the resource {}, and revoked its tokens and grants.",
         "deleteWebhook" => "Deleted the webhook {}. Pending events will not be sent.",
         "deleteDomain" => "Deleted the domain {}. Token verifications no longer list it.",
-        "approveApproval" if response["status"] == "pending" => &format!(
-            "Added your review of {{}}. The request is still waiting for {}.{}",
-            reader.value("waiting_for", &response["waiting_for"]),
-            response["obstacle"].as_str().map(|text| format!(" {text}")).unwrap_or_default()
-        ),
-        "approveApproval" if response["obstacle"].is_string() => {
-            &format!("Approved {{}}. {}", text(&response["obstacle"]))
-        }
-        "approveApproval" if response["tool"].is_string() => {
-            "Approved {}. The agent can now make this call once."
-        }
-        "approveApproval" => "Approved {}. The agent can now get its token.",
+        "approveApproval" => &approved(&model::parse(response).ok()?, reader),
         "denyApproval" => "Denied {}.",
-        "testWebhook" => &format!(
-            "Delivered a test event. The endpoint returned {} after {}.",
-            number("response_status"),
-            reader.value("latency_ms", &response["latency_ms"])
-        ),
+        "testWebhook" => &test_delivered(&model::parse(response).ok()?),
         _ => return None,
     };
     Some(sentence.to_owned())
+}
+
+fn agent_revoked(response: &AgentRevoked) -> String {
+    if response.tokens_invalidated == 0 {
+        return "Revoked the agent {}, which had no active tokens. Every node now rejects it."
+            .into();
+    }
+
+    format!(
+        "Revoked the agent {{}} and its {}. Every node now rejects the agent, its tokens, and all \
+         tokens derived from them.",
+        counted(units::number(response.tokens_invalidated), "active token")
+    )
+}
+
+fn tokens_revoked(response: &TokensRevoked) -> String {
+    format!(
+        "Revoked {} of the agent {{}}. Every node now rejects its earlier tokens, all tokens \
+         derived from them, and its refresh tokens. It can get new ones.",
+        counted(units::number(response.tokens_invalidated), "active token")
+    )
+}
+
+fn token_revoked(response: &RevokedToken) -> String {
+    if response.token_id.is_none() {
+        return GRANT_REVOKED.into();
+    }
+    if let Some(grant) = &response.grant_id {
+        return format!(
+            "Revoked the token {{}} and its grant {}. Every node now rejects the grant's tokens, \
+             and the person must reconnect the client.",
+            word(grant)
+        );
+    }
+
+    let count = response.delegated_tokens;
+    if count == 0 {
+        return "Revoked the token {}. Every node now rejects it.".into();
+    }
+
+    let bound = if count >= DERIVED_COUNTED_MAX as u64 { "at least " } else { "" };
+    let delegated = counted(units::number(count), "delegated token");
+    format!("Revoked the token {{}} and {bound}{delegated}. Every node now rejects them.")
+}
+
+fn approved(approval: &Approval, reader: &Reader<'_>) -> String {
+    if approval.status == ApprovalStatus::Pending {
+        return format!(
+            "Added your review of {{}}. The request is still waiting for {}.{}",
+            reader.text("waiting_for", approval.waiting_for.as_deref().unwrap_or_default()),
+            approval.obstacle.as_ref().map(|obstacle| format!(" {obstacle}")).unwrap_or_default()
+        );
+    }
+
+    match &approval.obstacle {
+        Some(obstacle) => format!("Approved {{}}. {}", word(obstacle)),
+        None if approval.tool.is_some() => {
+            "Approved {}. The agent can now make this call once.".into()
+        }
+        None => "Approved {}. The agent can now get its token.".into(),
+    }
+}
+
+fn test_delivered(result: &TestResult) -> String {
+    format!(
+        "Delivered a test event. The endpoint returned {} after {} ms.",
+        result.response_status,
+        units::number(result.latency_ms)
+    )
 }
 
 /// Returns the sentence printed above a response's fields, with `{}` in place of its object.
@@ -188,6 +236,7 @@ fn change(operation: &Operation, response: &Value) -> Option<String> {
         "provider" => "identity provider",
         noun => noun,
     };
+
     let sentence = match (operation.id, response["status"].as_str().unwrap_or_default()) {
         ("issueToken", "") => "Issued a token.",
         ("verifyToken", _) => "The token is valid.",

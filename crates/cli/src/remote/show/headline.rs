@@ -1,24 +1,22 @@
 //! The headline of a call that needs approval, such as "Refund 4900 cents of order 8 at Payments".
 
 use authrai_sys::untrusted;
-use serde_json::Value;
 
 use crate::{
-    remote::api::render::items,
+    model::{SummaryPart, SummaryPartKind},
     styled::{Look, Text},
 };
 
-/// Joins the parts of an approval's `summary`. Returns an empty text if it has no call.
-pub fn of(summary: &Value) -> Text {
-    Text::join(items(summary).iter().map(part), "")
+/// Joins the parts of an approval's `summary`, which is empty if it has no call.
+pub fn of(summary: &[SummaryPart]) -> Text {
+    Text::join(summary.iter().map(part), "")
 }
 
-fn part(part: &Value) -> Text {
-    let text = part["text"].as_str().unwrap_or_default();
-    match part["kind"].as_str() {
-        Some("text" | "resource") => text.into(),
-        Some("tool") => Look::Code.of(text),
-        Some("missing" | "omitted") => Look::Waiting.of(text),
+fn part(SummaryPart { kind, text }: &SummaryPart) -> Text {
+    match kind {
+        SummaryPartKind::Text | SummaryPartKind::Resource => text.into(),
+        SummaryPartKind::Tool => Look::Code.of(text),
+        SummaryPartKind::Missing | SummaryPartKind::Omitted => Look::Waiting.of(text),
         // A pipe has no colors, so only quotes keep the agent's words apart from the template's.
         _ if text.contains(' ') && serde_json::from_str::<String>(text).is_err() => {
             Look::Strong.of(untrusted::quoted(text))
@@ -44,7 +42,10 @@ mod tests {
         ] {
             let parts =
                 json!([{"kind": "text", "text": "Refund "}, {"kind": "value", "text": value}]);
-            assert_eq!(of(&parts).to_string(), format!("Refund {shown}"));
+            assert_eq!(
+                of(&crate::model::parse_items(&parts)).to_string(),
+                format!("Refund {shown}")
+            );
         }
     }
 }

@@ -11,6 +11,7 @@ use super::{
     value::{self, Reader},
 };
 use crate::{
+    model,
     remote::api::{
         operations::Operation,
         render::{items, text},
@@ -26,12 +27,14 @@ const PAGING: [&str; 2] = ["limit", "order"];
 
 /// Renders the page returned for `request` in at most `room` columns.
 pub fn page(operation: &Operation, request: &Request, page: &Value, room: usize) -> Vec<Text> {
-    let (rows, reader) = (items(&page["data"]), Reader::new(&page["names"]));
+    let rows = items(&page["data"]);
+    let reader = Reader::new(&page["names"]);
     let mut lines = match operation.id {
         _ if rows.is_empty() => empty(operation, request, page, room),
         "listAuditLog" => table(events::columns(rows, &reader), room),
         _ => table(columns(operation.columns, rows, &reader), room),
     };
+
     if let Some(more) = more(page) {
         lines.extend(footnote(&more, room));
     }
@@ -45,33 +48,45 @@ fn more(page: &Value) -> Option<String> {
             "There may be more matches. Use a longer query, --kind, or a higher --limit".into(),
         );
     }
-    let next = Some(&page["next_starting_after"]).filter(|next| !next.is_null())?;
+
+    let next = page.get("next_starting_after").filter(|next| !next.is_null()).map(text)?;
     let shown = items(&page["data"]).len();
     let bound = if page["searched"].is_null() { "" } else { "at least " };
-    let total = page["total"].as_u64().map(|total| format!(" of {bound}{}", units::number(total)));
-    let (total, next) = (total.unwrap_or_default(), text(next));
+    let total = match page["total"].as_u64() {
+        Some(total) => format!(" of {bound}{}", units::number(total)),
+        None => String::new(),
+    };
     Some(format!("Showing {shown}{total}. For more, add --all or --starting-after={next}"))
 }
 
 fn columns(fields: &[&str], rows: &[Value], reader: &Reader<'_>) -> Vec<Column> {
     let mut rows: Vec<Value> = rows.iter().map(object::flattened).collect();
-    // Omit the subject if the agent acts for itself.
-    let own = rows.iter_mut().filter(|row| row["subject"] == row["agent_id"]);
-    own.filter_map(|row| row.get_mut("subject")).for_each(|subject| *subject = Value::Null);
+    for row in &mut rows {
+        // Omit the subject if the agent acts for itself.
+        if row["subject"] == row["agent_id"]
+            && let Some(subject) = row.get_mut("subject")
+        {
+            *subject = Value::Null;
+        }
+    }
+
     let required = fields.iter().position(|field| *field == OPTIONAL).unwrap_or(fields.len());
     // The ID column may be dropped only if every row has a unique name.
     let names: HashSet<_> = rows.iter().map(|row| row[fields[0]].as_str()).collect();
     let needs_id = names.len() < rows.len() || names.contains(&None);
-    let column = |(place, field): (usize, &&str)| {
+
+    let mut columns = Vec::new();
+    for (index, field) in fields.iter().enumerate().filter(|(_, field)| **field != OPTIONAL) {
         let mut cells: Vec<_> = rows.iter().map(|row| cell(field, row, reader)).collect();
         if *field == "agent_id" {
             add_ids_to_namesakes(&mut cells, &rows);
         }
+
         let column = Column::new(&heading(field), fit(field, &rows), cells);
-        let is_optional = place > required && !(needs_id && value::is_own_id(field));
-        if is_optional { column.optional() } else { column }
-    };
-    fields.iter().enumerate().filter(|(_, field)| **field != OPTIONAL).map(column).collect()
+        let is_optional = index > required && !(needs_id && value::is_own_id(field));
+        columns.push(if is_optional { column.optional() } else { column });
+    }
+    columns
 }
 
 /// Appends the agent's ID to each name that different agents share.
@@ -80,6 +95,7 @@ fn add_ids_to_namesakes(names: &mut [Text], rows: &[Value]) {
     for (name, row) in names.iter().zip(rows) {
         agents.entry(name.to_string()).or_default().insert(&row["agent_id"]);
     }
+
     for (name, row) in names.iter_mut().zip(rows) {
         if agents[&name.to_string()].len() > 1 {
             *name = name.clone() + " " + Look::Faint.of(format!("({})", text(&row["agent_id"])));
@@ -92,14 +108,11 @@ fn heading(field: &str) -> String {
 }
 
 fn fit(field: &str, rows: &[Value]) -> Fit {
+    let is_numeric =
+        rows.iter().any(|row| row[field].is_number() || row["limits"].get(field).is_some());
     match field {
         "rule" | "rules" | "request" => Fit::Wrap,
-        _ if rows
-            .iter()
-            .any(|row| row[field].is_number() || row["limits"].get(field).is_some()) =>
-        {
-            Fit::Number
-        }
+        _ if is_numeric => Fit::Number,
         _ if value::is_own_id(field) || value::is_time(field) || field == "status" => Fit::Whole,
         _ => Fit::Cut,
     }
@@ -109,17 +122,21 @@ fn cell(field: &str, row: &Value, reader: &Reader<'_>) -> Text {
     match (field, items(&row[field])) {
         ("agent_id", _) if row["client_name"].is_string() => text(&row["client_name"]).into(),
         ("agent_id", _) if row["agent_name"].is_string() => text(&row["agent_name"]).into(),
-        ("request", _) if row["summary"].is_array() => headline::of(&row["summary"]),
+        ("request", _) if row["summary"].is_array() => {
+            headline::of(&model::parse_items(&row["summary"]))
+        }
         ("request", _) => reader.value("scope", &row["scope"]),
         ("rule", _) => sentence::rule(&row[field], reader),
+        ("rules", [only]) => sentence::rule(only, reader),
         ("rules", [first, rest @ ..]) => {
-            let more = (!rest.is_empty()).then(|| format!(" (+{} more)", rest.len()));
-            sentence::rule(first, reader) + Look::Faint.of(more.unwrap_or_default())
+            sentence::rule(first, reader) + Look::Faint.of(format!(" (+{} more)", rest.len()))
         }
-        ("scopes" | "tools", all) => {
-            Text::join(all.iter().map(|it| reader.value(field, &it["name"])), ", ")
+        ("scopes" | "tools", entries) => {
+            Text::join(entries.iter().map(|entry| reader.value(field, &entry["name"])), ", ")
         }
-        _ if row["limits"].get(field).is_some() => plans::limit(field, row, reader),
+        _ if row["limits"].get(field).is_some() => {
+            plans::limit(field, row["limits"][field].as_u64())
+        }
         _ => reader.value(field, &row[field]),
     }
 }
@@ -134,6 +151,7 @@ fn empty(operation: &Operation, request: &Request, page: &Value, room: usize) ->
     if is_filtered || page["has_more"] == true {
         return Text::from(format!("No {things} match.")).wrapped(room);
     }
+
     let mut lines = Text::from(format!("There are no {things}. {step}")).wrapped(room);
     if !command.is_empty() {
         lines.extend([

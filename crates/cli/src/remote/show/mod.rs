@@ -26,14 +26,15 @@ mod tool_changes;
 pub mod value;
 
 pub use authrai_sys::units;
-use serde::de::DeserializeOwned;
+use authrai_sys::untrusted::word;
 use serde_json::Value;
 
 use self::value::Reader;
 use crate::{
-    Exit, Failure,
+    Failure,
     invocation::quoted,
-    remote::api::{client::Client, operations::Operation, render::text, request::Request},
+    model::{self, Agent, AgentWithSecret, Domain, DomainStatus, Verdict, Webhook},
+    remote::api::{client::Client, operations::Operation, request::Request},
     styled::{self, Look, Text},
 };
 
@@ -41,36 +42,34 @@ use crate::{
 ///
 /// # Errors
 /// If standard output cannot be written.
-pub async fn answer(
+pub async fn response(
     client: &Client,
     operation: &Operation,
     request: &Request,
-    answer: &Value,
+    response: &Value,
 ) -> Result<(), Failure> {
     let room = styled::columns();
     styled::show(&match operation.id {
-        "getStats" => stats::lines(request, answer, room),
-        "getBilling" | "changePlan" => plans::lines(answer, room),
-        "previewOffboarding" | "offboardPerson" | "previewContainment" | "containApiKey"
-        | "containActor" => footprint::lines(request, answer, room),
-        "listActivity" => calls::list(request, &typed(answer)?, room),
-        "getActivity" => calls::detail(&typed(answer)?, room),
-        "listBudgets" => budgets::lines(request, &typed(answer)?, room),
-        "simulatePolicies" => simulation::lines(request, answer, room),
-        _ if !operation.columns.is_empty() => list::page(operation, request, answer, room),
+        "getStats" => stats::lines(request, &model::parse(response)?, room),
+        "getBilling" | "changePlan" => plans::lines(&model::parse(response)?, room),
+        "previewOffboarding" | "offboardPerson" => {
+            footprint::offboarding(request, model::parse(response)?, room)
+        }
+        "previewContainment" | "containApiKey" | "containActor" => {
+            footprint::lines(request, &model::parse(response)?, room)
+        }
+        "listActivity" => calls::list(request, &model::parse(response)?, room),
+        "getActivity" => calls::detail(&model::parse(response)?, room),
+        "listBudgets" => budgets::lines(request, &model::parse(response)?, room),
+        "simulatePolicies" => simulation::lines(request, &model::parse(response)?, room),
+        _ if !operation.columns.is_empty() => list::page(operation, request, response, room),
         // The command's error message says it all.
-        _ if answer["valid"] == false => Vec::new(),
-        _ => single(client, operation, request, answer, room).await,
-    })
-}
-
-fn typed<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
-    T::deserialize(answer).map_err(|error| {
-        let message = format!(
-            "cannot read the node's response: {error}. Run `authrai version` to compare versions, \
-             or add -o json"
-        );
-        Failure::new(Exit::Data, message)
+        "verifyToken" | "consumeToken"
+            if model::parse::<Verdict>(response)?.valid != Some(true) =>
+        {
+            Vec::new()
+        }
+        _ => single(client, operation, request, response, room).await,
     })
 }
 
@@ -78,29 +77,41 @@ async fn single(
     client: &Client,
     operation: &Operation,
     request: &Request,
-    answer: &Value,
+    response: &Value,
     room: usize,
 ) -> Vec<Text> {
-    let names = Value::from(names::of(client, answer).await);
+    let names = Value::from(names::of(client, response).await);
     let reader = Reader::new(&names);
+
     let mut lines = Vec::new();
-    if let Some(confirmed) = confirmation::of(operation, answer, &reader) {
+    if let Some(confirmed) = confirmation::of(operation, response, &reader) {
         lines = confirmed.sentence.behind(Look::Good.of("✓") + " ", room);
         if confirmed.is_complete {
             return lines;
         }
         lines.push(Text::default());
     }
+
     let secret = confirmation::secret(operation);
-    let mut shown = object::flattened(answer);
+    let mut shown = object::flattened(response);
     if let Some(fields) = shown.as_object_mut() {
-        let is_secret = |field: &str| secret.is_some_and(|(secret, _)| secret == field);
-        fields.retain(|field, _| is_news(operation, request, field) && !is_secret(field));
+        fields.retain(|field, _| is_news(operation, request, field));
+        if let Some((field, _)) = secret {
+            fields.remove(field);
+        }
     }
     lines.extend(object::fields(&shown, &reader, room));
-    lines.extend(next_step(client, operation, answer, room).await);
-    if let Some((secret, what)) =
-        secret.and_then(|(field, what)| Some((answer[field].as_str()?, what)))
+
+    if let Some((step, commands)) = next_step(client, operation, response, room).await {
+        lines.push(Text::default());
+        lines.extend(Text::from(step).wrapped(room));
+        lines.push(Text::default());
+        // Commands are meant to be copied, so they are never wrapped.
+        lines.extend(commands.iter().map(|command| Text::blank(2) + Look::Code.of(command)));
+    }
+
+    if let Some((field, what)) = secret
+        && let Some(secret) = response[field].as_str()
     {
         lines.extend(styled::shown_once(what, secret));
     }
@@ -110,7 +121,8 @@ async fn single(
 /// Returns whether to show a response field. After a write, only the affected fields are shown.
 fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
     let is_given = request.body.as_ref().is_some_and(|body| body.get(field).is_some());
-    let begins = |verbs: &[&str]| verbs.iter().any(|verb| operation.verb.starts_with(verb));
+    let renews_secret = operation.verb.starts_with("rotate") || operation.verb == "sign-in-link";
+
     match field {
         // Already conveyed by the sentence above or the exit code.
         "valid" | "ok" => false,
@@ -118,7 +130,7 @@ fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
         _ if operation.id.starts_with("update") => {
             is_given || ["status", "roles", "secrets_seen"].contains(&field)
         }
-        _ if begins(&["rotate", "sign-in-link"]) && confirmation::secret(operation).is_some() => {
+        _ if renews_secret && confirmation::secret(operation).is_some() => {
             field.ends_with("expires_at") || field == "public_key"
         }
         _ => true,
@@ -128,56 +140,60 @@ fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
 /// A narrower terminal gets no optional tip, because its commands would not fit.
 const TIP_MIN_COLUMNS: usize = 80;
 
-/// Returns the user's next step for an object, if any. Text that is meant to be copied is never
-/// wrapped.
+/// Returns the user's next step for an object, if any, and the commands for it.
 async fn next_step(
     client: &Client,
     operation: &Operation,
-    answer: &Value,
+    response: &Value,
     room: usize,
-) -> Vec<Text> {
-    let id = text(&answer["id"]);
-    let has_worked = answer["last_token_at"].is_string();
-    let (step, copied) = match operation.noun {
-        "agent" if operation.id == "createAgent" && answer["secret_key"].is_string() => (
-            "Run the agent with these variables, and its key as AUTHRAI_CLIENT_SECRET:",
-            variables(client, &id).await,
-        ),
-        "agent" if operation.id == "getAgent" && has_worked && room >= TIP_MIN_COLUMNS => (
-            "To see its calls, and what it has spent:",
-            vec![
+) -> Option<(&'static str, Vec<String>)> {
+    match (operation.noun, operation.verb) {
+        ("agent", "create") => {
+            let Ok(AgentWithSecret { id, secret_key: Some(_), .. }) = model::parse(response) else {
+                return None;
+            };
+            let step = "Run the agent with these variables, and its key as AUTHRAI_CLIENT_SECRET:";
+            Some((step, variables(client, &word(&id)).await))
+        }
+        ("agent", "get") if room >= TIP_MIN_COLUMNS => {
+            let agent: Agent = model::parse(response).ok()?;
+            let id = word(&agent.id);
+            let commands = vec![
                 format!("authrai call list --agent {id} --since today"),
                 format!("authrai budget list --agent {id}"),
-            ],
-        ),
-        "webhook" if answer["failing_since"].is_string() => (
-            "Deliveries to this webhook are failing. To inspect them and try again:",
-            vec![format!("authrai webhook deliveries {id}"), format!("authrai webhook test {id}")],
-        ),
-        "domain" if answer["txt_record"].is_object() && answer["status"] != "verified" => (
-            "The domain is not verified. Publish the TXT record, then check it:",
-            vec![format!("authrai domain check {}", text(&answer["domain"]))],
-        ),
-        _ => return Vec::new(),
-    };
-    let mut lines = vec![Text::default()];
-    lines.extend(Text::from(step).wrapped(room));
-    lines.push(Text::default());
-    lines.extend(copied.iter().map(|line| Text::blank(2) + Look::Code.of(line)));
-    lines
+            ];
+            let step = "To see its calls, and what it has spent:";
+            agent.last_token_at.is_some().then_some((step, commands))
+        }
+        ("webhook", _) => {
+            let webhook: Webhook = model::parse(response).ok()?;
+            let id = word(&webhook.id);
+            let commands = vec![
+                format!("authrai webhook deliveries {id}"),
+                format!("authrai webhook test {id}"),
+            ];
+            let step = "Deliveries to this webhook are failing. To inspect them and try again:";
+            webhook.failing_since.is_some().then_some((step, commands))
+        }
+        ("domain", "get" | "add" | "check") => {
+            let domain: Domain = model::parse(response).ok()?;
+            let commands = vec![format!("authrai domain check {}", word(&domain.domain))];
+            let step = "The domain is not verified. Publish the TXT record, then check it:";
+            (domain.status != DomainStatus::Verified).then_some((step, commands))
+        }
+        _ => None,
+    }
 }
 
 /// Returns shell commands that set an agent's environment variables, except its secret key.
 async fn variables(client: &Client, agent: &str) -> Vec<String> {
     // The agent already exists, so an error here must not fail the command.
-    let session = client.send(&Request::get("/v1/session")).await.unwrap_or_default();
-    let all = [
-        ("URL", Some(&*client.url)),
-        ("ISSUER", session["issuer"].as_str()),
-        ("CLIENT_ID", Some(agent)),
-    ];
-    let export = |(name, value): (&str, Option<&str>)| {
-        Some(format!("export AUTHRAI_{name}={}", quoted(value?)))
-    };
-    all.into_iter().filter_map(export).collect()
+    let identity = client.identity().await.unwrap_or_default();
+
+    let mut exports = vec![format!("export AUTHRAI_URL={}", quoted(&client.url))];
+    if let Some(issuer) = identity.issuer {
+        exports.push(format!("export AUTHRAI_ISSUER={}", quoted(issuer)));
+    }
+    exports.push(format!("export AUTHRAI_CLIENT_ID={}", quoted(agent)));
+    exports
 }

@@ -1,14 +1,14 @@
 //! Renders an API object field by field, most important first.
 
 use authrai_sys::untrusted;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::{
     headline, review, sentence,
     value::{self, FREE_MEMBERS, Reader},
 };
 use crate::{
-    remote::api::render::text,
+    model::{self, Approval, ApprovalClient, ApprovalRequirement, ApprovalStatus, Tool},
     styled::{Look, Text, UNLIMITED},
     verbatim,
 };
@@ -75,36 +75,30 @@ pub fn flattened(object: &Value) -> Value {
     let Some(mut fields) = object.as_object().cloned() else { return object.clone() };
     if let Some(Value::Object(request)) = fields.remove("request") {
         fields.extend(request);
-        // `arguments` and `requirements` say these better.
-        for field in [verbatim::DETAILS, "argument_count", "fits_batch", "policy_id", "rule"] {
-            fields.remove(field);
-        }
-        if object["status"] != "pending" {
-            fields.remove("cannot_approve");
-        }
-        let client = fields.remove("client").as_ref().and_then(client_name);
-        fields.extend(client.map(|name| ("client_name".to_owned(), name.into())));
-        if let Some(Value::Object(agent)) = fields.remove("agent") {
-            for (field, inner) in [("agent_name", "name"), ("owner", "owner")] {
-                fields.extend(agent.get(inner).map(|value| (field.to_owned(), value.clone())));
-            }
-        }
+        flatten_approval(&model::parse_or_default(object), &mut fields);
     }
+
     if object["status"] == "enabled" && !object["failing_since"].is_null() {
         fields.insert("status".into(), "failing".into());
     }
     for (flag, [yes, no]) in
         [("enabled", ["enabled", "disabled"]), ("is_active", ["active", "inactive"])]
     {
-        if let Some(is_so) = fields.remove(flag) {
-            fields.entry("status").or_insert_with(|| if is_so == true { yes } else { no }.into());
+        if let Some(value) = fields.remove(flag) {
+            fields.entry("status").or_insert_with(|| if value == true { yes } else { no }.into());
         }
     }
+
     // The first actor is the agent itself.
-    let earlier = std::iter::successors(object["act"].get("act"), |act| act.get("act"));
-    let earlier: Vec<Value> = earlier.map(|act| act["sub"].clone()).collect();
+    let delegators: Vec<Value> =
+        std::iter::successors(object["act"].get("act"), |act| act.get("act"))
+            .map(|act| act["sub"].clone())
+            .collect();
     fields.remove("act");
-    fields.extend((!earlier.is_empty()).then(|| ("passed_on_by".to_owned(), earlier.into())));
+    if !delegators.is_empty() {
+        fields.insert("passed_on_by".into(), delegators.into());
+    }
+
     if let Some(keys) = object["jwks"]["keys"].as_array() {
         let ids = keys.iter().map(|key| key.get("kid").unwrap_or(&key["kty"]).clone());
         fields.insert("jwks".into(), ids.collect());
@@ -112,14 +106,36 @@ pub fn flattened(object: &Value) -> Value {
     fields.into()
 }
 
+fn flatten_approval(approval: &Approval, fields: &mut Map<String, Value>) {
+    // `arguments` and `requirements` already cover these.
+    for field in [verbatim::DETAILS, "argument_count", "fits_batch", "policy_id", "rule"] {
+        fields.remove(field);
+    }
+    if approval.status != ApprovalStatus::Pending {
+        fields.remove("cannot_approve");
+    }
+
+    if let Some(client) = &approval.client {
+        fields.remove("client");
+        fields.insert("client_name".into(), client_name(client).into());
+    }
+    if let Some(agent) = &approval.agent {
+        fields.remove("agent");
+        fields.insert("agent_name".into(), agent.name.as_str().into());
+        fields.insert("owner".into(), agent.owner.as_str().into());
+    }
+}
+
 /// Names an approval's client. The warning comes first, so that truncation cannot hide it.
-fn client_name(client: &Value) -> Option<String> {
-    let name = client["name"].as_str()?;
-    Some(match client["host"].as_str() {
-        _ if client["verified"] != true => format!("unverified: {name}"),
+fn client_name(ApprovalClient { name, host, verified }: &ApprovalClient) -> String {
+    if !verified {
+        return format!("unverified: {name}");
+    }
+
+    match host {
         Some(host) => format!("{name} ({host})"),
-        None => name.to_owned(),
-    })
+        None => name.clone(),
+    }
 }
 
 /// Returns a line per nonempty field, in at most `room` columns.
@@ -132,30 +148,51 @@ pub fn fields(object: &Value, reader: &Reader<'_>, room: usize) -> Vec<Text> {
         let place = FIRST.iter().position(|first| first == field);
         place.unwrap_or(FIRST.len() + usize::from(value::is_time(field)))
     });
-    let widest = fields.iter().map(|(field, _)| label(field, object).width()).max();
-    let widest = widest.unwrap_or_default().min(LABEL_MAX_COLUMNS);
-    let shown = |(field, value): (&String, &Value)| {
-        let lines = |indent: usize| lines(field, value, reader, room.saturating_sub(indent));
-        let head = label(field, object).padded(widest) + "  ";
-        // Never wrap a URL or key.
-        let word = lines(0).iter().map(Text::widest_word).max().unwrap_or_default();
-        if head.width().saturating_add(word) <= room && !is_group(field, value) {
-            let lines = lines(head.width());
-            return head.before(lines);
+
+    let label_columns = fields
+        .iter()
+        .map(|(field, _)| label(field, object).width())
+        .max()
+        .unwrap_or_default()
+        .min(LABEL_MAX_COLUMNS);
+
+    let mut output = Vec::new();
+    for (field, value) in fields {
+        let label = label(field, object);
+        let mut head = label.clone().padded(label_columns) + "  ";
+
+        // Move the value below its label rather than wrap a URL or key.
+        let widest_word = lines(field, value, reader, room)
+            .iter()
+            .map(Text::widest_word)
+            .max()
+            .unwrap_or_default();
+        if head.width().saturating_add(widest_word) > room || is_group(field, value) {
+            output.extend(label.wrapped(room));
+            head = Text::blank(INDENT_COLUMNS);
         }
-        let below = Text::blank(INDENT_COLUMNS).before(lines(INDENT_COLUMNS));
-        [label(field, object).wrapped(room), below].concat()
-    };
-    fields.into_iter().flat_map(shown).collect()
+
+        let value_lines = lines(field, value, reader, room.saturating_sub(head.width()));
+        output.extend(head.before(value_lines));
+    }
+    output
 }
 
 fn is_needless(field: &str, object: &Value, reader: &Reader<'_>) -> bool {
     let value = &object[field];
-    let named = field.strip_suffix("_name").map(|it| [&object[it], &object[format!("{it}_id")]]);
-    let mut ids = named.into_iter().flatten().filter_map(Value::as_str);
-    (RARE.contains(&field) && (*value == false || *value == 0))
-        || REPEATING.iter().any(|[one, other]| *one == field && object[other] == *value)
-        || ids.any(|id| reader.names[id] == *value)
+    let is_unset = RARE.contains(&field) && (*value == false || *value == 0);
+    let is_repeated =
+        REPEATING.iter().any(|[copy, original]| *copy == field && object[original] == *value);
+    if is_unset || is_repeated {
+        return true;
+    }
+
+    // A field such as `agent_name` is redundant if `agent_id` is shown with the same name.
+    let Some(noun) = field.strip_suffix("_name") else { return false };
+    [&object[noun], &object[format!("{noun}_id")]]
+        .into_iter()
+        .filter_map(Value::as_str)
+        .any(|id| reader.names[id] == *value)
 }
 
 /// Returns whether a value contains nested API fields.
@@ -171,71 +208,42 @@ fn label(field: &str, object: &Value) -> Text {
         "subject" if object["agent_id"].is_null() => field.into(),
         _ => value::label(field),
     };
-    let word = |(place, word): (usize, &str)| match word {
+
+    let words: Vec<_> =
+        words.split(' ').enumerate().map(|(index, word)| capitalized(word, index == 0)).collect();
+    Look::Faint.of(words.join(" "))
+}
+
+/// Capitalizes acronyms and a label's first word.
+fn capitalized(word: &str, is_first: bool) -> String {
+    match word {
         "id" | "url" | "uri" | "ttl" | "scim" | "jwks" | "txt" | "api" | "jag" => {
             word.to_uppercase()
         }
         "uris" => "URIs".into(),
-        _ if place > 0 => word.into(),
+        _ if !is_first => word.into(),
         _ => {
             word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1)).collect()
         }
-    };
-    Look::Faint.of(words.split(' ').enumerate().map(word).collect::<Vec<String>>().join(" "))
+    }
 }
 
 /// Returns a value's lines, or none if it is empty.
 fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Text> {
+    if let Some(lines) = list_lines(field, value, reader, room) {
+        return lines;
+    }
+
     let shown = match value {
-        Value::Array(rules) if field == "rules" => {
-            let numbered = |(index, one): (usize, _)| {
-                sentence::rule(one, reader)
-                    .behind(Look::Faint.of(format!("{}:", index + 1)) + " ", room)
-            };
-            return rules.iter().enumerate().flat_map(numbered).collect();
-        }
-        Value::Array(all) if field == "requirements" => {
-            let mut lines = Vec::new();
-            for one in all {
-                lines.extend(requirement(one, reader).behind("- ".into(), room));
-                for reason in review::reasons(one) {
-                    lines.extend(reason.behind(Look::Faint.of("  why: "), room));
-                }
-            }
-            return lines;
-        }
-        Value::Array(all) if field == "arguments" => return review::arguments(all, room),
-        Value::Array(all) if field == "budgets" => {
-            return all
-                .iter()
-                .flat_map(|one| review::budget(one).behind("- ".into(), room))
-                .collect();
-        }
         Value::String(sentence) if field == "obstacle" => Look::Waiting.of(sentence),
-        Value::Array(_) if field == "summary" => headline::of(value),
+        Value::Array(_) if field == "summary" => headline::of(&model::parse_items(value)),
         // Only JSON shows each argument's type, and where it ends.
         Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
             untrusted::line(&verbatim::for_reviewer(value)).into()
         }
-        Value::Array(all) if field == "tools" && !all.is_empty() => {
-            return all
-                .iter()
-                .flat_map(|one| tool(one, reader).behind("- ".into(), room))
-                .collect();
-        }
-        Value::Array(all) if !FREE_MEMBERS.contains(&field) && all.iter().any(Value::is_object) => {
-            let bullet = |one| item(one, reader).behind("- ".into(), room);
-            return all.iter().flat_map(bullet).collect();
-        }
-        Value::Array(all) if field == "problems" => {
-            return all
-                .iter()
-                .flat_map(|one| reader.value("", one).behind("- ".into(), room))
-                .collect();
-        }
         _ if is_group(field, value) => return fields(value, reader, room),
         // Here an empty list allows nothing, whereas a missing list allows everything.
-        Value::Array(all) if all.is_empty() && ["allowed_scope", "tools"].contains(&field) => {
+        Value::Array(items) if items.is_empty() && ["allowed_scope", "tools"].contains(&field) => {
             "none".into()
         }
         _ => reader.detailed(field, value),
@@ -243,30 +251,81 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     if shown.is_empty() { Vec::new() } else { shown.wrapped(room) }
 }
 
-/// Formats a resource's tool: `refund, scope refunds.create: Refund {cents} (audits cents)`.
-fn tool(tool: &Value, reader: &Reader<'_>) -> Text {
-    let part = |before: &str, field: &str, after: &str| match reader.value(field, &tool[field]) {
-        text if text.is_empty() => text,
-        text => Look::Faint.of(before) + text + Look::Faint.of(after),
+/// Renders an array whose items each start a line. Returns `None` for any other value.
+fn list_lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Option<Vec<Text>> {
+    let items = value.as_array().filter(|items| !items.is_empty())?;
+    let bullets: Vec<Text> = match field {
+        "summary" => return None,
+        "rules" => return Some(rules(items, reader, room)),
+        "requirements" => return Some(requirements(&model::parse_items(value), reader, room)),
+        "arguments" => return Some(review::arguments(&model::parse_items(value), room)),
+        "budgets" => model::parse_items(value).iter().map(review::budget).collect(),
+        "tools" => model::parse_items(value).iter().map(|entry| tool(entry, reader)).collect(),
+        _ if !FREE_MEMBERS.contains(&field) && items.iter().any(Value::is_object) => {
+            items.iter().map(|object| item(object, reader)).collect()
+        }
+        "problems" => items.iter().map(|problem| reader.value("", problem)).collect(),
+        _ => return None,
     };
-    let hidden = if tool["hidden"] == true { Look::Faint.of(" (hidden)") } else { Text::default() };
-    let headline = if tool["summary"].is_null() { "title" } else { "summary" };
-    part("", "name", "")
-        + hidden
-        + part(", scope ", "scope", "")
-        + part(": ", headline, "")
-        + part(" (audits ", "audit_arguments", ")")
+
+    Some(bullets.iter().flat_map(|bullet| bullet.behind("- ".into(), room)).collect())
+}
+
+fn rules(rules: &[Value], reader: &Reader<'_>, room: usize) -> Vec<Text> {
+    let mut lines = Vec::new();
+    for (index, rule) in rules.iter().enumerate() {
+        let number = Look::Faint.of(format!("{}:", index + 1)) + " ";
+        lines.extend(sentence::rule(rule, reader).behind(number, room));
+    }
+    lines
+}
+
+fn requirements(
+    requirements: &[ApprovalRequirement],
+    reader: &Reader<'_>,
+    room: usize,
+) -> Vec<Text> {
+    let mut lines = Vec::new();
+    for requirement in requirements {
+        lines.extend(progress(requirement, reader).behind("- ".into(), room));
+        for reason in review::reasons(requirement) {
+            lines.extend(reason.behind(Look::Faint.of("  why: "), room));
+        }
+    }
+    lines
+}
+
+/// Formats a resource's tool: `refund, scope refunds.create: Refund {cents} (audits cents)`.
+fn tool(tool: &Tool, reader: &Reader<'_>) -> Text {
+    let mut line = reader.text("name", &tool.name);
+    if tool.hidden == Some(true) {
+        line = line + Look::Faint.of(" (hidden)");
+    }
+    line = line + Look::Faint.of(", scope ") + reader.text("scope", &tool.scope);
+
+    if let Some(headline) = tool.summary.as_ref().or(tool.title.as_ref())
+        && !headline.is_empty()
+    {
+        line = line + Look::Faint.of(": ") + reader.text("summary", headline);
+    }
+
+    let audited =
+        reader.list("audit_arguments", tool.audit_arguments.as_deref().unwrap_or_default());
+    if !audited.is_empty() {
+        line = line + Look::Faint.of(" (audits ") + audited + Look::Faint.of(")");
+    }
+    line
 }
 
 /// Formats an approval's requirement: `2 reviewers in dba: 1 missing, given by Sam`.
-fn requirement(requirement: &Value, reader: &Reader<'_>) -> Text {
-    let progress = match requirement["missing"].as_u64() {
-        Some(0) => Look::Good.of("met"),
-        _ => Look::Waiting.of(format!("{} missing", text(&requirement["missing"]))),
+fn progress(requirement: &ApprovalRequirement, reader: &Reader<'_>) -> Text {
+    let progress = match requirement.missing {
+        0 => Look::Good.of("met"),
+        missing => Look::Waiting.of(format!("{missing} missing")),
     };
 
-    let line = sentence::approvers(&requirement["approvers"], reader) + ": " + progress;
-    let reviewers = reader.value("approved_by", &requirement["approved_by"]);
+    let line = sentence::approvers(&requirement.approvers, reader) + ": " + progress;
+    let reviewers = reader.list("approved_by", &requirement.approved_by);
     if reviewers.is_empty() { line } else { line + ", given by " + reviewers }
 }
 
@@ -274,19 +333,23 @@ fn requirement(requirement: &Value, reader: &Reader<'_>) -> Text {
 fn item(object: &Value, reader: &Reader<'_>) -> Text {
     let mut members: Vec<_> = object.as_object().into_iter().flatten().collect();
     members.sort_by_key(|(field, _)| *field != "name");
-    let member = |(field, value): (&String, &Value)| {
+
+    let mut parts = Vec::new();
+    for (field, value) in members {
         let text = reader.value(field, value);
-        match field.as_str() {
-            _ if text.is_empty() => None,
-            "by" if object["name"].is_string() => None,
-            "name" | "description" | "problem" | "remedy" | "cause" | "at" => Some(text),
-            _ => Some(Look::Faint.of(value::label(field)) + " " + text),
+        if text.is_empty() || (field == "by" && object["name"].is_string()) {
+            continue;
         }
-    };
+        parts.push(match field.as_str() {
+            "name" | "description" | "problem" | "remedy" | "cause" | "at" => text,
+            _ => Look::Faint.of(value::label(field)) + " " + text,
+        });
+    }
+
     let separator = match object.get("problem").or(object.get("description")) {
         Some(_) if object["name"].is_null() => " ",
         Some(_) => ": ",
         None => ", ",
     };
-    Text::join(members.into_iter().filter_map(member), separator)
+    Text::join(parts, separator)
 }

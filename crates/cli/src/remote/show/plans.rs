@@ -1,55 +1,66 @@
 //! An organization's usage and limits, and its plan if the cluster has plans.
 
-use serde_json::Value;
+use authrai_sys::untrusted::word;
 
 use super::{
     table::{Column, Fit, table},
     units::minute,
-    value::Reader,
+    value::quantity,
 };
 use crate::{
-    remote::api::render::text,
+    model::Billing,
     styled::{Look, Text, footnote},
 };
 
-/// Each quota's label, `usage` field and `limits` field.
-const QUOTAS: [[&str; 3]; 6] = [
-    ["agents", "agents", "agents"],
-    ["tokens this month", "tokens_this_month", "tokens_per_month"],
-    ["webhooks", "webhooks", "webhooks"],
-    ["events today", "event_bytes_today", "event_bytes_per_day"],
-    ["state", "state_bytes", "state_bytes"],
-    ["requests per second", "", "requests_per_second"],
-];
+struct Quota {
+    label: &'static str,
+    /// The field-name suffix that tells [`quantity`] how to format the amounts.
+    unit: &'static str,
+    used: Option<u64>,
+    limit: Option<u64>,
+}
+
+fn quotas(Billing { usage, limits, .. }: &Billing) -> [Quota; 6] {
+    [
+        ("agents", "", Some(usage.agents), limits.agents),
+        ("tokens this month", "", Some(usage.tokens_this_month), limits.tokens_per_month),
+        ("webhooks", "", Some(usage.webhooks), limits.webhooks),
+        ("events today", "bytes", Some(usage.event_bytes_today), Some(limits.event_bytes_per_day)),
+        ("state", "bytes", Some(usage.state_bytes), Some(limits.state_bytes)),
+        ("requests per second", "", None, Some(limits.requests_per_second)),
+    ]
+    .map(|(label, unit, used, limit)| Quota { label, unit, used, limit })
+}
 
 /// Renders an organization's billing in at most `room` columns.
-pub fn lines(billing: &Value, room: usize) -> Vec<Text> {
+pub fn lines(billing: &Billing, room: usize) -> Vec<Text> {
     let mut lines = Vec::new();
-    if billing["has_plans"] == true {
-        let plan = Look::Strong.of(text(&billing["plan"]));
-        let price = text(&billing["price"]);
+    if billing.has_plans {
+        let plan = Look::Strong.of(word(&billing.plan));
+        let price = word(&billing.price);
         lines = (Text::from("The plan is ") + plan + format!(" ({price}).")).wrapped(room);
         lines.push(Text::default());
     }
 
-    let reader = Reader::new(&Value::Null);
-    let used = QUOTAS.map(|[_, field, _]| reader.value(field, &billing["usage"][field]));
-    let limits = QUOTAS.map(|[.., field]| limit(field, billing, &reader));
+    let quotas = quotas(billing);
     let columns = vec![
-        Column::new("quota", Fit::Cut, QUOTAS.map(|[words, ..]| words.into())),
-        Column::new("used", Fit::Number, used),
-        Column::new("limit", Fit::Number, limits),
+        Column::of("quota", Fit::Cut, &quotas, |quota| quota.label.into()),
+        Column::of("used", Fit::Number, &quotas, |quota| {
+            quota.used.map(|used| quantity(quota.unit, used)).unwrap_or_default().into()
+        }),
+        Column::of("limit", Fit::Number, &quotas, |quota| limit(quota.unit, quota.limit)),
     ];
     lines.extend(table(columns, room));
-    let end = minute(billing["period"]["ends_at"].as_str().unwrap_or_default());
+
+    let end = minute(&billing.period.ends_at);
     lines.extend(footnote(&format!("The month ends at {end}."), room));
     lines
 }
 
 /// Formats one of a plan's `limits`.
-pub fn limit(field: &str, plan: &Value, reader: &Reader<'_>) -> Text {
-    match &plan["limits"][field] {
-        Value::Null => Look::Faint.of("unlimited"),
-        limit => reader.value(field, limit),
+pub fn limit(field: &str, limit: Option<u64>) -> Text {
+    match limit {
+        Some(limit) => quantity(field, limit).into(),
+        None => Look::Faint.of("unlimited"),
     }
 }

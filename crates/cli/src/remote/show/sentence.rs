@@ -39,26 +39,32 @@ fn described(
     let discriminator = &DOCUMENT["components"]["schemas"][union]["discriminator"];
     let variant = &value[discriminator["propertyName"].as_str().unwrap_or_default()];
     let reference = discriminator["mapping"][variant.as_str().unwrap_or_default()].as_str();
-    let schema = reference.and_then(|it| DOCUMENT.pointer(it.trim_start_matches('#')));
-    let member = |name: &str| schema?["x-sentence"][name].as_str();
-    let look = match member("tone") {
+    let schema = reference.and_then(|path| DOCUMENT.pointer(path.trim_start_matches('#')));
+    let sentence = &schema.unwrap_or(&Value::Null)["x-sentence"];
+
+    let look = match sentence["tone"].as_str() {
         Some("good") => Look::Good,
         Some("bad") => Look::Bad,
         Some("waiting") => Look::Waiting,
         _ => Look::Plain,
     };
-    let of_calls = member("call_text").filter(|_| !value["tools"].is_null());
-    let template = of_calls.or_else(|| member("text")).unwrap_or(text);
-    (look.of(member("label").unwrap_or(label)), filled(template, value, reader.names))
+    let label = look.of(sentence["label"].as_str().unwrap_or(label));
+
+    let template = match sentence["call_text"].as_str() {
+        Some(template) if !value["tools"].is_null() => template,
+        _ => sentence["text"].as_str().unwrap_or(text),
+    };
+    (label, filled(template, value, reader.names))
 }
 
 fn filled(template: &str, value: &Value, names: &Value) -> Text {
-    let styled = |(look, text): (sentence::Look, String)| match look {
+    let sentence::Text(spans) = sentence::fill(template, value, names);
+    let parts = spans.into_iter().map(|(look, text)| match look {
         sentence::Look::Plain => Look::Plain.of(text),
         sentence::Look::Strong => Look::Strong.of(text),
         sentence::Look::Code => Look::Code.of(text),
-    };
-    Text::join(sentence::fill(template, value, names).0.into_iter().map(styled), "")
+    });
+    Text::join(parts, "")
 }
 
 #[cfg(test)]

@@ -1,30 +1,48 @@
 //! Output of `authrai stats`: totals, a chart over time, and the largest groups.
 
-use serde_json::Value;
-
 use super::{
     table::{Column, Fit, table},
     units::{duration, minute, number},
     value::Reader,
 };
 use crate::{
+    model::{Counts, Stats, StatsBucket, StatsGroup},
     output::counted,
-    remote::api::{
-        render::{count, items},
-        request::Request,
-    },
+    remote::api::request::Request,
     styled::{Look, Text, footnote},
 };
 
-/// Fields with counts, and their colors.
-type Counts = &'static [(&'static str, Look)];
+/// A count that the totals, each bucket and each group all have.
+struct Metric {
+    label: &'static str,
+    look: Look,
+    total: fn(&Counts) -> u64,
+    of_bucket: fn(&StatsBucket) -> u64,
+    of_group: fn(&StatsGroup) -> u64,
+}
 
-const TOKENS: Counts = &[("issued", Look::Good), ("denied", Look::Bad), ("revoked", Look::Waiting)];
-const CALLS: Counts = &[
-    ("calls_allowed", Look::Good),
-    ("calls_denied", Look::Bad),
-    ("calls_throttled", Look::Bad),
-    ("calls_held", Look::Waiting),
+macro_rules! metric {
+    ($field:ident, $label:literal, $look:expr) => {
+        Metric {
+            label: $label,
+            look: $look,
+            total: |totals| totals.$field,
+            of_bucket: |bucket| bucket.$field,
+            of_group: |group| group.$field,
+        }
+    };
+}
+
+const TOKENS: &[Metric] = &[
+    metric!(issued, "issued", Look::Good),
+    metric!(denied, "denied", Look::Bad),
+    metric!(revoked, "revoked", Look::Waiting),
+];
+const CALLS: &[Metric] = &[
+    metric!(calls_allowed, "allowed", Look::Good),
+    metric!(calls_denied, "denied", Look::Bad),
+    metric!(calls_throttled, "throttled", Look::Bad),
+    metric!(calls_held, "held", Look::Waiting),
 ];
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 /// Maximum bars per chart, so that it fits in 80 columns with its label and total.
@@ -33,94 +51,105 @@ const BARS_MAX: usize = 60;
 const LEGEND_COLUMNS: usize = 20;
 
 /// Renders the response to `request` in at most `room` columns.
-pub fn lines(request: &Request, stats: &Value, room: usize) -> Vec<Text> {
-    let reader = Reader::new(&stats["names"]);
-    let [from, to] = ["from", "to"].map(|field| minute(stats[field].as_str().unwrap_or_default()));
-    let series = items(&stats["series"]);
-    let step = series.len().div_ceil(room.saturating_sub(LEGEND_COLUMNS).clamp(1, BARS_MAX)).max(1);
-    let bar = duration(count(&stats["interval"]).saturating_mul(step as u64));
+pub fn lines(request: &Request, stats: &Stats, room: usize) -> Vec<Text> {
+    let bars = room.saturating_sub(LEGEND_COLUMNS).clamp(1, BARS_MAX);
+    let step = stats.series.len().div_ceil(bars).max(1);
+    let bar = duration(stats.interval.saturating_mul(step as u64));
+
+    let from = minute(&stats.from);
+    let to = minute(&stats.to);
     let title = Look::Strong.of(format!("Tokens from {} to {to}", from.trim_end_matches(" UTC")));
     let mut lines = (title + Look::Faint.of(format!(", in steps of {bar}"))).wrapped(room);
+
     lines.push(Text::default());
     lines.extend(charts(TOKENS, stats, step, room));
-    if calls(&stats["totals"]) > 0 {
+    if has_calls(stats) {
         lines.extend([Text::default(), Look::Strong.of("Calls"), Text::default()]);
         lines.extend(charts(CALLS, stats, step, room));
     }
+
     lines.push(Text::default());
     lines.extend(Text::from(summary(stats)).wrapped(room));
-    if let Some(by) = request.parameter("group_by").filter(|_| !items(&stats["groups"]).is_empty())
+    if let Some(by) = request.parameter("group_by")
+        && !stats.groups.is_empty()
     {
         lines.push(Text::default());
-        lines.extend(groups(by, stats, &reader, room));
+        lines.extend(groups(by, stats, room));
     }
     lines
 }
 
-fn label(kind: &str) -> &str {
-    kind.trim_start_matches("calls_")
+fn has_calls(stats: &Stats) -> bool {
+    CALLS.iter().any(|metric| (metric.total)(&stats.totals) > 0)
 }
 
-fn calls(counts: &Value) -> u64 {
-    CALLS.iter().map(|(kind, _)| count(&counts[*kind])).sum()
-}
+/// Returns a line per metric, with its total and a bar for every `step` buckets.
+fn charts(metrics: &[Metric], stats: &Stats, step: usize, room: usize) -> Vec<Text> {
+    let totals: Vec<_> =
+        metrics.iter().map(|metric| number((metric.total)(&stats.totals))).collect();
+    let label_width = metrics.iter().map(|metric| metric.label.len()).max().unwrap_or_default();
+    let total_width = totals.iter().map(String::len).max().unwrap_or_default();
 
-/// Returns a line per count, with its total and a bar for every `step` buckets.
-fn charts(counts: Counts, stats: &Value, step: usize, room: usize) -> Vec<Text> {
-    let total = |kind: &str| number(count(&stats["totals"][kind]));
-    let labels = counts.iter().map(|(kind, _)| label(kind).len()).max().unwrap_or_default();
-    let totals = counts.iter().map(|(kind, _)| total(kind).len()).max().unwrap_or_default();
-    let line = |&(kind, look): &(&str, Look)| {
-        let parts = items(&stats["series"]).chunks(step);
-        let sums = parts.map(|part| part.iter().map(|it| count(&it[kind])).sum());
-        let legend = Text::from(format!("{:<labels$}  {:>totals$}  ", label(kind), total(kind)));
-        (legend + chart(&sums.collect::<Vec<u64>>(), look)).cut(room)
-    };
-    counts.iter().map(line).collect()
+    let mut lines = Vec::new();
+    for (metric, total) in metrics.iter().zip(totals) {
+        let sums: Vec<u64> = stats
+            .series
+            .chunks(step)
+            .map(|buckets| buckets.iter().map(metric.of_bucket).sum())
+            .collect();
+        let legend = Text::from(format!("{:<label_width$}  {total:>total_width$}  ", metric.label));
+        lines.push((legend + chart(&sums, metric.look)).cut(room));
+    }
+    lines
 }
 
 /// Returns one bar per sum. Only zero is drawn as blank.
 fn chart(sums: &[u64], look: Look) -> Text {
     let highest = sums.iter().copied().max().unwrap_or_default().max(1);
-    let bar = |sum: &u64| match sum.saturating_mul(BARS.len() as u64).div_ceil(highest) {
-        0 => Look::Faint.of("·"),
-        height => look.of(BARS[height as usize - 1].to_string()),
-    };
-    Text::join(sums.iter().map(bar), "")
+    let bars =
+        sums.iter().map(|sum| match sum.saturating_mul(BARS.len() as u64).div_ceil(highest) {
+            0 => Look::Faint.of("·"),
+            height => look.of(BARS[height as usize - 1].to_string()),
+        });
+    Text::join(bars, "")
 }
 
-fn summary(stats: &Value) -> String {
-    let of = |field: &str, noun| stats[field].as_u64().map(|it| counted(number(it), noun));
-    let active =
-        of("active_agents", "agent").map(|it| format!("{it} made requests in this period."));
-    let live = of("live_tokens", "live token").map(|it| format!("{it} now."));
-    let pruned = stats["complete_from"].as_str();
-    let pruned = pruned
-        .map(|from| format!("Events before {} were pruned and are not counted.", minute(from)));
-    [active, live, pruned].into_iter().flatten().collect::<Vec<_>>().join(" ")
+fn summary(stats: &Stats) -> String {
+    let agents = counted(number(stats.active_agents), "agent");
+    let tokens = counted(number(stats.live_tokens), "live token");
+    let mut summary = format!("{agents} made requests in this period. {tokens} now.");
+    if let Some(from) = &stats.complete_from {
+        summary += &format!(" Events before {} were pruned and are not counted.", minute(from));
+    }
+    summary
 }
 
-fn groups(by: &str, stats: &Value, reader: &Reader<'_>, room: usize) -> Vec<Text> {
-    let groups = items(&stats["groups"]);
-    let column = |heading: &str, fit, field: &str, meaning: &str| {
-        Column::new(heading, fit, groups.iter().map(|group| reader.value(meaning, &group[field])))
-    };
+fn amount(amount: u64) -> Text {
+    if amount == 0 { Look::Faint.of("0") } else { number(amount).into() }
+}
+
+fn groups(by: &str, stats: &Stats, room: usize) -> Vec<Text> {
+    let reader = Reader::new(&stats.names);
+    let groups = &stats.groups;
+    let key_field = if by == "resource" { "target_service" } else { by };
+    let metrics = if by == "tool" { CALLS } else { TOKENS };
+
     let mut columns =
-        vec![column(by, Fit::Cut, "key", if by == "resource" { "target_service" } else { by })];
-    let amount = |amount: u64| match amount {
-        0 => Look::Faint.of("0"),
-        amount => number(amount).into(),
-    };
-    for &(kind, _) in if by == "tool" { CALLS } else { TOKENS } {
-        let cells = groups.iter().map(|group| amount(count(&group[kind])));
-        columns.push(Column::new(label(kind), Fit::Number, cells));
+        vec![Column::of(by, Fit::Cut, groups, |group| reader.text(key_field, &group.key))];
+    for metric in metrics {
+        let cells = groups.iter().map(metric.of_group).map(amount);
+        columns.push(Column::new(metric.label, Fit::Number, cells));
     }
-    if by != "tool" && calls(&stats["totals"]) > 0 {
-        columns.push(Column::new("calls", Fit::Number, groups.iter().map(calls).map(amount)));
+    if by != "tool" && has_calls(stats) {
+        columns.push(Column::of("calls", Fit::Number, groups, |group| {
+            amount(CALLS.iter().map(|metric| (metric.of_group)(group)).sum())
+        }));
     }
-    columns.push(column("last", Fit::Whole, "last_at", "last_at").optional());
+    let last = groups.iter().map(|group| reader.text("last_at", &group.last_at));
+    columns.push(Column::new("last", Fit::Whole, last).optional());
+
     let mut lines = table(columns, room);
-    let total = count(&stats["groups_total"]);
+    let total = stats.groups_total;
     if total > groups.len() as u64 {
         let more =
             format!("Showing {} of {}. For more, raise --limit", groups.len(), number(total));

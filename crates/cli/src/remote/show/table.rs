@@ -45,6 +45,11 @@ impl Column {
         Self { heading: heading.to_uppercase(), fit, is_optional: false, cells }
     }
 
+    /// Creates a required column with a cell for each of `rows`.
+    pub fn of<T>(heading: &str, fit: Fit, rows: &[T], cell: impl Fn(&T) -> Text) -> Self {
+        Self::new(heading, fit, rows.iter().map(cell))
+    }
+
     /// Marks the column as optional.
     pub fn optional(self) -> Self {
         Self { is_optional: true, ..self }
@@ -53,19 +58,23 @@ impl Column {
     /// Returns the widest cell's width, capped at `cut` or `wrapped` for cells that can shrink.
     fn width(&self, cut: usize, wrapped: usize) -> usize {
         let widest = self.cells.iter().map(Text::width).max().unwrap_or_default();
-        let most = match self.fit {
+        let limit = match self.fit {
             Fit::Whole | Fit::Number => widest,
             Fit::Cut => cut,
             Fit::Wrap => wrapped,
         };
-        widest.min(most).max(self.heading.len())
+        widest.min(limit).max(self.heading.len())
     }
 
     /// Truncates cells in the middle if they would otherwise look alike, as numbered names do.
     fn keep_distinct(&mut self, width: usize) {
         let mut seen = HashMap::new();
-        let mut cells = self.cells.iter();
-        if cells.any(|cell| *seen.entry(cell.cut(width).to_string()).or_insert(cell) != cell) {
+        let is_ambiguous = self.cells.iter().any(|cell| {
+            let first = seen.entry(cell.cut(width).to_string()).or_insert(cell);
+            *first != cell
+        });
+
+        if is_ambiguous {
             self.cells = self.cells.iter().map(|cell| cell.cut_in_middle(width)).collect();
         }
     }
@@ -84,62 +93,90 @@ impl Column {
 
 /// Renders the heading and rows in at most `room` columns, or in full if `room` is unlimited.
 pub fn table(mut columns: Vec<Column>, room: usize) -> Vec<Text> {
-    columns.retain(|it| !it.is_optional || it.cells.iter().any(|cell| !cell.is_empty()));
-    for column in &mut columns {
-        let empty = column.cells.iter_mut().filter(|cell| cell.is_empty());
-        empty.for_each(|cell| *cell = Look::Faint.of("-"));
+    columns
+        .retain(|column| !column.is_optional || column.cells.iter().any(|cell| !cell.is_empty()));
+    for cell in columns.iter_mut().flat_map(|column| &mut column.cells) {
+        if cell.is_empty() {
+            *cell = Look::Faint.of("-");
+        }
     }
+
     let is_piped = room == UNLIMITED;
-    let widths = match is_piped {
-        true => columns.iter().map(|it| it.width(PIPED_COLUMNS, PROSE_COLUMNS)).collect(),
-        false => fitted(&mut columns, room),
+    let widths = if is_piped {
+        widths(&columns, PIPED_COLUMNS, PROSE_COLUMNS)
+    } else {
+        fitted(&mut columns, room)
     };
     for (column, width) in columns.iter_mut().zip(&widths) {
         if column.fit == Fit::Cut && !is_piped {
             column.keep_distinct(*width);
         }
     }
-    let row = |cell: &dyn Fn(&Column) -> Text| {
-        let cells = columns.iter().zip(&widths);
-        let cells: Vec<_> =
-            cells.map(|(it, width)| it.lines(&cell(it), *width, is_piped)).collect();
-        let line = |at: usize| {
-            let parts = cells.iter().zip(&widths);
-            let parts = parts.map(|(lines, width)| {
-                lines.get(at).cloned().unwrap_or_else(|| Text::blank(*width))
-            });
-            Text::join(parts, &" ".repeat(GAP_COLUMNS)).cut(room)
-        };
-        (0..cells.iter().map(Vec::len).max().unwrap_or_default()).map(line).collect::<Vec<_>>()
-    };
-    let mut lines = row(&|column| Look::Faint.of(&column.heading));
-    for at in 0..columns.first().map_or(0, |column| column.cells.len()) {
-        lines.extend(row(&|column| column.cells.get(at).cloned().unwrap_or_default()));
+
+    let mut lines = row(&columns, &widths, room, |column| Look::Faint.of(&column.heading));
+    let row_count = columns.first().map_or(0, |column| column.cells.len());
+    for index in 0..row_count {
+        lines.extend(row(&columns, &widths, room, |column| {
+            column.cells.get(index).cloned().unwrap_or_default()
+        }));
     }
     lines
 }
 
+/// Renders one row, which takes several lines if a cell wraps.
+fn row(
+    columns: &[Column],
+    widths: &[usize],
+    room: usize,
+    cell: impl Fn(&Column) -> Text,
+) -> Vec<Text> {
+    let cells: Vec<_> = columns
+        .iter()
+        .zip(widths)
+        .map(|(column, width)| column.lines(&cell(column), *width, room == UNLIMITED))
+        .collect();
+    let height = cells.iter().map(Vec::len).max().unwrap_or_default();
+
+    let mut lines = Vec::new();
+    for index in 0..height {
+        let parts = cells
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| cell.get(index).cloned().unwrap_or_else(|| Text::blank(*width)));
+        lines.push(Text::join(parts, &" ".repeat(GAP_COLUMNS)).cut(room));
+    }
+    lines
+}
+
+fn widths(columns: &[Column], cut: usize, wrapped: usize) -> Vec<usize> {
+    columns.iter().map(|column| column.width(cut, wrapped)).collect()
+}
+
+fn fits(widths: &[usize], room: usize) -> bool {
+    widths.iter().sum::<usize>() + GAP_COLUMNS * widths.len().saturating_sub(1) <= room
+}
+
 /// Drops the columns that do not fit and returns the widths of the rest.
 fn fitted(columns: &mut Vec<Column>, room: usize) -> Vec<usize> {
-    let widths = |columns: &[Column], cut, wrapped| -> Vec<usize> {
-        columns.iter().map(|column| column.width(cut, wrapped)).collect()
-    };
-    let fits = |widths: &[usize]| {
-        widths.iter().sum::<usize>() + GAP_COLUMNS * widths.len().saturating_sub(1) <= room
-    };
-    while !fits(&widths(columns, COMFORTABLE_COLUMNS, PROSE_COLUMNS)) {
+    while !fits(&widths(columns, COMFORTABLE_COLUMNS, PROSE_COLUMNS), room) {
         let Some(last) = columns.iter().rposition(|column| column.is_optional) else { break };
         columns.remove(last);
     }
-    while columns.len() > 1 && !fits(&widths(columns, NARROWEST_COLUMNS, NARROWEST_COLUMNS)) {
+    while columns.len() > 1 && !fits(&widths(columns, NARROWEST_COLUMNS, NARROWEST_COLUMNS), room) {
         columns.pop();
     }
-    let all = widths(columns, room, room);
-    let least = widths(columns, NARROWEST_COLUMNS, NARROWEST_COLUMNS);
-    let capped = |most: usize| -> Vec<usize> {
-        all.iter().zip(&least).map(|(all, least)| most.min(*all).max(*least)).collect()
-    };
-    (0..=room).rev().map(capped).find(|widths| fits(widths)).unwrap_or_else(|| capped(0))
+
+    // Lower a common cap until the table fits, so that the widest columns shrink first.
+    let widest = widths(columns, room, room);
+    let narrowest = widths(columns, NARROWEST_COLUMNS, NARROWEST_COLUMNS);
+    for cap in (0..=room).rev() {
+        let capped: Vec<_> =
+            widest.iter().zip(&narrowest).map(|(max, min)| cap.min(*max).max(*min)).collect();
+        if fits(&capped, room) {
+            return capped;
+        }
+    }
+    narrowest
 }
 
 #[cfg(test)]

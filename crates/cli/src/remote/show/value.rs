@@ -39,7 +39,7 @@ impl<'a> Reader<'a> {
         match value {
             Value::Null if is_never(field) => Look::Faint.of("never"),
             Value::Null => Text::default(),
-            Value::Bool(is_so) => Text::from(if *is_so { "yes" } else { "no" }),
+            Value::Bool(flag) => Text::from(if *flag { "yes" } else { "no" }),
             Value::Number(number) => match number.as_u64() {
                 Some(index) if matches!(field, "rule" | "rule_index") => {
                     rule_number(index).to_string().into()
@@ -48,12 +48,14 @@ impl<'a> Reader<'a> {
                 None => number.to_string().into(),
             },
             Value::String(word) => self.word(field, word),
-            Value::Array(all) => Text::join(all.iter().map(|one| self.value(field, one)), ", "),
+            Value::Array(items) => {
+                Text::join(items.iter().map(|item| self.value(field, item)), ", ")
+            }
             Value::Object(members) if members.values().all(Value::is_string) => {
-                let pair = |(name, value): (&String, _)| {
+                let pairs = members.iter().map(|(name, value)| {
                     Text::from(format!("{}={}", untrusted::word(name), text(value)))
-                };
-                Text::join(members.iter().map(pair), ", ")
+                });
+                Text::join(pairs, ", ")
             }
             Value::Object(_) => text(value).into(),
         }
@@ -62,7 +64,9 @@ impl<'a> Reader<'a> {
     /// Returns the long form, which adds the ID behind a name and the exact time.
     pub fn detailed(&self, field: &str, value: &Value) -> Text {
         match value {
-            Value::Array(all) => Text::join(all.iter().map(|one| self.detailed(field, one)), ", "),
+            Value::Array(items) => {
+                Text::join(items.iter().map(|item| self.detailed(field, item)), ", ")
+            }
             Value::String(word) if self.name(field, word).or(self.time(field, word)).is_some() => {
                 self.word(field, word) + " " + Look::Faint.of(format!("({})", text(value)))
             }
@@ -73,6 +77,11 @@ impl<'a> Reader<'a> {
     /// Like [`Self::value`], for a string.
     pub fn text(&self, field: &str, text: &str) -> Text {
         self.word(field, text)
+    }
+
+    /// Like [`Self::value`], for a list of strings.
+    pub fn list(&self, field: &str, items: &[String]) -> Text {
+        Text::join(items.iter().map(|item| self.word(field, item)), ", ")
     }
 
     /// Like [`Self::detailed`], for a string.
@@ -86,9 +95,10 @@ impl<'a> Reader<'a> {
     }
 
     fn word(&self, field: &str, word: &str) -> Text {
-        if let Some(known) = self.name(field, word).or_else(|| self.time(field, word)) {
-            return known.into();
+        if let Some(readable) = self.name(field, word).or_else(|| self.time(field, word)) {
+            return readable.into();
         }
+
         match field {
             _ if word.is_empty() => Text::default(),
             "status" | "decision" | "effect" => look_of(word).of(word.replace('_', " ")),
@@ -103,11 +113,17 @@ impl<'a> Reader<'a> {
     }
 
     fn name(&self, field: &str, id: &str) -> Option<String> {
-        self.names[id].as_str().filter(|_| can_refer(field)).map(untrusted::word)
+        if !can_refer(field) {
+            return None;
+        }
+        self.names[id].as_str().map(untrusted::word)
     }
 
     fn time(&self, field: &str, text: &str) -> Option<String> {
-        let at_ms = rfc3339::parse_ms(text).filter(|_| is_time(field))?;
+        if !is_time(field) {
+            return None;
+        }
+        let at_ms = rfc3339::parse_ms(text)?;
         Some(units::relative(at_ms, self.now_ms))
     }
 }
@@ -158,7 +174,8 @@ fn is_never(field: &str) -> bool {
     field == "expires_at" || (is_last && !field.ends_with("_expires_at"))
 }
 
-fn quantity(field: &str, number: u64) -> String {
+/// Formats a number in the unit that its field's name implies.
+pub fn quantity(field: &str, number: u64) -> String {
     match field {
         _ if field.ends_with("ttl") || field.ends_with("_seconds") => units::duration(number),
         _ if field.ends_with("_ms") => format!("{} ms", units::number(number)),
