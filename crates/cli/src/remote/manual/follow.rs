@@ -9,13 +9,15 @@ use clap::{ArgAction, ArgMatches, Command, value_parser};
 use serde_json::Value;
 
 use crate::{
-    Exit, Failure, flag, http, output, pasted,
+    Exit, Failure, flag, http,
+    model::{self, AuditEvent, AuditPage},
+    output, pasted,
     remote::{
         api::{
             client::Client,
             lookup::{self, Match},
             nouns,
-            render::{self, Format, items, text},
+            render::{self, Format},
             request::Request,
             stream::Stream,
         },
@@ -33,6 +35,7 @@ pub fn tail_command() -> Command {
     let lines = flag::with_value("lines", "NUMBER", lines).short('n').alias("limit");
     let after = flag::with_value("after", "SEQ", "Start after this event").alias("after-seq");
     let event = "Only show these events, such as token.denied or 'policy.*'";
+
     Command::new("tail")
         .about("Print the latest audit events and follow new ones")
         .arg(
@@ -54,9 +57,11 @@ struct Filter {
 impl Filter {
     async fn of(flags: &ArgMatches) -> Result<Self, Failure> {
         let events = flags.get_many::<String>("event").into_iter().flatten();
-        let agents = Vec::from_iter(nouns::with_prefix("agent"));
         let agent = match flags.get_one::<String>("agent-id") {
-            Some(given) => Some(lookup::id(flags, &agents, given, Match::AnyCase).await?),
+            Some(given) => {
+                let noun = nouns::with_prefix("agent");
+                Some(lookup::id(flags, noun.as_slice(), given, Match::AnyCase).await?)
+            }
             None => None,
         };
         Ok(Self { events: events.map(|name| name.trim().to_owned()).collect(), agent })
@@ -65,19 +70,25 @@ impl Filter {
     /// Builds the request for the latest matching events. The node rejects unknown event names.
     fn newest(&self, limit: u8) -> Request {
         let mut request = Request::get(&format!("/v1/audit?order=desc&limit={limit}"));
-        let events = (!self.events.is_empty()).then(|| self.events.join(","));
-        request.query.extend(events.map(|events| ("event".into(), events)));
-        request.query.extend(self.agent.clone().map(|agent| ("agent_id".into(), agent)));
+        if !self.events.is_empty() {
+            request = request.or_query("event", &self.events.join(","));
+        }
+        if let Some(agent) = &self.agent {
+            request = request.or_query("agent_id", agent);
+        }
         request
     }
 
-    fn passes(&self, event: &Value) -> bool {
-        let name = event["event"].as_str().unwrap_or_default();
-        let matches = |pattern: &String| {
-            pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start))
-        };
-        (self.events.is_empty() || self.events.iter().any(matches))
-            && self.agent.as_ref().is_none_or(|agent| event["agent_id"] == *agent)
+    fn passes(&self, event: &AuditEvent<'_>) -> bool {
+        if self.agent.is_some() && event.base.agent_id != self.agent {
+            return false;
+        }
+
+        self.events.is_empty()
+            || self.events.iter().any(|pattern| match pattern.strip_suffix('*') {
+                Some(prefix) => event.name.starts_with(prefix),
+                None => event.name == *pattern,
+            })
     }
 }
 
@@ -86,39 +97,48 @@ impl Filter {
 /// # Errors
 /// If the stream ends.
 pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
-    let (client, format) = (Client::new(flags, false)?, Format::of(flags));
-    let (filter, after) = (Filter::of(flags).await?, flags.get_one::<u64>("after").copied());
-    let usual = if format == Format::Table && after.is_none() { EARLIER_EVENTS } else { 0 };
-    let earlier = flags.get_one::<u8>("lines").copied().unwrap_or(usual);
+    let client = Client::new(flags, false)?;
+    let format = Format::of(flags);
+    let filter = Filter::of(flags).await?;
+    let after = flags.get_one::<u64>("after").copied();
+    let default = if format == Format::Table && after.is_none() { EARLIER_EVENTS } else { 0 };
+    let earlier = flags.get_one::<u8>("lines").copied().unwrap_or(default);
+
     // Open the stream first, so that no event falls between the page and the stream.
     let mut stream = Stream::open(&client, after).await?;
-    let page = client.send(&filter.newest(earlier.max(1))).await?;
+    let page: AuditPage = client.fetch(&filter.newest(earlier.max(1))).await?;
     if format == Format::Table && io::stderr().is_terminal() {
         output::note("following the audit log. Press Ctrl-C to stop");
     }
-    let mut printed = None;
-    for event in items(&page["data"]).iter().take(earlier.into()).rev() {
-        printed = event["seq"].as_u64();
-        if !output::pass_on(&shown(event, &page["names"], format)?)? {
+
+    let mut printed_seq = 0;
+    for json in page.data.iter().take(earlier.into()).rev() {
+        let event = AuditEvent::new(json);
+        printed_seq = event.base.seq;
+        if !output::pass_on(&shown(&event, &page.names, format)?)? {
             return Ok(());
         }
     }
+
     loop {
-        let event = stream.event().await?;
-        let is_wanted = event["seq"].as_u64() > printed && filter.passes(&event);
-        if is_wanted && !output::pass_on(&shown(&event, &stream.names, format)?)? {
+        let json = stream.event().await?;
+        let event = AuditEvent::new(&json);
+        if event.base.seq <= printed_seq || !filter.passes(&event) {
+            continue;
+        }
+        if !output::pass_on(&shown(&event, &stream.names, format)?)? {
             return Ok(());
         }
     }
 }
 
 /// Formats one event as terminal-safe output.
-fn shown(event: &Value, names: &Value, format: Format) -> Result<String, Failure> {
+fn shown(event: &AuditEvent<'_>, names: &Value, format: Format) -> Result<String, Failure> {
     Ok(match format {
         Format::Table => styled::joined(&show::events::streamed(event, names, styled::columns())),
-        Format::Json => untrusted::harmless(&format!("{event}\n")),
-        Format::Yaml => format!("---\n{}", render::yaml(event)?),
-        Format::Quiet => text(&event["id"]) + "\n",
+        Format::Json => untrusted::harmless(&format!("{}\n", event.json)),
+        Format::Yaml => format!("---\n{}", render::yaml(event.json)?),
+        Format::Quiet => untrusted::word(&event.base.id) + "\n",
     })
 }
 
@@ -137,25 +157,21 @@ pub fn listen_command() -> Command {
 pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
     let client = Client::new(flags, false)?;
     let to = pasted::with_scheme(flags.get_one::<String>("forward-to").map_or("", String::as_str));
-    let identity = client.send(&Request::get("/v1/session")).await?;
-    let organization = text(&identity["organization_id"]).parse();
-    let org = organization.map_err(|_| {
-        Failure::new(Exit::Usage, "webhooks belong to an organization: log in with an API key")
-    })?;
-    let is_test = identity["environment"] == "test";
-    let environment = if is_test { Environment::Test } else { Environment::Live };
-    let tenant = Tenant { org, environment };
+    let tenant = tenant(&client).await?;
     let secret = SigningSecret::mint();
     let receiver = http::client(&to, flags.get_one::<String>("ca-file").map(String::as_str))?;
     let mut stream = Stream::open(&client, None).await?;
+
     let mut lines = vec![Text::from(format!("Forwarding events to {to}. Press Ctrl-C to stop."))];
     lines.extend(styled::shown_once("signing secret", &secret.text()));
     lines.push(Text::default());
     styled::show(&lines)?;
+
     loop {
         let event = stream.event().await?;
         let message = Message::of(tenant, &event.to_string())
             .map_err(|error| Failure::new(Exit::Data, error.to_string()))?;
+
         let now_s = clock::now_ms() / 1_000;
         let id = message.event.to_string();
         let signature = signature(std::slice::from_ref(&secret), &id, now_s, &message.body);
@@ -166,6 +182,7 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
             .header("webhook-timestamp", now_s)
             .header("webhook-signature", signature)
             .body(message.body);
+
         let response = match request.send().await {
             Ok(response) if response.status().is_success() => {
                 Look::Good.of(response.status().to_string())
@@ -173,6 +190,23 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
             Ok(response) => Look::Bad.of(response.status().to_string()),
             Err(error) => Look::Bad.of(http::no_response(&to, &error).message),
         };
-        styled::show(&[Text::from(text(&event["event"])) + ": " + response])?;
+        styled::show(&[Text::from(untrusted::word(AuditEvent::new(&event).name))
+            + ": "
+            + response])?;
     }
+}
+
+/// Returns the organization and environment of the client's key.
+async fn tenant(client: &Client) -> Result<Tenant, Failure> {
+    let identity = client.identity().await?;
+    let Some(org) = identity.organization_id.and_then(|id| id.parse().ok()) else {
+        let message = "webhooks belong to an organization: log in with an API key";
+        return Err(Failure::new(Exit::Usage, message));
+    };
+
+    let environment = match identity.environment {
+        Some(model::Environment::Test) => Environment::Test,
+        _ => Environment::Live,
+    };
+    Ok(Tenant { org, environment })
 }

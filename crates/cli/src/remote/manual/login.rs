@@ -8,6 +8,7 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use super::session;
 use crate::{
     Exit, Failure, flag,
+    model::IdentityKind,
     output::{self, print},
     pasted,
     remote::api::{
@@ -15,7 +16,6 @@ use crate::{
         client::Client,
         contexts::Contexts,
         render,
-        request::Request,
     },
 };
 
@@ -39,31 +39,34 @@ pub fn command() -> Command {
 /// # Errors
 /// If the key is not valid, or cannot be stored.
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
-    let text = |name: &str| flags.get_one::<String>(name).cloned();
-    let (url, name) = (text("url").unwrap_or_default(), text("name").unwrap_or_default());
-    let ca_file = text("ca-file").map(|path| {
+    let url = flags.get_one::<String>("url").cloned().unwrap_or_default();
+    let name = flags.get_one::<String>("name").cloned().unwrap_or_default();
+    let ca_file = flags.get_one::<String>("ca-file").cloned().map(|path| {
         std::path::absolute(&path).map_or(path, |absolute| absolute.display().to_string())
     });
+
     // An email address would be parsed as a URL, and the key would be sent to its host.
     if pasted::is_secret(&url) || url.contains('@') {
         let message = "the argument must be a node URL. Run `authrai login URL`: it reads the API \
                        key from standard input to keep it out of the process list";
         return Err(Failure::new(Exit::Usage, message));
     }
+
     let key = pasted::secret(&read_key()?);
     let client = Client::with(&url, Key::new(&key, access::INPUT), ca_file.as_deref())?;
-    let identity = client.send(&Request::get("/v1/session")).await?;
-    let is_operator = identity["kind"] == "operator_key";
+    let identity = client.identity().await?;
+    let is_operator = identity.kind == IdentityKind::OperatorKey;
     Contexts::load()?.add(&name, &client.url, ca_file, key, is_operator)?;
-    let next = match is_operator {
-        true => "authrai org list".to_owned(),
-        false => format!(
-            "authrai agent list\nAgents: export AUTHRAI_ISSUER={}",
-            render::text(&identity["issuer"])
-        ),
+
+    let next = if is_operator {
+        "authrai org list".to_owned()
+    } else {
+        let issuer = render::or_dash(identity.issuer.as_deref());
+        format!("authrai agent list\nAgents: export AUTHRAI_ISSUER={issuer}")
     };
     let whose = session::whose(&identity);
     print(&format!("Logged in as {whose}. The context {name} is current.\n\nNext: {next}\n"))?;
+
     if std::env::var(access::URL).is_ok_and(|url| pasted::node_urls(&url) != client.url) {
         warn_of(access::URL);
     }
@@ -90,6 +93,7 @@ pub fn logout(flags: &ArgMatches) -> Result<(), Failure> {
         ),
         None => "You are not logged in. `authrai context` lists the stored contexts.\n".into(),
     })?;
+
     warn_of(access::API_KEY);
     warn_of(access::OPERATOR_KEY);
     Ok(())
@@ -106,23 +110,13 @@ fn warn_of(variable: &str) {
 fn read_key() -> Result<String, Failure> {
     let input = io::stdin();
     let mut line = String::new();
-    let read = if input.is_terminal() {
-        let _ = write!(io::stderr(), "API key or operator key: ");
-        let shown = tcgetattr(&input);
-        if let Ok(mut hidden) = shown.clone() {
-            hidden.local_modes.remove(LocalModes::ECHO);
-            let _ = tcsetattr(&input, OptionalActions::Now, &hidden);
-        }
-        let read = input.lock().read_line(&mut line);
-        if let Ok(shown) = shown {
-            let _ = tcsetattr(&input, OptionalActions::Now, &shown);
-        }
-        let _ = writeln!(io::stderr());
-        read
+    let result = if input.is_terminal() {
+        prompt_without_echo(&input, &mut line)
     } else {
         input.lock().read_line(&mut line)
     };
-    read.map_err(|error| output::unreadable(&"the key", &error))?;
+    result.map_err(|error| output::unreadable(&"the key", &error))?;
+
     match line.trim() {
         "" => Err(Failure::new(
             Exit::Usage,
@@ -130,4 +124,21 @@ fn read_key() -> Result<String, Failure> {
         )),
         key => Ok(key.to_owned()),
     }
+}
+
+fn prompt_without_echo(terminal: &io::Stdin, line: &mut String) -> io::Result<usize> {
+    let _ = write!(io::stderr(), "API key or operator key: ");
+    let original = tcgetattr(terminal);
+    if let Ok(mut silent) = original.clone() {
+        silent.local_modes.remove(LocalModes::ECHO);
+        let _ = tcsetattr(terminal, OptionalActions::Now, &silent);
+    }
+
+    let result = terminal.lock().read_line(line);
+
+    if let Ok(original) = original {
+        let _ = tcsetattr(terminal, OptionalActions::Now, &original);
+    }
+    let _ = writeln!(io::stderr());
+    result
 }

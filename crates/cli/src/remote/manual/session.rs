@@ -2,17 +2,19 @@
 
 use std::time::Duration;
 
+use authrai_sys::untrusted::word;
 use clap::{ArgMatches, Command};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     Failure,
+    model::{self, Environment, Identity, IdentityKind},
     output::print,
     remote::api::{
         access::Access,
         client::Client,
         flags::with_flags,
-        render::{self, Format, text},
+        render::{self, Format, joined, or_dash, text},
         request::Request,
     },
     styled::{self, Look, Text},
@@ -32,20 +34,32 @@ pub fn whoami_command() -> Command {
 /// If there is no key, or it is not valid.
 pub async fn whoami(flags: &ArgMatches) -> Result<(), Failure> {
     let client =
-        Client::new(flags, false).or_else(|none| Client::new(flags, true).or(Err(none)))?;
+        Client::new(flags, false).or_else(|failure| Client::new(flags, true).or(Err(failure)))?;
     let session = client.send(&Request::get("/v1/session")).await?;
     if Format::of(flags) != Format::Table {
         return render::print_response(&session, false, Format::of(flags));
     }
-    let [name, id] = ["name", "key_id"].map(|field| text(&session[field]));
-    let mut rows = vec![("Node", client.url.clone())];
-    rows.push(("Key", format!("{name} ({id}), from {}", client.source().unwrap_or_default())));
-    let fields = [("Expires", "expires_at"), ("Issuer", "issuer"), ("Permissions", "permissions")];
-    let is_shown = |value: &Value| !value.is_null() && *value != json!([]);
-    let fields = fields.into_iter().filter(|(_, field)| is_shown(&session[field]));
-    rows.extend(fields.map(|(label, field)| (label, text(&session[field]).replace(',', ", "))));
+
+    let identity: Identity = model::parse(&session)?;
+    let key = format!(
+        "{} ({}), from {}",
+        word(&identity.name),
+        or_dash(identity.key_id.as_deref()),
+        client.source().unwrap_or_default()
+    );
+    let mut rows = vec![("Node", client.url.clone()), ("Key", key)];
+    if let Some(expires_at) = &identity.expires_at {
+        rows.push(("Expires", word(expires_at)));
+    }
+    if let Some(issuer) = &identity.issuer {
+        rows.push(("Issuer", word(issuer)));
+    }
+    if !identity.permissions.is_empty() {
+        rows.push(("Permissions", joined(&identity.permissions, ", ")));
+    }
+
     let room = styled::columns();
-    let mut lines = Text::from(format!("Logged in as {}.", whose(&session))).wrapped(room);
+    let mut lines = Text::from(format!("Logged in as {}.", whose(&identity))).wrapped(room);
     lines.push(Text::default());
     for (label, value) in rows {
         lines.extend(Text::from(value).behind(Look::Faint.of(format!("{label:<13}")), room));
@@ -53,14 +67,15 @@ pub async fn whoami(flags: &ArgMatches) -> Result<(), Failure> {
     styled::show(&lines)
 }
 
-/// Describes who a `session` acts for, worded to follow "Logged in as".
-pub fn whose(session: &Value) -> String {
-    match session["kind"] == "operator_key" {
-        true => "an operator".into(),
-        false => {
-            format!("{} ({})", text(&session["organization_name"]), text(&session["environment"]))
-        }
+/// Describes who a key acts for, worded to follow "Logged in as".
+pub fn whose(identity: &Identity) -> String {
+    if identity.kind == IdentityKind::OperatorKey {
+        return "an operator".into();
     }
+
+    let organization = or_dash(identity.organization_name.as_deref());
+    let environment = or_dash(identity.environment.as_ref().map(Environment::as_str));
+    format!("{organization} ({environment})")
 }
 
 /// `authrai version`
@@ -73,17 +88,18 @@ pub fn version_command() -> Command {
 /// # Errors
 /// If a URL or context is invalid.
 pub async fn version(flags: &ArgMatches) -> Result<(), Failure> {
-    let own = env!("CARGO_PKG_VERSION");
+    let cli = env!("CARGO_PKG_VERSION");
     let client = Client::anonymous(Access::of(flags, false)?)?;
     let response = tokio::time::timeout(VERSION_WAIT, version_of(&client)).await;
     let node = response.ok().and_then(Result::ok);
+
     let url = &client.url;
     match (Format::of(flags), node) {
-        (Format::Table, Some(node)) => print(&format!("authrai {own}\nnode    {node} at {url}\n")),
-        (Format::Table, None) => print(&format!("authrai {own}\nNo response from {url}.\n")),
-        (Format::Quiet, _) => print(&format!("{own}\n")),
+        (Format::Table, Some(node)) => print(&format!("authrai {cli}\nnode    {node} at {url}\n")),
+        (Format::Table, None) => print(&format!("authrai {cli}\nNo response from {url}.\n")),
+        (Format::Quiet, _) => print(&format!("{cli}\n")),
         (format, node) => {
-            render::print_response(&json!({"client": own, "node": node, "url": url}), false, format)
+            render::print_response(&json!({"client": cli, "node": node, "url": url}), false, format)
         }
     }
 }
@@ -93,5 +109,6 @@ pub async fn version(flags: &ArgMatches) -> Result<(), Failure> {
 /// # Errors
 /// If no node responds.
 pub async fn version_of(client: &Client) -> Result<String, Failure> {
-    Ok(text(&client.send(&Request::get("/openapi.json")).await?["info"]["version"]))
+    let document = client.send(&Request::get("/openapi.json")).await?;
+    Ok(text(&document["info"]["version"]))
 }

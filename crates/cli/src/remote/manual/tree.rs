@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     Failure, flag,
+    model::{self, Token, TokenList},
     remote::{
         api::{
             client::Client,
@@ -19,7 +20,7 @@ use crate::{
         show::{
             names,
             table::{Column, Fit, table},
-            value::{self, Reader},
+            value::Reader,
         },
     },
     styled::{self, Look, Text},
@@ -57,36 +58,44 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let limit = flags.get_one::<u8>("limit").map_or(1, |limit| usize::from(*limit));
     let nouns: Vec<_> = ["agent", "tok"].into_iter().filter_map(nouns::with_prefix).collect();
     let id = lookup::id(flags, &nouns, given, Match::AnyCase).await?;
-    let (starts, has_more) = match id.parse::<TokenId>() {
-        Ok(_) => (vec![client.send(&Request::get(&format!("/v1/tokens/{id}"))).await?], false),
-        Err(_) => {
-            let page = client.send(&tokens("agent_id", &id)).await?;
-            (items(&page["data"]).to_vec(), page["has_more"] == true)
+    let (starts, has_more) = starting_tokens(&client, &id).await?;
+
+    let mut roots = Vec::new();
+    let mut fetched = HashMap::new();
+    for json in starts {
+        let token: Token = model::parse(&json)?;
+        let root = token.root_token_id.unwrap_or_else(|| token.token_id.clone());
+        if !roots.contains(&root) {
+            roots.push(root);
         }
-    };
-    let mut seen = HashSet::new();
-    let roots: Vec<_> = starts.iter().filter_map(root).filter(|root| seen.insert(*root)).collect();
-    let (mut forest, mut tops) = (Forest::default(), Vec::new());
+        fetched.insert(token.token_id, json);
+    }
+
+    let mut forest = Forest::default();
+    let mut root_tokens = Vec::new();
     for root in roots.iter().take(limit) {
-        let known = starts.iter().find(|token| token["token_id"] == *root).cloned();
-        tops.push(match known {
+        let token = match fetched.remove(root) {
             Some(token) => token,
             None => client.send(&Request::get(&format!("/v1/tokens/{root}"))).await?,
-        });
+        };
         forest.add(&client, root).await?;
-        forest.tokens.extend(tops.last().cloned());
+        forest.tokens.push(token.clone());
+        root_tokens.push(token);
     }
-    forest.names.extend(names::of(&client, &tops.into()).await);
+    forest.names.extend(names::of(&client, &root_tokens.into()).await);
+
     if has_more || roots.len() > limit {
         let shown = roots.len().min(limit);
         forest.notes.push(format!(
             "Showing the newest {shown}. For more, raise --limit or specify a token"
         ));
     }
-    let Forest { tokens, names, notes } = forest;
-    let page = json!({"data": tokens, "names": names});
+
+    let page = json!({"data": forest.tokens, "names": forest.names});
     match Format::of(flags) {
-        Format::Table => styled::show(&drawn(&page, &id, &notes, styled::columns())),
+        Format::Table => {
+            styled::show(&drawn(&model::parse(&page)?, &id, &forest.notes, styled::columns()))
+        }
         format => render::print_response(&page, true, format),
     }
 }
@@ -95,8 +104,16 @@ fn tokens(filter: &str, id: &str) -> Request {
     Request::get("/v1/tokens").or_query(filter, id).or_query("limit", "100")
 }
 
-fn root(token: &Value) -> Option<&str> {
-    token["root_token_id"].as_str().or(token["token_id"].as_str())
+/// Returns the token with this `id`, or the agent's newest tokens and whether it has more.
+async fn starting_tokens(client: &Client, id: &str) -> Result<(Vec<Value>, bool), Failure> {
+    if id.parse::<TokenId>().is_ok() {
+        let token = client.send(&Request::get(&format!("/v1/tokens/{id}"))).await?;
+        return Ok((vec![token], false));
+    }
+
+    let page = client.send(&tokens("agent_id", id)).await?;
+    let TokenList { has_more, .. } = model::parse(&page)?;
+    Ok((items(&page["data"]).to_vec(), has_more))
 }
 
 impl Forest {
@@ -108,6 +125,7 @@ impl Forest {
             self.tokens.extend_from_slice(items(&page["data"]));
             self.names.extend(page["names"].as_object().cloned().unwrap_or_default());
         }
+
         if request.is_some() {
             let rest = format!("`authrai token list --root-id {root} --all`");
             self.notes.push(format!("Older tokens are omitted. Run {rest} to list them all."));
@@ -117,57 +135,63 @@ impl Forest {
 }
 
 /// Renders a page of tokens as a table, highlighting `marked`.
-fn drawn(page: &Value, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
-    let (rows, reader) = (branches(items(&page["data"])), Reader::new(&page["names"]));
+fn drawn(page: &TokenList, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
+    let rows = branches(&page.data);
     if rows.is_empty() {
         return Text::from("The agent has no active tokens.").wrapped(room);
     }
-    let holder = |(branch, token): &(String, &Value)| {
-        let mark = if token["token_id"] == marked { " ←" } else { "" };
-        Look::Faint.of(branch)
-            + reader.value("agent_id", &token["agent_id"])
-            + Look::Strong.of(mark)
-    };
-    // If the subject is an agent, it is already shown at the root.
-    let person = |(_, token): &(String, &Value)| match token["subject"].as_str() {
-        Some(subject) if subject.parse::<AgentId>().is_ok() => Text::default(),
-        _ => reader.value("subject", &token["subject"]),
-    };
-    let column = |field: &str, fit| {
-        let cells = rows.iter().map(|(_, token)| reader.value(field, &token[field]));
-        Column::new(&value::label(field), fit, cells)
-    };
+
+    let reader = Reader::new(&page.names);
+    let tokens: Vec<_> = rows.iter().map(|(_, token)| *token).collect();
     let columns = vec![
-        Column::new("agent", Fit::Cut, rows.iter().map(holder)),
-        column("scope", Fit::Cut),
-        column("target_service", Fit::Cut),
-        column("expires_at", Fit::Whole),
-        column("token_id", Fit::Whole).optional(),
-        Column::new(&value::label("subject"), Fit::Cut, rows.iter().map(person)).optional(),
+        Column::of("agent", Fit::Cut, &rows, |(branch, token)| {
+            let mark = if token.token_id == marked { " ←" } else { "" };
+            Look::Faint.of(branch)
+                + reader.text("agent_id", &token.agent_id)
+                + Look::Strong.of(mark)
+        }),
+        Column::of("scope", Fit::Cut, &tokens, |token| reader.list("scope", &token.scope)),
+        Column::of("resource", Fit::Cut, &tokens, |token| {
+            reader.text("target_service", &token.target_service)
+        }),
+        Column::of("expires", Fit::Whole, &tokens, |token| {
+            reader.text("expires_at", &token.expires_at)
+        }),
+        Column::of("id", Fit::Whole, &tokens, |token| Look::Faint.of(&token.token_id)).optional(),
+        Column::of("on behalf of", Fit::Cut, &tokens, |token| person(token, &reader)).optional(),
     ];
+
     let mut lines = table(columns, room);
     lines.extend(notes.iter().flat_map(|note| styled::footnote(note, room)));
     lines
 }
 
+/// Names a token's subject, unless that is an agent, which is already shown at the root.
+fn person(token: &Token, reader: &Reader<'_>) -> Text {
+    if token.subject.parse::<AgentId>().is_ok() {
+        return Text::default();
+    }
+    reader.text("subject", &token.subject)
+}
+
 /// Returns the tokens in depth-first order, each with its tree-drawing prefix. `tokens` must be
 /// newest first. Roots keep that order, and children are listed oldest first.
-fn branches(tokens: &[Value]) -> Vec<(String, &Value)> {
-    let known: HashSet<_> = tokens.iter().filter_map(|token| token["token_id"].as_str()).collect();
-    let mut children: HashMap<Option<&str>, Vec<&Value>> = HashMap::new();
+fn branches(tokens: &[Token]) -> Vec<(String, &Token)> {
+    let ids: HashSet<_> = tokens.iter().map(|token| &token.token_id).collect();
+    let mut children: HashMap<Option<&String>, Vec<&Token>> = HashMap::new();
     for token in tokens {
-        let parent = token["parent_token_id"].as_str().filter(|parent| known.contains(parent));
+        let parent = token.parent_token_id.as_ref().filter(|parent| ids.contains(parent));
         children.entry(parent).or_default().push(token);
     }
-    let tops = children.remove(&None).unwrap_or_default().into_iter().rev();
-    let mut waiting: Vec<_> = tops.map(|token| (String::new(), String::new(), token)).collect();
+
+    let roots = children.remove(&None).unwrap_or_default().into_iter().rev();
+    let mut stack: Vec<_> = roots.map(|token| (String::new(), String::new(), token)).collect();
     let mut rows = Vec::new();
-    while let Some((branch, trunk, token)) = waiting.pop() {
-        let below = children.remove(&token["token_id"].as_str()).unwrap_or_default();
-        for (place, child) in below.into_iter().enumerate() {
-            let [branch, further] =
-                if place == 0 { ["└─ ", "   "] } else { ["├─ ", "│  "] };
-            waiting.push((format!("{trunk}{branch}"), format!("{trunk}{further}"), child));
+    while let Some((branch, trunk, token)) = stack.pop() {
+        let below = children.remove(&Some(&token.token_id)).unwrap_or_default();
+        for (index, child) in below.into_iter().enumerate() {
+            let (fork, indent) = if index == 0 { ("└─ ", "   ") } else { ("├─ ", "│  ") };
+            stack.push((format!("{trunk}{fork}"), format!("{trunk}{indent}"), child));
         }
         rows.push((branch, token));
     }
@@ -177,13 +201,13 @@ fn branches(tokens: &[Value]) -> Vec<(String, &Value)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::remote::api::render::text;
 
     #[test]
     fn every_token_is_drawn_under_its_parent_or_as_a_root() {
         let pairs = [("e", "gone"), ("d", "a"), ("c", "b"), ("b", "a"), ("a", "")];
         let tokens = pairs.map(|(id, parent)| json!({"token_id": id, "parent_token_id": parent}));
-        let row = |(branch, token): (String, &Value)| branch + &text(&token["token_id"]);
+        let tokens = model::parse_items(&json!(tokens));
+        let row = |(branch, token): (String, &Token)| branch + &token.token_id;
         let rows: Vec<_> = branches(&tokens).into_iter().map(row).collect();
         assert_eq!(rows, ["e", "a", "├─ b", "│  └─ c", "└─ d"]);
     }

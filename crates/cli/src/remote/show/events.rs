@@ -1,5 +1,6 @@
 //! Audit events as sentences, in a table or one at a time.
 
+use authrai_sys::untrusted::word;
 use serde_json::Value;
 
 use super::{
@@ -8,7 +9,7 @@ use super::{
     value::Reader,
 };
 use crate::{
-    remote::api::render::text,
+    model::AuditEvent,
     styled::{Look, Text, UNLIMITED},
 };
 
@@ -19,27 +20,31 @@ const LABEL_COLUMNS: usize = 9;
 pub fn columns(events: &[Value], reader: &Reader<'_>) -> Vec<Column> {
     let (labels, sentences): (Vec<_>, Vec<_>) =
         events.iter().map(|event| sentence::of(event, reader)).unzip();
-    let faint = |field: &'static str| events.iter().map(move |it| Look::Faint.of(text(&it[field])));
+    let events: Vec<_> = events.iter().map(AuditEvent::new).collect();
+
     vec![
-        Column::new("seq", Fit::Number, faint("seq")),
-        Column::new("when", Fit::Whole, events.iter().map(|it| reader.value("at", &it["at"]))),
+        Column::of("seq", Fit::Number, &events, |event| Look::Faint.of(event.base.seq.to_string())),
+        Column::of("when", Fit::Whole, &events, |event| reader.text("at", &event.base.at)),
         Column::new("what", Fit::Whole, labels),
         Column::new("", Fit::Wrap, sentences),
-        Column::new("event", Fit::Whole, faint("event")).optional(),
-        Column::new("at", Fit::Whole, faint("at")).optional(),
+        Column::of("event", Fit::Whole, &events, |event| Look::Faint.of(word(event.name)))
+            .optional(),
+        Column::of("at", Fit::Whole, &events, |event| Look::Faint.of(word(&event.base.at)))
+            .optional(),
     ]
 }
 
 /// Formats a streamed event. Times are absolute, because the lines stay on screen. On a terminal,
 /// today's date is omitted.
-pub fn streamed(event: &Value, names: &Value, room: usize) -> Vec<Text> {
+pub fn streamed(event: &AuditEvent<'_>, names: &Value, room: usize) -> Vec<Text> {
     let reader = Reader::new(names);
-    let at = event["at"].as_str().unwrap_or_default();
+    let at = event.base.at.as_str();
     let at = match (at.get(..10), at.get(11..19)) {
         _ if room == UNLIMITED => at.to_owned(),
         (Some(day), Some(time)) if reader.is_today(day) => format!("{time}Z"),
         (day, _) => day.unwrap_or(at).to_owned(),
     };
-    let (label, sentence) = sentence::of(event, &reader);
+
+    let (label, sentence) = sentence::of(event.json, &reader);
     sentence.behind(Look::Faint.of(at) + "  " + label.padded(LABEL_COLUMNS) + "  ", room)
 }
