@@ -151,11 +151,6 @@ pub fn joined(values: &[String], separator: &str) -> String {
     values.iter().map(|value| untrusted::word(value)).collect::<Vec<_>>().join(separator)
 }
 
-/// Returns an unsigned integer, or 0 for any other value.
-pub fn count(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_default()
-}
-
 /// Returns an array's items, or an empty slice for any other value.
 pub fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)

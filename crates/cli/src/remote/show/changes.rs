@@ -1,95 +1,105 @@
 //! The changes in a configuration plan, as a diff.
 
+use authrai_sys::untrusted::word;
 use serde_json::Value;
 
 use super::{flow::value, sentence, tool_changes, units::number, value::Reader};
 use crate::{
+    model::{ConfiguredKind, FieldChange, PlannedAction, PlannedChange},
     output::counted,
-    remote::api::render::{count, items, text},
+    remote::api::render::items,
     styled::{Look, Text},
 };
 
-/// Each action, its sign, and its color.
-const ACTIONS: [(&str, &str, Look); 3] =
-    [("create", "+ ", Look::Good), ("update", "~ ", Look::Waiting), ("delete", "- ", Look::Bad)];
-
 /// Returns each change with its fields, and the totals.
-pub fn lines(changes: &[Value], room: usize) -> Vec<Text> {
+pub fn lines(changes: &[PlannedChange], room: usize) -> Vec<Text> {
     if changes.is_empty() {
         return Text::from("No changes. The environment matches the files.").wrapped(room);
     }
-    let mut lines = Vec::new();
-    for change in changes {
-        let (_, sign, look) =
-            ACTIONS.into_iter().find(|it| change["action"] == it.0).unwrap_or(ACTIONS[1]);
-        let is_revoked = change["action"] == "delete" && change["kind"] == "agent";
-        let effect = if is_revoked { " (revoked, with its tokens)" } else { "" };
-        lines.extend((subject(change) + effect).behind(look.of(sign), room));
-        let is_new = change["action"] == "create";
-        let fields = items(&change["fields"]).iter().filter(|it| !is_new || it["field"] != "name");
-        lines.extend(fields.flat_map(|it| field(it, is_new, room)));
-        lines.extend(revocations(change, room));
-    }
-    let totals = ACTIONS.map(|(action, ..)| {
-        format!(
-            "{} to {action}",
-            number(changes.iter().filter(|it| it["action"] == action).count() as u64)
-        )
-    });
+
+    let mut lines: Vec<_> = changes.iter().flat_map(|change| diff(change, room)).collect();
+    let totals =
+        [PlannedAction::Create, PlannedAction::Update, PlannedAction::Delete].map(|action| {
+            let count = changes.iter().filter(|change| change.action == action).count();
+            format!("{} to {}", number(count as u64), action.as_str())
+        });
+
     lines.push(Text::default());
     lines.extend(Look::Strong.of(format!("Plan: {}.", totals.join(", "))).wrapped(room));
     lines
 }
 
+fn diff(change: &PlannedChange, room: usize) -> Vec<Text> {
+    let sign = match change.action {
+        PlannedAction::Create => Look::Good.of("+ "),
+        PlannedAction::Delete => Look::Bad.of("- "),
+        PlannedAction::Update | PlannedAction::Unrecognized(_) => Look::Waiting.of("~ "),
+    };
+    let is_revoked = change.action == PlannedAction::Delete && change.kind == ConfiguredKind::Agent;
+    let effect = if is_revoked { " (revoked, with its tokens)" } else { "" };
+    let mut lines = (subject(change) + effect).behind(sign, room);
+
+    let is_new = change.action == PlannedAction::Create;
+    for changed in change.fields.iter().filter(|changed| !is_new || changed.field != "name") {
+        lines.extend(field(changed, is_new, room));
+    }
+
+    lines.extend(revocations(change, room));
+    lines
+}
+
 /// Says what a change to a resource revokes. For a new resource, that is usually nothing.
-fn revocations(change: &Value, room: usize) -> Vec<Text> {
-    let Some(revokes) = change.get("revokes") else { return Vec::new() };
-    let counts = [("tokens", "token"), ("grants", "grant"), ("approvals", "approval")];
-    let is_complete = revokes["is_complete"] != false;
-    let is_nothing = is_complete && counts.iter().all(|(field, _)| count(&revokes[field]) == 0);
-    if is_nothing && change["action"] == "create" {
+fn revocations(change: &PlannedChange, room: usize) -> Vec<Text> {
+    let Some(revokes) = &change.revokes else { return Vec::new() };
+    let is_nothing =
+        revokes.is_complete && revokes.tokens == 0 && revokes.grants == 0 && revokes.approvals == 0;
+    if is_nothing && change.action == PlannedAction::Create {
         return Vec::new();
     }
 
-    let [tokens, grants, approvals] =
-        counts.map(|(field, noun)| counted(number(count(&revokes[field])), noun));
-    let bound = if is_complete { "" } else { "at least " };
+    let tokens = counted(number(revokes.tokens), "token");
+    let grants = counted(number(revokes.grants), "grant");
+    let approvals = counted(number(revokes.approvals), "approval");
+    let bound = if revokes.is_complete { "" } else { "at least " };
     let sentence = format!("This revokes {bound}{tokens}, {grants} and {approvals}.");
     Look::Waiting.of(sentence).behind(Text::blank(4), room)
 }
 
 /// Names the object of a change: `trusted issuer GitHub`.
-pub fn subject(change: &Value) -> Text {
-    Text::from(text(&change["kind"]).replace('_', " "))
-        + " "
-        + Look::Strong.of(text(&change["name"]))
+pub fn subject(change: &PlannedChange) -> Text {
+    let kind = word(change.kind.as_str()).replace('_', " ");
+    Text::from(kind) + " " + Look::Strong.of(word(&change.name))
 }
 
 /// Confirms an apply, and says how to get the secrets that it discarded.
-pub fn applied(changes: &[Value], room: usize) -> Vec<Text> {
+pub fn applied(changes: &[PlannedChange], room: usize) -> Vec<Text> {
     let done = Text::from(format!("Applied {}.", counted(number(changes.len() as u64), "change")));
     let mut lines = done.behind(Look::Good.of("✓") + " ", room);
-    for (kind, unless, hint) in [
-        ("agent", "public_key", "To get a new agent's secret key: authrai agent rotate-key AGENT"),
-        (
-            "webhook",
-            "format",
-            "To get a new webhook's signing secret: authrai webhook rotate-secret WEBHOOK",
-        ),
-    ] {
-        let mut created =
-            changes.iter().filter(|it| it["action"] == "create" && it["kind"] == kind);
-        if created.any(|it| items(&it["fields"]).iter().all(|it| it["field"] != unless)) {
-            lines.extend(Look::Faint.of(hint).wrapped(room));
-        }
+
+    if creates_without(changes, &ConfiguredKind::Agent, "public_key") {
+        let hint = "To get a new agent's secret key: authrai agent rotate-key AGENT";
+        lines.extend(Look::Faint.of(hint).wrapped(room));
+    }
+    if creates_without(changes, &ConfiguredKind::Webhook, "format") {
+        let hint = "To get a new webhook's signing secret: authrai webhook rotate-secret WEBHOOK";
+        lines.extend(Look::Faint.of(hint).wrapped(room));
     }
     lines
 }
 
-fn field(change: &Value, is_new: bool, room: usize) -> Vec<Text> {
-    let (name, old, new) = (text(&change["field"]), &change["old"], &change["new"]);
+/// Returns whether a change creates an object of this `kind` that does not set `field`.
+fn creates_without(changes: &[PlannedChange], kind: &ConfiguredKind, field: &str) -> bool {
+    changes
+        .iter()
+        .filter(|change| change.action == PlannedAction::Create && change.kind == *kind)
+        .any(|change| change.fields.iter().all(|changed| changed.field != field))
+}
+
+fn field(FieldChange { field, old, new }: &FieldChange, is_new: bool, room: usize) -> Vec<Text> {
+    let name = word(field);
     let head = Text::from(format!("    {name}: "));
-    let has_objects = [old, new].iter().any(|it| items(it).iter().any(Value::is_object));
+    let has_objects = items(old).iter().chain(items(new)).any(Value::is_object);
+
     match name.as_str() {
         "rules" => changed_rules(items(old), items(new), room),
         "tools" if !items(new).is_empty() && (is_new || old.is_array()) => {
@@ -102,21 +112,22 @@ fn field(change: &Value, is_new: bool, room: usize) -> Vec<Text> {
         _ if is_new && !has_objects => value(new).behind(head, room),
         // Null is not an empty list: it often allows everything.
         _ if new.is_array() && (old.is_array() || is_new) && !is_reordered(old, new) => {
-            let removed = items(old)
-                .iter()
-                .filter(|it| !items(new).contains(it))
-                .map(|it| (it, "- ", Look::Bad));
-            let added = items(new)
-                .iter()
-                .filter(|it| !items(old).contains(it))
-                .map(|it| (it, "+ ", Look::Good));
-            let lines = removed
-                .chain(added)
-                .map(|(it, sign, look)| value(it).behind(head.clone() + look.of(sign), room));
-            lines.flatten().collect()
+            changed_items(&head, items(old), items(new), room)
         }
         _ => (value(old) + " → " + value(new)).behind(head, room),
     }
+}
+
+/// Returns a line for each removed item, and then for each added one.
+fn changed_items(head: &Text, old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
+    let mut lines = Vec::new();
+    for removed in old.iter().filter(|item| !new.contains(item)) {
+        lines.extend(value(removed).behind(head.clone() + Look::Bad.of("- "), room));
+    }
+    for added in new.iter().filter(|item| !old.contains(item)) {
+        lines.extend(value(added).behind(head.clone() + Look::Good.of("+ "), room));
+    }
+    lines
 }
 
 /// Names a resource's tools. Without a list, it admits any.
@@ -126,17 +137,18 @@ fn tool_list(tools: &Value) -> Text {
 }
 
 fn is_reordered(old: &Value, new: &Value) -> bool {
-    items(old).len() == items(new).len() && items(old).iter().all(|it| items(new).contains(it))
+    items(old).len() == items(new).len() && items(old).iter().all(|item| items(new).contains(item))
 }
 
 /// Returns the old and new rule at each position where they differ.
 fn changed_rules(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
-    let (mut lines, reader) = (Vec::new(), Reader::new(&Value::Null));
-    for place in (0..old.len().max(new.len())).filter(|place| old.get(*place) != new.get(*place)) {
+    let reader = Reader::new(&Value::Null);
+    let mut lines = Vec::new();
+    for index in (0..old.len().max(new.len())).filter(|index| old.get(*index) != new.get(*index)) {
         for (rules, look, sign) in [(old, Look::Bad, '-'), (new, Look::Good, '+')] {
-            let Some(one) = rules.get(place) else { continue };
-            let head = look.of(format!("    {sign} rule {}: ", place + 1));
-            lines.extend(sentence::rule(one, &reader).behind(head, room));
+            let Some(rule) = rules.get(index) else { continue };
+            let head = look.of(format!("    {sign} rule {}: ", index + 1));
+            lines.extend(sentence::rule(rule, &reader).behind(head, room));
         }
     }
     lines
@@ -157,7 +169,7 @@ mod tests {
             (json!(["a", "b"]), json!(["b", "a"]), "    f: [a, b] → [b, a]"),
             (json!("x → y"), json!({"k": 1}), "    f: \"x → y\" → {k: 1}"),
         ] {
-            let lines = field(&json!({"field": "f", "old": old, "new": new}), false, 80);
+            let lines = field(&FieldChange { field: "f".into(), old, new }, false, 80);
             assert_eq!(Text::join(lines, "|").to_string(), shown);
         }
     }

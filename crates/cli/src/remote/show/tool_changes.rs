@@ -61,23 +61,23 @@ fn overview(tool: &Value) -> Text {
 }
 
 fn differences(old: &Value, new: &Value) -> Vec<Text> {
-    let mut found = Vec::new();
+    let mut changes = Vec::new();
     for field in keys(old, new).into_iter().filter(|field| old[field] != new[field]) {
         match field {
-            "hidden" if new[field] == true => found.push("is now hidden".into()),
-            "hidden" => found.push("is no longer hidden".into()),
-            "input_schema" => compare_schemas("arguments", &old[field], &new[field], &mut found),
-            _ => found.push(arrow(field, &old[field], &new[field])),
+            "hidden" if new[field] == true => changes.push("is now hidden".into()),
+            "hidden" => changes.push("is no longer hidden".into()),
+            "input_schema" => compare_schemas("arguments", &old[field], &new[field], &mut changes),
+            _ => changes.push(arrow(field, &old[field], &new[field])),
         }
     }
-    found
+    changes
 }
 
 /// Adds the differences between the schemas of `path`. The node bounds their depth.
-fn compare_schemas(path: &str, old: &Value, new: &Value, found: &mut Vec<Text>) {
+fn compare_schemas(path: &str, old: &Value, new: &Value, changes: &mut Vec<Text>) {
     if old.is_null() != new.is_null() {
         let change = if old.is_null() { "is now declared" } else { "is no longer declared" };
-        found.push(format!("{path} {change}").into());
+        changes.push(format!("{path} {change}").into());
         return;
     }
 
@@ -88,23 +88,27 @@ fn compare_schemas(path: &str, old: &Value, new: &Value, found: &mut Vec<Text>) 
             "properties" => {
                 for name in keys(before, after) {
                     let path = format!("{path}.{}", untrusted::word(name));
-                    compare_schemas(&path, &before[name], &after[name], found);
+                    compare_schemas(&path, &before[name], &after[name], changes);
                 }
             }
-            "items" => compare_schemas(&format!("{path}[]"), before, after, found),
+            "items" => compare_schemas(&format!("{path}[]"), before, after, changes),
             "required" => {
-                let [before, after] = [before, after].map(|names| Value::from(items(names)));
-                found.push(arrow(&format!("{path} required"), &before, &after));
+                let before = Value::from(items(before));
+                let after = Value::from(items(after));
+                changes.push(arrow(&format!("{path} required"), &before, &after));
             }
-            _ => found.push(arrow(&format!("{path} {keyword}"), before, after)),
+            _ => changes.push(arrow(&format!("{path} {keyword}"), before, after)),
         }
     }
 }
 
 /// Returns the keys of two objects, either of which may be null.
 fn keys<'a>(old: &'a Value, new: &'a Value) -> BTreeSet<&'a str> {
-    let objects = [old, new].into_iter().filter_map(Value::as_object);
-    objects.flat_map(|object| object.keys().map(String::as_str)).collect()
+    [old, new]
+        .into_iter()
+        .filter_map(Value::as_object)
+        .flat_map(|object| object.keys().map(String::as_str))
+        .collect()
 }
 
 fn arrow(label: &str, old: &Value, new: &Value) -> Text {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgMatches, Command, value_parser};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     Failure, flag,
@@ -23,6 +23,7 @@ pub fn command() -> Command {
         "FOLDER",
         "Write one file per section there, replacing those files",
     );
+
     with_connection(
         Command::new("export")
             .about("Print the current configuration as YAML, without secrets")
@@ -38,15 +39,24 @@ pub fn command() -> Command {
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let mut request = Request::get("/v1/configuration");
     if let Some(only) = flags.get_many::<String>("only") {
-        request = request.or_query("only", &Vec::from_iter(only.map(String::as_str)).join(","));
+        let only: Vec<_> = only.map(String::as_str).collect();
+        request = request.or_query("only", &only.join(","));
     }
     let configuration = Client::new(flags, false)?.send(&request).await?;
-    let present = SECTIONS.into_iter().filter(|it| configuration[it] != Value::Null);
-    let sections = present.map(|it| Ok((it, yaml(&json!({it: configuration[it]}))?)));
-    let sections = sections.collect::<Result<Vec<_>, Failure>>()?;
+
+    let mut sections = Vec::new();
+    for section in SECTIONS {
+        let value = &configuration[section];
+        if !value.is_null() {
+            sections.push((section, yaml(&json!({section: value}))?));
+        }
+    }
+
     let Some(folder) = flags.get_one::<PathBuf>("out") else {
-        return print(&Vec::from_iter(sections.into_iter().map(|(_, text)| text)).join("\n"));
+        let texts: Vec<_> = sections.into_iter().map(|(_, text)| text).collect();
+        return print(&texts.join("\n"));
     };
+
     std::fs::create_dir_all(folder).map_err(|error| unwritable(folder, &error))?;
     for (section, text) in sections {
         let path = folder.join(format!("{section}.yaml"));

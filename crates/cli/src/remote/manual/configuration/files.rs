@@ -12,11 +12,11 @@ use crate::{Exit, Failure};
 pub struct Files {
     /// The merged sections, as `POST /v1/configuration/plan` takes them.
     pub configuration: Value,
-    /// For each section, what adds to it, in order.
+    /// The parts of each section, in order.
     parts: BTreeMap<String, Vec<Part>>,
 }
 
-/// A share of a section.
+/// The entries that one source contributes to a section.
 struct Part {
     /// The index of its first entry in the merged section.
     start: usize,
@@ -119,9 +119,9 @@ impl Files {
     fn merge(&mut self, section: &str, value: Value, definition: Definition) -> bool {
         let mut start = 0;
         match (&mut self.configuration[section], value) {
-            (Value::Array(all), Value::Array(more)) => {
-                start = all.len();
-                all.extend(more);
+            (Value::Array(entries), Value::Array(more)) => {
+                start = entries.len();
+                entries.extend(more);
             }
             (unset @ Value::Null, value) => *unset = value,
             _ => return false,
@@ -210,31 +210,27 @@ impl Files {
         self.resolve_jwks_uris(&variable)?;
         self.resolve_client_secrets(&variable)?;
 
-        let mut fault = None;
+        let mut error = None;
         let webhooks = self.configuration.get_mut("webhooks").and_then(Value::as_array_mut);
         for (index, webhook) in webhooks.into_iter().flatten().enumerate() {
-            let is_chat = |url| match webhook["format"].as_str() {
-                Some(format) => format != "standard",
-                None => format_of(url).is_chat(),
-            };
             match (webhook["url"].as_str(), webhook["url_env"].as_str()) {
-                (Some(_), Some(_)) => fault = Some((index, "and url_env are mutually exclusive")),
-                (Some(url), None) if is_chat(url) => {
-                    fault = Some((
+                (Some(_), Some(_)) => error = Some((index, "and url_env are mutually exclusive")),
+                (Some(url), None) if is_chat(webhook, url) => {
+                    error = Some((
                         index,
                         "is a secret; put it in an environment variable, and name that in url_env",
                     ));
                 }
                 (None, Some(name)) => {
-                    webhook["url"] = variable(name).filter(|it| !it.is_empty()).into();
+                    webhook["url"] = variable(name).filter(|url| !url.is_empty()).into();
                 }
                 _ => {}
             }
         }
-        fault.map_or(Ok(()), |(index, message)| {
-            let (place, _) = self.locate(&format!("webhooks[{index}].url"));
-            Err(invalid(&format!("{place}url {message}")))
-        })
+
+        let Some((index, message)) = error else { return Ok(()) };
+        let (place, _) = self.locate(&format!("webhooks[{index}].url"));
+        Err(invalid(&format!("{place}url {message}")))
     }
 
     /// Maps a path in the configuration, such as `agents[3].owner`, to a prefix like `a.yaml:12: ` and
@@ -274,6 +270,13 @@ impl Files {
             }
             Definition::Derived(origins) => find_origin(origins, rest),
         }
+    }
+}
+
+fn is_chat(webhook: &Value, url: &str) -> bool {
+    match webhook["format"].as_str() {
+        Some(format) => format != "standard",
+        None => format_of(url).is_chat(),
     }
 }
 

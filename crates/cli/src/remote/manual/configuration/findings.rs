@@ -1,6 +1,6 @@
 //! Errors, warnings and notes about a configuration, each with its file and line.
 
-use authrai_core::policy::path_in_words;
+use authrai_core::{policy::path_in_words, wording::UNKNOWN_FIELD};
 use authrai_sys::untrusted;
 use clap::ArgMatches;
 use serde_json::Value;
@@ -8,19 +8,26 @@ use serde_json::Value;
 use super::files::Files;
 use crate::{
     Exit, Failure,
+    model::{self, FieldError, PlanWarning, PlanWarningLevel},
     output::counted,
     styled::{self, Look, Text},
 };
 
 /// Builds the failure for the `errors` of a 422 problem, each with a `field` and a `message`.
 pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
+    let errors: Vec<_> = errors.iter().map(model::parse_or_default).collect();
+    invalid_fields(files, &errors)
+}
+
+pub(super) fn invalid_fields(files: &Files, errors: &[FieldError]) -> Failure {
     let mut report = "the configuration is not valid, so nothing was changed:".to_owned();
-    for error in errors {
-        let path = error["field"].as_str().unwrap_or_default();
+    for FieldError { field: path, message } in errors {
         let (place, field) = files.locate(path.strip_prefix("configuration.").unwrap_or(path));
         let field = path_in_words(&field);
-        let message = error["message"].as_str().unwrap_or_default();
-        let message = message.replace("field of this request", "known field");
+        let message = match message.strip_prefix(UNKNOWN_FIELD) {
+            Some(suggestion) => &format!("is not a known field{suggestion}"),
+            None => message,
+        };
 
         report += "\n  ";
         report += &untrusted::line(&format!("{place}{field} {message}"));
@@ -31,13 +38,13 @@ pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
 
 /// Returns one line for each of a plan's `warnings`, which have a `level`, a `path` and a `message`.
 pub fn lines(files: &Files, warnings: &[Value]) -> Vec<Text> {
-    warnings.iter().map(|warning| line(files, warning)).collect()
+    warnings.iter().map(|warning| line(files, &model::parse_or_default(warning))).collect()
 }
 
-fn line(files: &Files, warning: &Value) -> Text {
+fn line(files: &Files, warning: &PlanWarning) -> Text {
     let level = if is_note(warning) { Look::Faint.of("note") } else { Look::Waiting.of("warning") };
-    let (place, field) = files.locate(warning["path"].as_str().unwrap_or_default());
-    let message = warning["message"].as_str().unwrap_or_default();
+    let (place, field) = files.locate(&warning.path);
+    let message = &warning.message;
 
     if field.is_empty() {
         return level + format!(": {message}");
@@ -61,7 +68,8 @@ pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
 /// # Errors
 /// With [`Exit::Data`] if the flag is set and there is a warning. Notes never fail.
 pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Failure> {
-    let count = warnings.iter().filter(|warning| !is_note(warning)).count();
+    let count =
+        warnings.iter().map(model::parse_or_default).filter(|warning| !is_note(warning)).count();
     if count == 0 || !flags.get_flag("strict") {
         return Ok(());
     }
@@ -73,6 +81,6 @@ pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Fail
     Err(Failure::new(Exit::Data, message))
 }
 
-fn is_note(warning: &Value) -> bool {
-    warning["level"] == "note"
+fn is_note(warning: &PlanWarning) -> bool {
+    warning.level == PlanWarningLevel::Note
 }

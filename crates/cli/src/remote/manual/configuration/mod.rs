@@ -32,7 +32,7 @@ use crate::{
         api::{
             client::Client,
             flags::with_flags,
-            render::{self, Format, count, items},
+            render::{self, Format},
         },
         show::{changes, replay},
     },
@@ -99,16 +99,15 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
     let format = Format::of(flags);
     show(&plan, files, format)?;
 
-    let policy_changes = items(&plan.response["policy_changes"]);
     if format != Format::Table {
         print(&plan.response, format)?;
-    } else if !policy_changes.is_empty() {
-        styled::show(&replay::show(client, flags, &plan.response).await)?;
+    } else if !plan.details.policy_changes.is_empty() {
+        styled::show(&replay::show(client, flags, &plan.details).await)?;
     }
 
     plan.check_conflicts(files)?;
     findings::enforce_strict(plan.warnings(), flags)?;
-    if plan.changes().is_empty() {
+    if plan.details.changes.is_empty() {
         return Ok(());
     }
 
@@ -128,30 +127,29 @@ pub async fn apply(client: &Client, files: &Files, flags: &ArgMatches) -> Result
     plan.check_conflicts(files)?;
     findings::enforce_strict(plan.warnings(), flags)?;
 
-    if !plan.changes().is_empty() {
+    if !plan.details.changes.is_empty() {
         plan.check_permissions()?;
         plan.confirm(Confirm::of(flags))?;
         plan = plan.apply(client, files).await?;
 
         if format == Format::Table {
-            styled::show(&changes::applied(plan.changes(), styled::columns()))?;
+            styled::show(&changes::applied(&plan.details.changes, styled::columns()))?;
         }
     }
 
     if format == Format::Table { Ok(()) } else { print(&plan.response, format) }
 }
 
-/// Shows a plan's changes and warnings. Other formats than tables reserve standard output for data.
+/// Shows a plan's changes and warnings. Machine-readable formats get only warnings, on stderr.
 fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
     if format == Format::Table {
-        let uncompared = count(&plan.response["uncompared"]);
-        if plan.changes().is_empty() && uncompared > 0 {
-            let secrets = counted(uncompared, "secret");
+        if plan.details.changes.is_empty() && plan.details.uncompared > 0 {
+            let secrets = counted(plan.details.uncompared, "secret");
             let summary =
                 format!("{secrets} could not be compared. Everything else is up to date.");
             styled::show(&styled::Text::from(summary).wrapped(styled::columns()))?;
         } else {
-            styled::show(&changes::lines(plan.changes(), styled::columns()))?;
+            styled::show(&changes::lines(&plan.details.changes, styled::columns()))?;
         }
         findings::show(files, plan.warnings())?;
     } else {
@@ -160,10 +158,10 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
         }
     }
 
-    if let unlisted @ 1.. = count(&plan.response["unlisted"]) {
+    if plan.details.unlisted > 0 {
         output::note(&format!(
             "note: the files do not list {}, which --prune would delete",
-            counted(unlisted, "existing object")
+            counted(plan.details.unlisted, "existing object")
         ));
     }
     Ok(())

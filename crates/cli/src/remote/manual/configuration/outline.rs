@@ -8,9 +8,18 @@ use serde::{
 };
 use serde_saphyr::Spanned;
 
-/// A value's children: each one's path segment (`.name` or `[2]`), line, and own outline.
+/// The keys or items of a YAML value.
 #[derive(Default)]
-pub struct Outline(Vec<(String, u64, Outline)>);
+pub struct Outline {
+    children: Vec<Child>,
+}
+
+struct Child {
+    /// Its path segment: `.name` or `[2]`.
+    segment: String,
+    line: u64,
+    outline: Outline,
+}
 
 impl Outline {
     /// Returns the line of `path`, such as `agents[3].owner`, or of its nearest ancestor that exists.
@@ -19,12 +28,14 @@ impl Outline {
     }
 
     fn line_within(&self, path: &str) -> Option<u64> {
-        self.0.iter().find_map(|(segment, line, child)| {
-            let rest = path
-                .strip_prefix(segment)
-                .filter(|it| it.is_empty() || it.starts_with(['.', '[']))?;
-            child.line_within(rest).or(Some(*line))
-        })
+        for child in &self.children {
+            if let Some(rest) = path.strip_prefix(&child.segment)
+                && (rest.is_empty() || rest.starts_with(['.', '[']))
+            {
+                return Some(child.outline.line_within(rest).unwrap_or(child.line));
+            }
+        }
+        None
     }
 }
 
@@ -54,14 +65,20 @@ impl<'de> Visitor<'de> for Outline {
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
         while let Some(item) = items.next_element::<Spanned<Self>>()? {
-            self.0.push((format!("[{}]", self.0.len()), item.referenced.line(), item.value));
+            let segment = format!("[{}]", self.children.len());
+            self.children.push(Child {
+                segment,
+                line: item.referenced.line(),
+                outline: item.value,
+            });
         }
         Ok(self)
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
-        while let Some((key, value)) = members.next_entry::<Spanned<String>, Self>()? {
-            self.0.push((format!(".{}", key.value), key.referenced.line(), value));
+        while let Some((key, outline)) = members.next_entry::<Spanned<String>, Self>()? {
+            let segment = format!(".{}", key.value);
+            self.children.push(Child { segment, line: key.referenced.line(), outline });
         }
         Ok(self)
     }

@@ -7,12 +7,13 @@ use super::{files::Files, findings};
 use crate::{
     Exit, Failure,
     confirm::Confirm,
+    model::{self, ConfigurationPlan, ConfiguredKind, PlannedAction, PlannedChange, Problem},
     output::counted,
     progress,
     remote::{
         api::{
             client::Client,
-            render::{items, text},
+            render::{items, joined},
             request::Request,
         },
         show::changes,
@@ -24,8 +25,10 @@ const NAMES_MAX: usize = 10;
 
 /// The changes that make an environment match some files.
 pub struct Plan {
-    /// The node's `ConfigurationPlan`.
+    /// The node's response, as `--output json` prints it.
     pub response: Value,
+    /// The parsed response.
+    pub details: ConfigurationPlan,
     prune: bool,
     overwrite: Vec<String>,
 }
@@ -44,7 +47,7 @@ impl Plan {
     ) -> Result<Self, Failure> {
         let body = json!({"prune": prune, "overwrite": overwrite});
         let response = send(client, files, "plan", body).await?;
-        Ok(Self { response, prune, overwrite })
+        Ok(Self { details: model::parse(&response)?, response, prune, overwrite })
     }
 
     /// Makes exactly the planned changes, and returns them.
@@ -52,10 +55,11 @@ impl Plan {
     /// # Errors
     /// If the environment has changed since the plan, or the request fails.
     pub async fn apply(&self, client: &Client, files: &Files) -> Result<Self, Failure> {
-        let digest = &self.response["digest"];
+        let digest = &self.details.digest;
         let body = json!({"prune": self.prune, "overwrite": self.overwrite, "digest": digest});
         let response = send(client, files, "apply", body).await?;
-        Ok(Self { response, prune: self.prune, overwrite: self.overwrite.clone() })
+        let details = model::parse(&response)?;
+        Ok(Self { response, details, prune: self.prune, overwrite: self.overwrite.clone() })
     }
 
     /// Returns the changes, each with an `action`, a `kind`, a `name` and `fields`.
@@ -73,22 +77,21 @@ impl Plan {
     /// # Errors
     /// If it lacks a permission.
     pub fn check_permissions(&self) -> Result<(), Failure> {
-        let missing: Vec<_> =
-            items(&self.response["missing_permissions"]).iter().map(text).collect();
+        let missing = &self.details.missing_permissions;
         if missing.is_empty() {
             return Ok(());
         }
 
         let message = format!(
             "these changes need a key that also has {}. Nothing was changed",
-            missing.join(", ")
+            joined(missing, ", ")
         );
         Err(Failure::new(Exit::Denied, message))
     }
 
     /// Fails if a change would restore access that was withdrawn by hand.
     pub(super) fn check_conflicts(&self, files: &Files) -> Result<(), Failure> {
-        let conflicts = items(&self.response["conflicts"]);
+        let conflicts = &self.details.conflicts;
         if conflicts.is_empty() {
             return Ok(());
         }
@@ -97,10 +100,9 @@ impl Plan {
             "the files would restore access that was withdrawn by hand, so nothing was changed:"
                 .to_owned();
         for conflict in conflicts {
-            let (place, _) = files.locate(conflict["path"].as_str().unwrap_or_default());
-            let message = conflict["message"].as_str().unwrap_or_default();
+            let (place, _) = files.locate(&conflict.path);
             report += "\n  ";
-            report += &untrusted::line(&format!("{place}{message}"));
+            report += &untrusted::line(&format!("{place}{}", conflict.message));
         }
 
         report += "\nUpdate the files to match `authrai export`. To restore the access instead, add \
@@ -110,17 +112,18 @@ impl Plan {
 
     /// Asks before deleting objects or moving resources.
     pub(super) fn confirm(&self, confirm: Confirm) -> Result<(), Failure> {
+        let changes = &self.details.changes;
         let mut effects = Vec::new();
 
         // Without `--prune`, the only deletions are identities that are being replaced.
         let deleted: Vec<_> =
-            self.changes().iter().filter(|change| change["action"] == "delete").collect();
+            changes.iter().filter(|change| change.action == PlannedAction::Delete).collect();
         if self.prune && !deleted.is_empty() {
             let count = counted(deleted.len(), "object");
             effects.push(format!("This deletes {count}: {}.", names(&deleted)));
         }
 
-        let moved: Vec<_> = self.changes().iter().filter(|change| is_move(change)).collect();
+        let moved: Vec<_> = changes.iter().filter(|change| is_move(change)).collect();
         if !moved.is_empty() {
             effects.push(format!(
                 "This changes the identifier of {}, and revokes all tokens, grants and approvals \
@@ -133,22 +136,22 @@ impl Plan {
     }
 }
 
-fn is_move(change: &Value) -> bool {
-    change["kind"] == "resource"
-        && change["action"] == "update"
-        && items(&change["fields"]).iter().any(|field| field["field"] == "identifier")
+fn is_move(change: &PlannedChange) -> bool {
+    change.kind == ConfiguredKind::Resource
+        && change.action == PlannedAction::Update
+        && change.fields.iter().any(|field| field.field == "identifier")
 }
 
-fn names(changed: &[&Value]) -> String {
-    let shown = changed.iter().take(NAMES_MAX);
-    let mut names: Vec<_> = shown.map(|change| changes::subject(change).to_string()).collect();
+fn names(changed: &[&PlannedChange]) -> String {
+    let mut names: Vec<_> =
+        changed.iter().take(NAMES_MAX).map(|change| changes::subject(change).to_string()).collect();
     if changed.len() > NAMES_MAX {
         names.push("…".to_owned());
     }
     names.join(", ")
 }
 
-/// Gives a failed request another exit code than 1, which `plan` reserves for drift.
+/// Keeps a failed request from exiting with 1, which `plan` reserves for drift.
 fn not_drift(failure: Failure) -> Failure {
     let exit = if failure.exit == Exit::Negative { Exit::TryAgain } else { failure.exit };
     Failure::new(exit, failure.message)
@@ -172,12 +175,15 @@ async fn send(
         Ok(plan) => return Ok(plan),
         Err(rejected) => rejected,
     };
-    let errors = items(&problem["errors"]);
-    Err(match problem["status"].as_u64() {
-        Some(422) if !errors.is_empty() => findings::invalid(files, errors),
-        Some(401 | 403) => Failure::new(Exit::Denied, failure.message),
-        Some(409 | 429) => Failure::new(Exit::TryAgain, failure.message),
-        Some(400..500) => Failure::new(Exit::Data, failure.message),
-        _ => Failure::new(Exit::Unavailable, failure.message),
-    })
+
+    let problem: Problem = model::parse_or_default(&problem);
+    let errors = problem.errors.unwrap_or_default();
+    let exit = match problem.status {
+        422 if !errors.is_empty() => return Err(findings::invalid_fields(files, &errors)),
+        401 | 403 => Exit::Denied,
+        409 | 429 => Exit::TryAgain,
+        400..500 => Exit::Data,
+        _ => Exit::Unavailable,
+    };
+    Err(Failure::new(exit, failure.message))
 }

@@ -11,7 +11,7 @@ pub fn command() -> Command {
 }
 
 /// Runs `authrai schema`. The OpenAPI document lacks the `tests` section, so the caller passes its
-/// schema, and by name the `schemas` that it refers to.
+/// schema, along with the named `schemas` that it refers to.
 ///
 /// # Errors
 /// If standard output cannot be written.
@@ -32,7 +32,7 @@ pub fn run(tests: Value, mut schemas: Map<String, Value>) -> Result<(), Failure>
 
 /// Moves everything that `schema` refers to into `definitions`, and removes OpenAPI's own keywords.
 fn detach(schema: &mut Value, schemas: &Map<String, Value>, definitions: &mut Map<String, Value>) {
-    let name = schema["$ref"].as_str().and_then(|it| it.rsplit('/').next()).map(str::to_owned);
+    let name = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next()).map(str::to_owned);
     if let Some(name) = name {
         schema["$ref"] = json!(format!("#/$defs/{name}"));
         if !definitions.contains_key(&name) {
@@ -41,12 +41,19 @@ fn detach(schema: &mut Value, schemas: &Map<String, Value>, definitions: &mut Ma
             definitions.insert(name, definition);
         }
     }
+
     match schema {
         Value::Object(members) => {
             members.retain(|keyword, _| keyword != "discriminator" && !keyword.starts_with("x-"));
-            members.values_mut().for_each(|member| detach(member, schemas, definitions));
+            for member in members.values_mut() {
+                detach(member, schemas, definitions);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| detach(item, schemas, definitions)),
+        Value::Array(items) => {
+            for item in items {
+                detach(item, schemas, definitions);
+            }
+        }
         _ => {}
     }
 }

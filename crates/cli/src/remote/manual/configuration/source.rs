@@ -119,18 +119,19 @@ pub(super) fn invalid(message: &str) -> Failure {
 }
 
 /// Adds `path` or, if it is a folder, the YAML and JSON files below it, in order of their names.
-fn collect(path: &Path, all: &mut Vec<PathBuf>) -> Result<(), Failure> {
+fn collect(path: &Path, paths: &mut Vec<PathBuf>) -> Result<(), Failure> {
     if !path.is_dir() {
         let path = path.strip_prefix(".").unwrap_or(path);
-        if !all.iter().any(|known| known == path) {
-            all.push(path.to_owned());
+        if !paths.iter().any(|listed| listed == path) {
+            paths.push(path.to_owned());
         }
         return Ok(());
     }
 
-    let entries =
-        path.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    let mut entries: Vec<PathBuf> = entries.map_err(|error| unreadable(&path.display(), &error))?;
+    let mut entries: Vec<PathBuf> = path
+        .read_dir()
+        .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect())
+        .map_err(|error| unreadable(&path.display(), &error))?;
     entries.sort();
 
     for entry in entries {
@@ -140,7 +141,7 @@ fn collect(path: &Path, all: &mut Vec<PathBuf>) -> Result<(), Failure> {
             && !name.ends_with(".schema.json")
             && (is_document || entry.is_dir())
         {
-            collect(&entry, all)?;
+            collect(&entry, paths)?;
         }
     }
     Ok(())
