@@ -111,12 +111,14 @@ impl Gate {
     #[must_use]
     pub fn time_bounds(&self, now: Reading) -> TimeBounds {
         let boottime_ms = now.boottime_ns / 1_000_000;
+
         // A concurrent renewal may give us one bound from the old lease and one from the new. That
         // is safe, because both leases' bounds are valid.
+        let earliest_offset = self.earliest_ms.load(Ordering::Acquire);
+        let latest_offset = self.latest_ms.load(Ordering::Acquire);
         TimeBounds {
-            earliest_ms: boottime_ms
-                .saturating_add_signed(self.earliest_ms.load(Ordering::Acquire)),
-            latest_ms: boottime_ms.saturating_add_signed(self.latest_ms.load(Ordering::Acquire)),
+            earliest_ms: boottime_ms.saturating_add_signed(earliest_offset),
+            latest_ms: boottime_ms.saturating_add_signed(latest_offset),
         }
     }
 

@@ -331,13 +331,14 @@ impl Granter {
         if own_only && appended_by.node == self.node && appended_by.term > self.newest_term {
             return RevokeDecision::WaitUntil { left_ns: None, holders: Vec::new() };
         }
+
         let Some(epoch) = &mut self.epoch else { return RevokeDecision::EpochEnded };
         let epoch_leader = EntryLeader { term: epoch.term, node: self.node };
         if own_only && appended_by != epoch_leader {
             return RevokeDecision::EpochEnded;
         }
 
-        let earlier_ns = if self.rules.keep(Rule::EpochStartWait) && !self.sole {
+        let earlier_epochs_ns = if self.rules.keep(Rule::EpochStartWait) && !self.sole {
             epoch.table.left_ns(now, epoch.started)
         } else {
             0
@@ -355,7 +356,7 @@ impl Granter {
             grants_ns = 0;
         }
 
-        match earlier_ns.max(grants_ns) {
+        match earlier_epochs_ns.max(grants_ns) {
             0 => {
                 epoch.penalties.acknowledged(index);
                 RevokeDecision::Ready
@@ -461,8 +462,8 @@ impl LeaderEpoch {
             .is_some_and(|(_, commit)| published < *commit)
     }
 
-    /// Records a commit index and its time. Only the newest mark older than the allowed lag is ever
-    /// needed, so most marks are dropped.
+    /// Records a commit index and its time. [`Self::lags`] reads only the most recent mark that has
+    /// reached the lag limit, so earlier ones are dropped.
     fn mark(&mut self, now: Reading, commit: u64, params: &Params) {
         let lag_ns = params.lag_max_ns();
         while self.marks.get(1).is_some_and(|(at, _)| now.shortest_since(*at) >= lag_ns) {

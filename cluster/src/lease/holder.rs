@@ -20,7 +20,7 @@ use crate::base::ids::{Boot, NodeId};
 /// The result of processing a grant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GrantResult {
-    /// The lease is in the gate.
+    /// The lease is in effect.
     Usable,
     /// The lease becomes usable once the published view reaches this index.
     Waits {
@@ -126,6 +126,7 @@ impl Holder {
         if grant.boot != self.boot {
             return GrantResult::Unmatched;
         }
+
         let position = self.sent.iter().position(|(nonce, _)| *nonce == grant.nonce);
         let Some((_, requested)) = position.and_then(|position| self.sent.remove(position)) else {
             return GrantResult::Unmatched;

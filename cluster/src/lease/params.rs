@@ -96,8 +96,8 @@ impl Params {
     ///
     /// # Errors
     ///
-    /// Returns an error if `length_ns` is longer than the other nodes wait, or if the renewal
-    /// interval does not fit it.
+    /// Returns an error if `length_ns` is below the minimum or above the cluster-wide maximum, or
+    /// if `renew_ns` is zero or more than half of `length_ns`.
     pub fn shortened(self, length_ns: u64, renew_ns: u64) -> Result<Params, InvalidParams> {
         if !(LENGTH_MIN_NS..=self.longest_ns).contains(&length_ns) {
             return Err(InvalidParams::Length { length_ns });

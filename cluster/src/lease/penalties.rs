@@ -93,7 +93,7 @@ impl Penalties {
     /// Returns whether `node` is penalized at `now`.
     pub(super) fn has_penalty(&self, now: Reading, node: NodeId) -> bool {
         let penalty = self.records.get(&node).and_then(|record| record.penalty);
-        penalty.is_some_and(|penalty| penalty.lasts(now))
+        penalty.is_some_and(|penalty| penalty.is_active(now))
     }
 
     /// Lifts the penalty on `node` and clears its delay history.
@@ -105,20 +105,20 @@ impl Penalties {
 impl Record {
     fn add_delay(&mut self, now: Reading, is_voter: bool, first_length: Duration) {
         let last_delay = self.last_delay.replace(now);
-        if self.penalty.is_some_and(|penalty| penalty.lasts(now)) {
+        if self.penalty.is_some_and(|penalty| penalty.is_active(now)) {
             return;
         }
 
         // A penalized member has no lease and cannot cause delays, so also measure the window from
         // the end of its last penalty.
         let is_repeated = last_delay.is_some_and(|at| elapsed(now, at) <= VOTER_DELAYS_WITHIN)
-            || self.penalty.is_some_and(|last| last.over_for(now) <= VOTER_DELAYS_WITHIN);
+            || self.penalty.is_some_and(|last| last.since_end(now) <= VOTER_DELAYS_WITHIN);
         if is_voter && !is_repeated {
             return;
         }
 
         let length = match self.penalty {
-            Some(last) if last.over_for(now) < LEASE_PENALTY_RESET_AFTER => {
+            Some(last) if last.since_end(now) < LEASE_PENALTY_RESET_AFTER => {
                 (last.length * 2).min(LEASE_PENALTY_MAX)
             }
             _ => first_length,
@@ -128,12 +128,12 @@ impl Record {
 }
 
 impl Penalty {
-    fn lasts(self, now: Reading) -> bool {
+    fn is_active(self, now: Reading) -> bool {
         elapsed(now, self.since) < self.length
     }
 
     /// Returns the time since the penalty ended.
-    fn over_for(self, now: Reading) -> Duration {
+    fn since_end(self, now: Reading) -> Duration {
         elapsed(now, self.since).saturating_sub(self.length)
     }
 }

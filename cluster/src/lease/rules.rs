@@ -79,7 +79,7 @@ impl Rules {
     /// Every rule.
     pub const ALL: Rules = Rules { broken: 0 };
 
-    /// Returns every rule except `rule`, which breaks the guarantee.
+    /// Disables `rule`. This breaks the guarantee.
     #[cfg(test)]
     #[must_use]
     pub fn without(rule: Rule) -> Rules {

@@ -155,7 +155,7 @@ impl Table {
             .any(|grant| self.left_ns(now, grant.at) > 0)
     }
 
-    /// Returns the grants of each process that `node` has run.
+    /// Returns the grants held by `node`, grouped by boot.
     fn boots_of(&self, node: NodeId) -> impl Iterator<Item = &HolderGrants> {
         self.held.range((node, Boot(0))..=(node, Boot(u64::MAX))).map(|(_, held)| held)
     }
