@@ -47,7 +47,7 @@ pub struct Config {
     pub scrub_pause: Duration,
     /// Peer settings. Without them, the node is a single-node cluster.
     pub peers: Option<PeerConfig>,
-    /// The nodes that found a cluster, or join it without an operator. Empty by default.
+    /// The nodes that may bootstrap or join the cluster without an operator. Empty by default.
     pub founding: Founding,
     /// Peer timeouts.
     pub timing: Timing,

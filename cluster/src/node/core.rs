@@ -167,15 +167,16 @@ impl<M: Machine> Core<M> {
         *self.rebuilding.borrow()
     }
 
-    /// Returns whether `membership` contains this node. Early in the log, its id may still belong
-    /// to the member that it replaces.
+    /// Returns whether `membership` contains this node's id and data directory. The id alone is not
+    /// enough: in older entries, it may refer to the member that this node replaced.
     pub(crate) fn is_in(&self, membership: &StoredMembership) -> bool {
         let member = membership.membership().get_node(&self.identity.node);
         member.is_some_and(|member| member.directory == self.identity.directory)
     }
 
-    /// Returns whether the data directory belongs to a current or former member. A rebuild loses
-    /// the membership, and a crash may leave it in the log but unapplied.
+    /// Returns whether the data directory belongs to a current or former member. The applied
+    /// membership alone cannot tell, because it is lost in a rebuild and may lag the log after a
+    /// crash.
     pub(crate) fn has_joined(&self) -> bool {
         self.is_rebuilding()
             || self.members.was_removed(self.identity.node)

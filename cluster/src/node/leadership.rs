@@ -117,7 +117,7 @@ fn lag(metrics: &Metrics, node: u64) -> u64 {
     next.saturating_sub(next_on_node)
 }
 
-/// Returns the last entry that this leader knows `node` to have.
+/// Returns the last entry known to be replicated to `node`.
 pub(in crate::node) fn matched(metrics: &Metrics, node: u64) -> Option<LogId> {
     *metrics.replication.as_ref()?.get(&node)?
 }

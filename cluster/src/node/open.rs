@@ -51,7 +51,7 @@ impl Opened {
         let (done, result) = tokio::sync::oneshot::channel();
         self.writer.send(Job::Barrier(done));
         self.writer.send(Job::Stop);
-        self.writer_thread.ended("the writer").await;
+        self.writer_thread.join("the writer").await;
 
         let Opened { store, _lock: lock, .. } = self;
         let closing = self.tasks.spawn_blocking(move || {
@@ -109,6 +109,7 @@ pub(crate) fn open<M: Machine>(
     if new_directory == NewDirectory::None && !identity::exists(&dir) {
         return Err(StartError::NotInitialized { dir: dir.to_path_buf() });
     }
+
     let lock = dir.lock()?;
     if dir.is_restoring() {
         return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() });
@@ -173,21 +174,21 @@ struct StoredParts {
 impl StoredParts {
     fn read(
         config: &Config,
-        path: &DataDir,
+        dir: &DataDir,
         tasks: &Tasks,
         store: &Arc<Store>,
         newest_version: u32,
         new_directory: NewDirectory,
     ) -> Result<StoredParts, StartError> {
-        let start_error = |e| StartError::fatal(path, e);
+        let start_error = |e| StartError::fatal(dir, e);
         let fatal = FatalCell::default();
-        let fresh = NewIdentity {
+        let new_identity = NewIdentity {
             node: config.node_id,
             cluster: config.cluster_id,
             joined: new_directory == NewDirectory::Join,
-            rebuilding: rebuild::is_in_progress(path),
+            rebuilding: rebuild::is_in_progress(dir),
         };
-        let identity = identity::check_or_write(path, store, fresh, tasks)?;
+        let identity = identity::check_or_write(dir, store, new_identity, tasks)?;
 
         let version = store
             .with(|trees| {
@@ -200,19 +201,21 @@ impl StoredParts {
             return Err(start_error(Fatal::VersionUnknown { version, newest: newest_version }));
         }
 
-        let snapshots = Snapshots::open(path, identity.cluster)?;
-        let (log, metadata) = LogShared::open(path, store.clone(), fatal.clone())?;
+        let snapshots = Snapshots::open(dir, identity.cluster)?;
+        let (log, metadata) = LogShared::open(dir, store.clone(), fatal.clone())?;
         let newest = snapshots.last_log_id();
         check_completeness(&log, newest.as_ref()).map_err(start_error)?;
-        let skips = Skips::open(path, store, &config.skip_entries).map_err(start_error)?;
+
+        let skips = Skips::open(dir, store, &config.skip_entries).map_err(start_error)?;
         check_skips(&log, newest.as_ref(), &skips).map_err(start_error)?;
+
         if !metadata.vote_file.others().is_empty() {
             // A peer can replace a corrupt snapshot, so detect corruption before the machine
             // restores it.
             snapshots.check_newest().map_err(start_error)?;
         }
 
-        let journal = JournalShared::open(path, config.journal_tail_bytes).map_err(start_error)?;
+        let journal = JournalShared::open(dir, config.journal_tail_bytes).map_err(start_error)?;
         if let Some(mark_error) = &metadata.mark_error {
             journal.damage.report(mark_error);
         }
@@ -223,7 +226,7 @@ impl StoredParts {
 
 fn assemble<M: Machine>(
     config: &Config,
-    path: &DataDir,
+    dir: &DataDir,
     tasks: &Tasks,
     stored: StoredParts,
     machine: M,
@@ -232,8 +235,9 @@ fn assemble<M: Machine>(
     let journal = Arc::new(journal.with_remnants(M::remnant));
     let snapshots = Arc::new(snapshots);
     let shared = Arc::new(log);
-    let (clock_file, clock_record) = ClockFile::open(path)
-        .map_err(|e| StartError::io(path, &path.join("clock"), "opening", &e))?;
+    let (clock_file, clock_record) =
+        ClockFile::open(dir).map_err(|e| StartError::io(dir, &dir.join("clock"), "opening", &e))?;
+
     let tail = Tail::new(config.snapshot_every_entries, config.snapshot_every_bytes);
     let progress = Arc::new(Progress::new(tail));
     let others = metadata.vote_file.others().to_vec();
@@ -256,10 +260,10 @@ fn assemble<M: Machine>(
         tasks.clone(),
     );
 
-    if let Err(e) = restore_state(&mut apply, &shared, path) {
+    if let Err(e) = restore_state(&mut apply, &shared, dir) {
         // The writer is idle, so just stop it and report the restore error.
         writer.send(Job::Stop);
-        return Err(StartError::fatal(path, e));
+        return Err(StartError::fatal(dir, e));
     }
 
     let parts = Parts {
@@ -273,9 +277,9 @@ fn assemble<M: Machine>(
         fatal,
         clock_file,
         clock_record,
-        rebuilding: rebuild::is_in_progress(path),
+        rebuilding: rebuild::is_in_progress(dir),
         others,
-        pledge: pledge::read(path),
+        pledge: pledge::read(dir),
     };
     Ok((parts, thread))
 }

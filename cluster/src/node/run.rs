@@ -88,8 +88,8 @@ impl<M: Machine> Node<M> {
     ///
     /// Returns once the cluster has admitted the node, which then catches up and is promoted in the
     /// background. An operator must admit it; `on_waiting` is called once with the details that the
-    /// operator needs. Nodes in [`Config::founding`] need no operator, and found the cluster if it
-    /// does not exist yet.
+    /// operator needs. Nodes in [`Config::founding`] need no operator, and bootstrap the cluster if
+    /// it does not exist yet.
     pub async fn join(
         config: Config,
         machine: M,
@@ -346,7 +346,7 @@ impl<M: Machine> Node<M> {
         // The tail can be replayed from the log, but sealing it lets it survive log corruption.
         let sealed = core.with_journal(JournalShared::seal_and_close).await;
         let closed = self.opened.close().await.and(sealed);
-        self.scrub_thread.ended("the journal scrubber").await;
+        self.scrub_thread.join("the journal scrubber").await;
         core.fatal.get().map_or(closed, Err)
     }
 }
@@ -482,7 +482,8 @@ async fn stop_serving_on_fatal<M: Machine>(core: Arc<Core<M>>) {
 
 /// Reports a fatal error if the engine stops unexpectedly.
 async fn watch_consensus<M: Machine>(core: Arc<Core<M>>) {
-    // The channel closes with the engine. Unlike the full metrics, it is quiet during writes.
+    // This channel closes when the engine stops. Unlike the full metrics, it does not fire on every
+    // write.
     let mut server = core.raft.server_metrics();
     while server.changed().await.is_ok() {}
 

@@ -77,8 +77,8 @@ impl Tasks {
 
     /// Runs `future` on the node's runtime, whichever runtime awaits it. Dropping the call cancels it.
     ///
-    /// Use this for work that opens a socket or takes an async lock. On an overloaded runtime, such
-    /// work would stall everything that shares them.
+    /// Use this for work that opens a socket or takes an async lock. If it ran on an overloaded
+    /// application runtime, it would stall every other user of that socket or lock.
     pub(crate) async fn run<T: Send + 'static>(&self, future: Pending<'static, T>) -> T {
         let runtime = match self {
             Tasks::Dedicated(runtime) if !runtime::is_current() => runtime,
@@ -210,7 +210,7 @@ pub(crate) enum Worker {
 
 impl Worker {
     /// Joins a worker that has been told to stop. If it panicked, logs an error with its `name`.
-    pub(crate) async fn ended(self, name: &str) {
+    pub(crate) async fn join(self, name: &str) {
         let succeeded = match self {
             Worker::Thread(thread) => {
                 let joining = tokio::task::spawn_blocking(move || thread.join().is_ok());

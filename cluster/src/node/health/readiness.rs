@@ -86,7 +86,7 @@ impl<M: Machine> Core<M> {
 
         let clock = if is_leader {
             let error = self.timestamps.stamp(self.progress.newest_ms()).err();
-            // Without responses from other voters, there is no clock to agree with.
+            // Without a lease, `Skewed` may just mean that the other voters are unreachable.
             error.filter(|error| has_lease || *error != ClockError::Skewed)
         } else if has_lease {
             self.timestamps.follower_error(self.time_bounds())

@@ -23,7 +23,7 @@ use crate::peer::link::Target;
 struct Sample {
     node: u64,
     round_trip: Duration,
-    /// The code of the reason why the voter is not ready.
+    /// The voter's [`NotReady`] tag, or 0 if it is ready.
     not_ready: u8,
 }
 

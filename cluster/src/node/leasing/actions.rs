@@ -64,11 +64,11 @@ impl<M: Machine> Driver<M> {
     fn start_round(&self, round: Round) {
         let raft = self.core.raft.clone();
         let events = self.core.leasing.events.clone();
-        let within = Duration::from_nanos(self.params.longest_ns() / 2);
+        let round_timeout = Duration::from_nanos(self.params.longest_ns() / 2);
 
         self.core.environment.tasks.spawn(async move {
             let read = raft.get_read_linearizer(ReadPolicy::ReadIndex);
-            let commit = match timeout(within, read).await {
+            let commit = match timeout(round_timeout, read).await {
                 Ok(Ok(confirmed)) => Some(confirmed.read_log_id().index()),
                 Ok(Err(_)) | Err(_) => None,
             };
@@ -81,17 +81,20 @@ impl<M: Machine> Driver<M> {
         let Some(leader) = self.leader else { return };
         if leader == self.node {
             self.granter.report(self.core.now(), leader, &report);
-        } else if self.reporting {
-            self.to_report = Some(report);
-        } else {
-            self.reporting = true;
-            let events = self.core.leasing.events.clone();
-            let sending = self.send(leader, Rpc::LeaseReport, report, self.lease_length());
-            self.core.environment.tasks.spawn(async move {
-                let _: Option<()> = sending.await;
-                let _ = events.send(Event::Reported).await;
-            });
+            return;
         }
+        if self.reporting {
+            self.to_report = Some(report);
+            return;
+        }
+
+        self.reporting = true;
+        let events = self.core.leasing.events.clone();
+        let sending = self.send(leader, Rpc::LeaseReport, report, self.lease_length());
+        self.core.environment.tasks.spawn(async move {
+            let _: Option<()> = sending.await;
+            let _ = events.send(Event::Reported).await;
+        });
     }
 
     /// Sends `message` to `to`. Resolves to `None` if no response arrives.

@@ -75,7 +75,7 @@ impl<M: Machine> Core<M> {
         step.unwrap_or(JoinResponse::Busy)
     }
 
-    /// Rejects a join request that no admission could make valid.
+    /// Validates a join request. These checks apply whether or not the node has been admitted.
     fn check_join(&self, cluster: &ClusterState, join: &Join) -> Result<(), Rejection> {
         if !is_address(&join.address) {
             return Err(Rejection::InvalidAddress);
@@ -110,13 +110,15 @@ impl<M: Machine> Core<M> {
             return Ok(JoinResponse::Learner);
         }
 
-        // The configuration admits an id only once: it then has an admission, is a member, or was
-        // removed.
+        // A listed node is admitted automatically, but only once. After that, its id always has a
+        // pending admission, belongs to a member, or is retired.
         if let Some(listed) = self.listed.find(join.node, fingerprint)
             && !cluster.admitted.contains_key(&join.node)
         {
             let admitted = Admitted { fingerprint, directory: join.directory, voter: listed.voter };
-            return as_step(self.write_admission(join.node, Some(admitted), String::new()).await);
+            return to_join_response(
+                self.write_admission(join.node, Some(admitted), String::new()).await,
+            );
         }
 
         self.waiting.add(waiting_node(join, fingerprint));
@@ -136,11 +138,12 @@ impl<M: Machine> Core<M> {
             return Ok(JoinResponse::WaitingToReplace);
         }
 
-        // If the old directory has returned, `returned` is about to withdraw the admission.
+        // The old member is back online, so `withdraw_replacements` is about to cancel the
+        // admission.
         if is_responsive(metrics, join.node) {
             return Ok(JoinResponse::Busy);
         }
-        as_step(self.evict(metrics, join.node).await)
+        to_join_response(self.evict(metrics, join.node).await)
     }
 
     /// Stores a member's new address. The response tells the member to send its request again.
@@ -153,7 +156,7 @@ impl<M: Machine> Core<M> {
         Ok(JoinResponse::Busy)
     }
 
-    /// Makes a member a voter if it requests that role, is admitted to it, and has caught up.
+    /// Promotes a learner once it has requested promotion, been admitted as a voter, and caught up.
     async fn promote(
         &self,
         metrics: &Metrics,
@@ -171,7 +174,7 @@ impl<M: Machine> Core<M> {
             self.waiting.add(waiting_node(join, fingerprint));
             return Ok(JoinResponse::Learner);
         }
-        if !can_get_vote(metrics, join.node) {
+        if !is_promotable(metrics, join.node) {
             return Ok(JoinResponse::Learner);
         }
 
@@ -338,7 +341,7 @@ impl<M: Machine> Core<M> {
         let is_member = metrics.membership_config.membership().get_node(&node).is_some();
 
         if is_member && cluster.is_being_replaced(node) {
-            // Otherwise the replacement would inherit the id.
+            // Withdraw the admission first, or the replacement would inherit the id.
             self.write_admission(node, None, String::new()).await;
             ChangeResponse::Retry
         } else if is_member {
@@ -355,7 +358,7 @@ impl<M: Machine> Core<M> {
         }
     }
 
-    /// Takes the member `node` out of the membership, if a quorum remains.
+    /// Removes `node` from the membership, provided that a quorum remains.
     async fn evict(&self, metrics: &Metrics, node: u64) -> ChangeResponse {
         let membership = metrics.membership_config.membership();
         let remaining: BTreeSet<u64> =
@@ -435,8 +438,8 @@ fn waiting_node(join: &Join, fingerprint: Fingerprint) -> WaitingNode {
     }
 }
 
-/// Converts the outcome of an admission or eviction that must precede a node's join.
-fn as_step(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
+/// Maps the outcome of a preparatory admission or eviction to a join response.
+fn to_join_response(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
     if response == ChangeResponse::Done { Ok(JoinResponse::Admitted) } else { Err(ChangeFailed) }
 }
 
@@ -456,7 +459,7 @@ pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
         if is_unfinished && core.is_leader() {
             // If the lock is taken, another task is changing the membership.
             if let Ok(_guard) = core.changes.try_lock() {
-                // Adding no voters makes the engine commit the new configuration on its own.
+                // An empty change makes the engine leave the joint configuration.
                 let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
                 let _ = core.commit(no_change, "finish an interrupted change".into()).await;
             }
@@ -491,10 +494,10 @@ pub(super) fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
     applied == Some(metrics.current_term)
 }
 
-/// Returns whether `node` can be promoted. Even with a short log, it must first have the current
-/// membership: without it, the node votes for no candidate, and its vote may be needed after a full
-/// cluster restart.
-fn can_get_vote(metrics: &Metrics, node: u64) -> bool {
+/// Returns whether `node` can be promoted. It must have replicated the current membership, however
+/// small its lag. Otherwise it would reject every candidate, and its vote may be needed after a
+/// full cluster restart.
+fn is_promotable(metrics: &Metrics, node: u64) -> bool {
     matched(metrics, node) >= *metrics.membership_config.log_id() && caught_up(metrics, node)
 }
 

@@ -80,7 +80,7 @@ enum Step {
     Found(Roster),
 }
 
-/// Takes part in the founding until this node is a member, or knows that it is not a founder.
+/// Runs the founding protocol until this node becomes a member or learns that it is not a founder.
 pub(crate) async fn found<M: Machine>(core: Arc<Core<M>>) {
     let mut next_reminder = Instant::now() + JOIN_REMINDER / 5;
     while core.may_found() && !core.has_joined() {
@@ -147,7 +147,8 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
             return Step::Wait(why.into());
         }
         Some(roster) => {
-            // A member proves that every founder was pledged, so the others need not be running.
+            // A node joins only after all founders have pledged, so if one has joined, there is no
+            // need to wait for the rest.
             if reports.iter().any(|(_, report)| report.has_joined && report.pledge == local.pledge)
             {
                 return Step::Found(roster.clone());
@@ -168,7 +169,8 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
         return Step::Found(roster.clone());
     }
 
-    // With a single proposer, two rosters arise only if its disk is lost while it proposes.
+    // Only the lowest id proposes, so a second roster can arise only if that node loses its disk
+    // mid-proposal.
     let proposer = polled.iter().filter(|peer| peer.voter).map(|voter| voter.node).min();
     if let Some(proposer) = proposer
         && proposer != own
@@ -193,7 +195,7 @@ fn obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
     Some(format!("node {} {why}", other.node))
 }
 
-/// Tells the operator what to do about this empty node, whose cluster exists but has no leader.
+/// Returns advice for the operator when this node is empty and its existing cluster has no leader.
 pub(super) async fn advise<M: Machine>(core: &Core<M>) -> String {
     let voters = core.listed.all().filter(|node| node.voter);
     advice(&join_all(voters.map(|node| poll(core, node))).await)

@@ -71,7 +71,7 @@ pub(crate) async fn wait_until_member<M: Machine>(
                     return Err(StartError::NotAdmitted { detail });
                 }
 
-                // A leader is briefly busy with every change, including this node's own.
+                // Every membership change makes the leader briefly busy, so do not warn right away.
                 let is_brief = detail == BUSY && last_response.elapsed() < JOIN_REMINDER;
                 if !is_brief && last_warning.is_none_or(|at| at.elapsed() > JOIN_REMINDER) {
                     tracing::warn!("cannot join yet; retrying: {detail}");

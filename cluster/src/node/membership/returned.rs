@@ -1,7 +1,7 @@
 //! Withdraws a replacement's admission when the member returns on its old data directory.
 //!
-//! The operator approved the replacement because that directory was lost. If the admission outlived
-//! its return, the replacement could later evict a healthy member, with nobody watching.
+//! The operator approved the replacement believing that the directory was lost. A leftover
+//! admission would let the replacement evict a healthy member at any later time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,7 +52,8 @@ async fn withdraw<M: Machine>(core: &Core<M>, node: u64) {
         return;
     }
 
-    // An eviction that has begun will complete, and would retire the id without the admission.
+    // Do not withdraw during an eviction. It would still complete, and with no admission pending,
+    // it would retire the id permanently.
     let cluster = core.members.state();
     let is_settled = cluster.membership.log_id() == metrics.membership_config.log_id()
         && cluster.membership.membership().get_joint_config().len() == 1;

@@ -31,7 +31,7 @@ pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
             (metrics.current_term, metrics.replication.clone())
         };
 
-        // Another leader could not detect a loss again, so keep reporting it until the member is
+        // A later leader cannot detect the same loss, so keep reporting it until the member is
         // removed or replaced.
         log_lengths.retain(|node, _| keeps_directory(&previous, &members, *node));
         suspects.retain(|node| keeps_directory(&previous, &members, *node));

@@ -1,9 +1,10 @@
-//! Keeps a node that missed membership changes able to vote.
+//! Lets a node vote after it has missed membership changes.
 //!
-//! Raft expects a node to vote for candidates that it has never heard of. Accepting them would let
-//! any certificate holder take over, so the node first asks the voters that it does know, and
-//! accepts those that they report. This needs no leader, but one of them must be running and up to
-//! date. The leader rejects changes after which a quorum might contain no such voter.
+//! Raft expects a node to vote for candidates that it has never heard of, but that would let any
+//! certificate holder take over. Instead, the node asks its known voters for the current voter
+//! list, and accepts candidates on that list. This works without a leader, as long as one known
+//! voter is running and up to date. The leader rejects any change that could leave a quorum without
+//! such a voter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -94,8 +95,8 @@ fn voters_in(stored: &StoredMembership) -> BTreeMap<u64, Member> {
 }
 
 impl<M: Machine> Core<M> {
-    /// Reports only what is newer than the sender's membership, so that a stale node never vouches
-    /// for a data directory that has since been replaced.
+    /// Returns the voters from memberships newer than the sender's. Older ones are omitted, so that
+    /// a stale node never vouches for a data directory that has since been replaced.
     pub(crate) fn report_voters(&self, request: VotersRequest) -> VotersResponse {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         let mut voters = BTreeMap::new();

@@ -13,8 +13,7 @@ use crate::base::machine::Machine;
 use crate::node::core::Core;
 use crate::store::log::writer::{Job, WriterHandle};
 
-/// Has the writer persist the commit index whenever writes pause, and periodically under light
-/// load.
+/// Persists the commit index whenever writes pause, and periodically under light load.
 ///
 /// Startup applies the log up to the persisted commit index, and only a leader can advance it
 /// further. A node that restarts after a crash and finds no quorum therefore sees only the entries

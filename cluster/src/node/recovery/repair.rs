@@ -1,7 +1,8 @@
 //! Repairs corruption found at runtime.
 //!
 //! A corrupt journal segment is [salvaged](Salvage), with the lost records fetched from another
-//! voter. Records that no voter has become a gap. The node keeps accepting writes throughout.
+//! voter. If no voter can supply a record, it is marked as a gap. The node keeps accepting writes
+//! throughout.
 //!
 //! Any other corruption makes the store unreliable: the node stops, and is rebuilt from the other
 //! members on its next startup. Without other voters, it can only report the corruption.

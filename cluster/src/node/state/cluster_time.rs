@@ -45,7 +45,8 @@ impl ClusterTime {
         TimeBounds { earliest_ms: self.ms().saturating_sub(uncertainty_ms), latest_ms: self.ms() }
     }
 
-    /// Returns how long the time stays paused until a trusted clock, now at `wall_ms`, catches up.
+    /// Returns how long cluster time will stay paused while the wall clock, now at `wall_ms`,
+    /// catches up.
     pub(crate) fn paused_ms(self, wall_ms: u64) -> Option<u64> {
         let ahead_ms = self.ms().saturating_sub(wall_ms);
         (ahead_ms > SLEW_MAX_NS / 1_000_000).then_some(ahead_ms)

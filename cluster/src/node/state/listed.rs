@@ -1,4 +1,4 @@
-//! The nodes that this node's configuration names, with their certificates.
+//! The nodes listed in this node's configuration, and their certificates.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::peer::config::{Founding, ListedNode};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ListedNodes {
     nodes: BTreeMap<u64, (ListedNode, Fingerprint)>,
-    /// Covers the voters' ids, addresses and certificates, and the application's secrets.
+    /// A digest of the voters' ids, addresses and certificates, and the application's secrets.
     pub settings: SettingsDigest,
 }
 

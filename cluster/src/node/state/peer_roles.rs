@@ -134,12 +134,12 @@ fn peer_role(
 ) -> PeerRole {
     let member =
         memberships(cluster, newest).find_map(|stored| stored.membership().get_node(&node));
-    // A reported leader may have replaced the member that this node knows under its id.
+    // Reported leaders are exempt, because one may have replaced the member with the same id.
     if !named && member.is_some_and(|member| member.directory != from) {
         return PeerRole::NonMember;
     }
 
-    // An older membership may give the vote to the directory that the sender has replaced.
+    // Check the directory too: in an older membership, this id may belong to a replaced voter.
     let has_vote =
         memberships(cluster, newest).map(StoredMembership::membership).any(|membership| {
             let is_sender =

@@ -150,8 +150,8 @@ impl Timestamps {
         state.time.bounds()
     }
 
-    /// Returns how long cluster time stays paused, if this node is the leader and its trusted clock
-    /// is that far behind.
+    /// Returns how long cluster time will stay paused. Only a leader with a trusted clock reports a
+    /// pause.
     pub(crate) fn paused_ms(&self) -> Option<u64> {
         let (state, wall_ms) = self.update();
         let is_trusted = state.agreed && state.jumped_ms.is_none();
