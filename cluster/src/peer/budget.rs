@@ -24,7 +24,7 @@ struct NodeBudget {
     urgent: Quota,
     /// Forwarded client requests, which may be slow.
     forwarded: Quota,
-    /// Proposals, reads and journal transfers, which get their bytes in order of arrival.
+    /// Proposals, reads and journal transfers. Their byte quota is granted in FIFO order.
     data: Quota,
     /// Membership and status requests.
     other: Quota,

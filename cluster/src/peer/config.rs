@@ -24,13 +24,14 @@ pub struct PeerConfig {
 /// The nodes that form a cluster without an operator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Founding {
-    /// The voters found the cluster together. Later, any listed node is admitted once.
+    /// The listed voters bootstrap the cluster together. After that, each listed node can be
+    /// admitted automatically once.
     pub nodes: Vec<ListedNode>,
     /// A digest of the application's secrets, which must be the same on all founders.
     pub secrets: [u8; 32],
 }
 
-/// A node that the configuration names.
+/// A node listed in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedNode {
     /// The node's id.

@@ -35,7 +35,7 @@ use crate::peer::permissions::RequestRule;
 
 const NO_RESPONSE: &str =
     "the connection timed out. Check the address and any firewalls in between";
-/// Why a request for a voter was not sent.
+/// The error message when a voter-only request targets a learner.
 pub(crate) const NOT_A_VOTER: &str = "it has a learner's certificate. Use a voter's address";
 
 /// The connection that a request uses.
@@ -46,7 +46,7 @@ pub(crate) enum ConnectionKind {
     /// Heartbeats, votes and leases: small, latency-sensitive messages.
     Heartbeat,
     Snapshot,
-    /// Founding requests, which go only to the certificate that the configuration lists.
+    /// Founding requests. The peer must present the certificate listed in the configuration.
     Founding,
     /// Status requests for an operator.
     Report,
@@ -57,7 +57,7 @@ pub(crate) enum ConnectionKind {
 }
 
 impl ConnectionKind {
-    /// Returns the connection for a request whose response is trusted.
+    /// Returns the connection kind for a request that only a voter may serve.
     pub(crate) fn for_voter(rpc: Rpc) -> ConnectionKind {
         if matches!(rpc, Rpc::Propose | Rpc::ReadIndex | Rpc::Query | Rpc::Waiting) {
             ConnectionKind::Request
@@ -319,7 +319,7 @@ pub(super) async fn connect(
     let Some(peer) = peer.filter(|peer| peer.cluster == credentials.cluster) else {
         return Err(io::Error::other("its certificate must name exactly one node and one role"));
     };
-    // Responses on these connections are trusted.
+    // Responses on these connections are trusted, so they must come from a voter.
     if matches!(kind, ConnectionKind::Control | ConnectionKind::Request) && !peer.voter {
         return Err(io::Error::other(NOT_A_VOTER));
     }

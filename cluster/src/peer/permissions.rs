@@ -39,8 +39,8 @@ pub(crate) enum PeerRole {
 }
 
 impl PeerRole {
-    /// A learner's certificate gets a learner's permissions at most, and none once its node has
-    /// been promoted under a new certificate.
+    /// Caps this role at what the certificate allows. If a promoted node's old learner certificate
+    /// is presented, the sender is treated as a non-member.
     pub(crate) fn limited_by_certificate(self, may_vote: bool) -> PeerRole {
         let needs_voter = match self {
             PeerRole::Voter | PeerRole::ChangingVoter | PeerRole::NamedLeader => true,

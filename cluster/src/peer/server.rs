@@ -309,7 +309,8 @@ impl<S: Service> RunningServer<S> {
                 Ok::<_, Rejected>(response.map(|response| response.tracked_by(&unsent)))
             }
         });
-        let serving = Builder::new(TokioExecutor::new())
+
+        let connection = Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .keep_alive_interval(limits::PEER_IDLE_PROBE)
             .keep_alive_timeout(limits::PEER_PROBE_TIMEOUT)
@@ -334,13 +335,13 @@ impl<S: Service> RunningServer<S> {
         tokio::select! {
             () = cut_off => {}
             () = unsent.stalled() => tracing::debug!(node, "a peer is not reading its responses"),
-            served = serving => if let Err(error) = served {
+            result = connection => if let Err(error) = result {
                 tracing::debug!(node, %error, "a connection from a peer closed");
             }
         }
     }
 
-    /// Handles a request from `peer`.
+    /// Authorizes and handles a request from `peer`.
     async fn request(
         &self,
         peer: Certified,
@@ -376,8 +377,8 @@ impl<S: Service> RunningServer<S> {
             return Err(Rejected);
         }
 
-        let from = Requester { node, fingerprint, may_vote, peer_role };
-        self.dispatch(from, rpc, request).await
+        let requester = Requester { node, fingerprint, may_vote, peer_role };
+        self.dispatch(requester, rpc, request).await
     }
 
     /// Reads an authorized request within its sender's budget, and passes it to the service.
@@ -413,8 +414,9 @@ impl<S: Service> RunningServer<S> {
             }
         };
 
-        // The proposal may have taken effect, so send its response even over budget.
-        if !permit.resize(response.len()) && rpc != Rpc::Propose {
+        // A proposal may have taken effect, so send its response even over budget.
+        let is_within_budget = permit.resize(response.len());
+        if !is_within_budget && rpc != Rpc::Propose {
             return Err(Rejected);
         }
         Ok(Response::new(ResponseBody::new(response, Some(permit))))

@@ -60,7 +60,7 @@ pub fn parse_hex(digits: &str) -> Option<ClusterId> {
     Some(cluster)
 }
 
-/// What a certificate says about the node that holds it.
+/// A node's identity and role, as stated in its certificate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Certified {
     pub cluster: ClusterId,
@@ -105,7 +105,7 @@ pub fn is_voter_certificate(path: &Path) -> Result<bool, StartError> {
     Ok(Certified::of_file(path, &certificates(path)?)?.voter)
 }
 
-/// Checks that the certificate at `path` has the role that `setting` gives its node.
+/// Checks that the certificate at `path` has the role configured in `setting`.
 pub(crate) fn check_role(path: &Path, setting: &str, voter: bool) -> Result<(), StartError> {
     if is_voter_certificate(path)? == voter {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The messages with which empty nodes agree to found a cluster.
+//! Messages for founding a cluster from empty nodes.
 
 use serde::{Deserialize, Serialize};
 

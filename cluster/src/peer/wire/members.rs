@@ -50,7 +50,7 @@ stored_record! {
         /// The id belongs to a member with a different data directory, and the node is waiting for
         /// an operator to replace that member.
         7 => WaitingToReplace,
-        /// The node is admitted, and a later request adds it.
+        /// The node has been admitted, and will be added to the membership when it retries.
         8 => Admitted,
     }
 }
@@ -135,7 +135,8 @@ stored_tags! {
              certificate names, and give a replacement a certificate for the member's role"
         )]
         15 => OtherRole,
-        /// An absent voter could be needed for a quorum in which it recognizes no candidate.
+        /// After the change, an election could depend on an offline voter that would not recognize
+        /// any of the candidates.
         #[error(
             "another voter is not responding, and might not recognize the cluster after this \
              change; find it with `authrai cluster status`, and start, replace or remove it first"
@@ -219,7 +220,7 @@ pub struct WaitingNode {
     pub directory: u64,
     /// The SHA-256 hash of the certificate (DER) that the node presented.
     pub fingerprint: Fingerprint,
-    /// Whether the node has a voter's certificate, and so asks for a vote.
+    /// Whether the node has a voter's certificate, which means that it requests that role.
     pub voter: bool,
     /// Whether the id belongs to a member with a different data directory.
     pub replaces: bool,

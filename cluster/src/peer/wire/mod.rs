@@ -51,8 +51,8 @@ impl Rpc {
     }
 }
 
-/// The status of the only response that a removed node gets. The body is empty, so it never decodes
-/// as a message.
+/// The HTTP status that tells a node it was removed. The body is empty, so it never decodes as a
+/// message.
 pub(super) const REMOVED: StatusCode = StatusCode::GONE;
 
 /// Asks the leader to append a command.
