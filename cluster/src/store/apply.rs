@@ -116,8 +116,8 @@ impl<M: Machine> Apply<M> {
         Ok(())
     }
 
-    /// Checks that the journal has every record of the restored state. After a backfill, a chain
-    /// may start later, because the state has not yet applied the committed command that prunes it.
+    /// Checks that the journal reaches each chain's head in the restored state. The start is not
+    /// checked: a backfill may reflect a committed prune that this state has not applied yet.
     fn check_journal(&self) -> Result<(), Fatal> {
         for (chain, seqs) in self.machine.retained_ranges() {
             let journal_head = self.journal.head(&chain);
@@ -225,7 +225,7 @@ impl<M: Machine> Apply<M> {
     /// Applies entries that have no waiting proposer.
     pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> Result<(), Fatal> {
         let applied = self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect());
-        // No sync follows if the node fails to start.
+        // Write the index now, because there will be no later sync if startup fails.
         let written = self.store.write_applied();
         applied.and(written)
     }
@@ -314,7 +314,7 @@ impl<M: Machine> Apply<M> {
         Ok(())
     }
 
-    /// Applies an entry that concerns the cluster itself, and has no command.
+    /// Applies an entry other than a state machine command.
     fn apply_internal(&mut self, entry: Entry, records: &mut Vec<Record>) -> Result<(), Fatal> {
         let index = entry.log_id.index();
         match entry.payload {
@@ -371,7 +371,7 @@ impl<M: Machine> Apply<M> {
         Ok(self.machine.record_event(position, &LogEvent::VersionActivated { version }))
     }
 
-    /// Returns a command's reply and item count.
+    /// Applies a command, and returns its reply and item count.
     fn apply_command(
         &mut self,
         index: u64,
@@ -444,7 +444,8 @@ impl<M: Machine> Apply<M> {
         blocking(|| self.adopt(meta, &temp))
     }
 
-    /// Restores a received snapshot, which only then replaces the previous one and the log.
+    /// Restores a received snapshot. It replaces the previous one and the log only if that
+    /// succeeds.
     fn adopt(&mut self, meta: &SnapshotMeta, temp: &Path) -> Result<(), Fatal> {
         let file = self.snapshots.files.open(temp).map_err(|e| file_error(temp, "opening", &e))?;
         self.restore(meta, temp, file)?;

@@ -23,7 +23,7 @@ const ORIGINAL: &str = "store/db.original";
 /// The corruption found in a store's file.
 #[derive(Default)]
 pub(crate) struct CorruptionScan {
-    /// Each corrupt spot with its file offset, preceded by its segment number.
+    /// Pairs of segment number and corrupt spot. Offsets are relative to the file.
     spots: Vec<(Option<u64>, CorruptSpot)>,
     newest_segment: u64,
 }
@@ -102,7 +102,7 @@ impl CorruptionScan {
             }
         }
 
-        // sled's index of the file is only valid for the bytes that sled has seen.
+        // sled's snapshots index the unmodified file, so copy them only if it is unchanged.
         if !is_patched && source.ends_with(FILE) {
             for path in from.files.files_in(&from.join("store"))? {
                 let name = path.file_name().unwrap_or_default();

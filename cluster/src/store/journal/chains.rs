@@ -10,7 +10,7 @@ use imbl::OrdMap;
 
 use super::chain::Chain;
 
-/// Every chain, by key. Clones share whatever neither has changed.
+/// Every chain, by key. Clones share unmodified data.
 #[derive(Clone, Default)]
 pub(super) struct Chains(OrdMap<Arc<[u8]>, Arc<Chain>>);
 

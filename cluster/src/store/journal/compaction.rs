@@ -47,7 +47,7 @@ impl Source {
     }
 }
 
-/// What the planner knows about a segment.
+/// A segment's statistics, for compaction planning.
 #[derive(Debug, Clone, Copy)]
 struct Usage {
     records: u64,
@@ -112,7 +112,7 @@ impl JournalShared {
         let _compacting = lock(&self.compacting);
         self.check_open()?;
         self.remove_unneeded();
-        // A failure is reported last, so that it delays no other erasure.
+        // Defer any error, so that it does not block erasing records from segments.
         let pruned = self.prune_evidence();
 
         // Take the lock, because a seal holds it while counting its live records.

@@ -6,8 +6,9 @@
 //! damaged-ID.inventory  the chains in it; written last
 //! ```
 //!
-//! A damaged file cannot be rewritten, so a copy is deleted as soon as any of its records is
-//! removed from the journal. It is a copy because readers may still be using the original.
+//! A damaged file cannot be rewritten, so its copy is deleted as soon as any of its records is
+//! removed from the journal. The file is copied rather than moved, because readers may still be
+//! using it.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -25,10 +26,10 @@ use crate::store::checked;
 
 const PREFIX: &str = "damaged-";
 const INVENTORY: &str = "inventory";
-/// The unit in which a disk fails to read.
+/// The granularity of disk read errors.
 const PAGE_BYTES: usize = 4 * 1024;
 
-/// What a copy contains.
+/// Describes the contents of a damaged segment's copy.
 #[derive(Serialize, Deserialize)]
 struct Inventory {
     /// Whether the repair left a gap, so that the copy is all that remains of some records.
@@ -44,8 +45,8 @@ struct OldestRecord {
 }
 
 impl JournalShared {
-    /// Copies `segment` before a repair replaces it. A failure does not stop the repair, because
-    /// reads and erasure wait for it. The caller must hold the `compacting` lock.
+    /// Copies `segment` before a repair replaces it. This is best effort, because failing the
+    /// repair would block reads and erasure. The caller must hold the `compacting` lock.
     pub(super) fn keep_evidence(&self, segment: &Arc<Segment>, left_gap: bool) {
         let id = segment.file.id;
         if segment.live_records() < u64::from(segment.footer.records) {
@@ -132,7 +133,7 @@ impl JournalShared {
         Ok(())
     }
 
-    /// Prefers copies of lost records, and then those of newer segments.
+    /// Selects the copies to keep, preferring those with lost records, and then newer ones.
     fn inventories_to_keep(&self, files: &[PathBuf]) -> Vec<PathBuf> {
         let mut retained = Vec::new();
         for path in files {

@@ -154,6 +154,7 @@ impl JournalShared {
         let sealed = self.seal();
         self.is_closed.store(true, Ordering::Release);
 
+        // Acquiring the locks waits for a running compaction or seal.
         let _compacting = lock(&self.compacting);
         let _sealing = lock(&self.sealing);
         sealed

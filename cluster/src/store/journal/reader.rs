@@ -44,7 +44,7 @@ impl Direction {
     }
 }
 
-/// What a read is for.
+/// Determines how a read handles damage and measures its size limit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     /// Returns only intact records, and counts their bytes.

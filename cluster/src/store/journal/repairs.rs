@@ -1,10 +1,10 @@
-//! Requests for a repair of the journal.
+//! Tracks pending journal repairs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Notify;
 
-/// Counts repair requests, so that one made during a repair is not mistaken for finished.
+/// Counts repair requests, so that a request arriving during a repair stays pending.
 #[derive(Default)]
 pub(crate) struct Repairs {
     requested: AtomicU64,

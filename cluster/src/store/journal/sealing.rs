@@ -17,7 +17,7 @@ impl JournalShared {
         let _sealing = lock(&self.sealing);
         self.check_open()?;
 
-        // Exclude appends, so that each record is either sealed or still counted.
+        // Block appends, so that each record is either sealed now or counted toward the next seal.
         let chains = self.chains.update(|chains| {
             self.tail_bytes.store(0, Ordering::Relaxed);
             chains.clone()
@@ -51,7 +51,7 @@ impl JournalShared {
             self.chains.update_chain(&entry.chain, |chain| chain.add_run(run));
         }
 
-        // Another peer may have the records for which the sender had only placeholders.
+        // Imported records may include placeholders, which another peer might be able to fill.
         if segment.is_incomplete() {
             self.repairs.request();
             self.update_gaps(&segments);

@@ -178,7 +178,7 @@ impl LogTree<'_> {
     }
 }
 
-/// Returns the error for an entry, just before `position`, that should have been truncated.
+/// Returns the error for a stale entry before `position` that should have been truncated.
 fn wrong_leader(position: Position) -> Fatal {
     damaged(position.next - 1, "the entry belongs to another leader")
 }

@@ -105,7 +105,7 @@ pub(crate) fn spawn(
         purged: 0..0,
         parts_written: 0,
         metadata,
-        recorded: false,
+        is_mark_recorded: false,
         committed,
         failure: None,
     };
@@ -123,7 +123,7 @@ struct Writer {
     parts_written: usize,
     metadata: LogMetadata,
     /// Whether this process has recorded the sync mark's lower bound.
-    recorded: bool,
+    is_mark_recorded: bool,
     /// The last committed entry, as recorded in the store.
     committed: Option<LogId>,
     failure: Option<Fatal>,
@@ -209,20 +209,20 @@ impl Writer {
         self.log.set_persisted(self.end.next);
 
         // A new store's mark is 0, because no entry has been synced.
-        if !self.recorded && self.end.next > 0 {
+        if !self.is_mark_recorded && self.end.next > 0 {
             self.record_mark()?;
-            self.recorded = true;
+            self.is_mark_recorded = true;
             self.log.store.sync()?;
         }
         Ok(())
     }
 
-    /// Persists the commit index: always if `exactly`, and otherwise only occasionally, because it
-    /// is just a lower bound. It is never written before the entries that it covers.
-    fn record_committed(&mut self, exactly: bool) -> Result<(), Fatal> {
+    /// Persists the commit index. It is only a lower bound, so small advances are skipped unless
+    /// `force` is set. It is never written before the entries that it covers.
+    fn record_committed(&mut self, force: bool) -> Result<(), Fatal> {
         let committed = self.log.committed();
         let index = committed.map_or(0, |id| id.index());
-        let is_due = if exactly {
+        let is_due = if force {
             committed != self.committed
         } else {
             let recorded_index = self.committed.map_or(0, |id| id.index());

@@ -67,7 +67,8 @@ impl SegmentFile {
     /// Returns the file for this segment's table of contents.
     pub(crate) fn toc(&self) -> SegmentFile {
         let path = self.path.with_extension(TOC_EXTENSION);
-        // Only the segment's own file deletes the pair.
+        // Mark it as listed, so it is not deleted on drop. The segment's own handle deletes both
+        // files.
         SegmentFile { id: self.id, path, files: self.files.clone(), is_listed: true.into() }
     }
 

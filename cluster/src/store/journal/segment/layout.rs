@@ -1,4 +1,4 @@
-//! What a segment contains, and where.
+//! A segment's directory entries and footer.
 
 use std::ops::Range;
 

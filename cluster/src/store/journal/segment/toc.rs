@@ -1,4 +1,4 @@
-//! A segment's table of contents: a small second file that confines damage to the blocks it hits.
+//! A segment's table of contents: a small sidecar file that limits data loss to the damaged blocks.
 //!
 //! ```text
 //! toc = directory chunk*, remnant chunk*, trailer, trailer length u32 little-endian
