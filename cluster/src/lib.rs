@@ -7,8 +7,8 @@
 //! [`Journal`] stores the history that the machine writes. Nodes communicate over mutual TLS
 //! ([`PeerConfig`]), and every voter accepts proposals.
 //!
-//! A node runs on its own runtime and threads, so an overloaded application costs it neither its
-//! lease nor its leadership.
+//! A node has its own runtime and threads, so an overloaded application cannot make it lose its
+//! lease or its leadership.
 //!
 //! openraft orders the commands. sled stores the log and the vote; snapshots and journal segments
 //! are plain files. Neither crate's types are exposed, and commands are never interpreted here.

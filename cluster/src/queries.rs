@@ -31,8 +31,8 @@ pub enum PeerQueryError {
 }
 
 impl<M: Machine> Handle<M> {
-    /// Handles other nodes' queries with `handler` until the node shuts down. It runs on the
-    /// caller's runtime, because queries are work for clients.
+    /// Handles other nodes' queries with `handler` until the node shuts down. Queries are client
+    /// work, so the handler runs on the caller's runtime rather than the cluster's.
     pub fn set_query_handler(&self, handler: Arc<dyn QueryHandler>) {
         let runtime = tokio::runtime::Handle::current();
         self.core.set_application(Some(Application { handler, runtime }));

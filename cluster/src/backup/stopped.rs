@@ -345,8 +345,8 @@ fn adopt_later_records<M: Machine>(
     apply: &mut Apply<M>,
     journal: &JournalShared,
 ) -> Result<u64, Fatal> {
-    // A chain that the state does not list was either created later or deleted. Adopt only the
-    // former.
+    // A chain missing from the state was either deleted or created later. Adopt only the newly
+    // created ones.
     let mut state_heads: BTreeMap<_, _> =
         journal.created_after(apply.index()).into_iter().map(|chain| (chain, 0)).collect();
     for (chain, seqs) in apply.machine.retained_ranges() {

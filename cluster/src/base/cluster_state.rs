@@ -1,8 +1,9 @@
 //! Replicated cluster metadata: members, former members, admissions and the state machine version.
 //!
 //! Removed node ids are never reused, or the cluster would credit the old node's votes and
-//! acknowledgments to the new one. They are therefore part of the state and of every snapshot. Only
-//! a replacement keeps an id, and every message tells the two apart by their data directories.
+//! acknowledgments to the new one. They are therefore part of the state and of every snapshot. The
+//! exception is a replacement, which inherits the old member's id. That is safe because every
+//! message also identifies its sender's data directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,8 +51,8 @@ impl ClusterState {
         self.is_voter(node) || self.admitted.get(&node).is_some_and(|admitted| admitted.voter)
     }
 
-    /// Returns whether `node` may ask for this role from `directory`. An id keeps the role in its
-    /// membership or admission, except that a learner may ask for a promotion.
+    /// Returns whether `node`, running on `directory`, may request this role. The role must match
+    /// its existing membership or admission, except that a learner may request a promotion.
     pub(crate) fn allows_role(&self, node: u64, directory: DirectoryId, voter: bool) -> bool {
         match self.member(node) {
             Some(member) if member.directory == directory => voter || !self.is_voter(node),
@@ -90,8 +91,9 @@ impl ClusterState {
         next
     }
 
-    /// Returns the state after an entry that admits `node`, or withdraws its admission. A
-    /// withdrawal retires a non-member's id, so that the configuration cannot admit it again.
+    /// Returns the state after an entry that admits `node`, or withdraws its admission. Withdrawing
+    /// a non-member's admission also retires its id, so it cannot rejoin by being listed in the
+    /// configuration.
     pub(crate) fn with_admission(&self, node: u64, admitted: Option<Admitted>) -> ClusterState {
         let mut next = self.clone();
         if let Some(admitted) = admitted {

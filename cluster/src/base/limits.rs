@@ -153,8 +153,8 @@ pub(crate) const REMOVAL_SNAPSHOT_BYTES_PER_SECOND: u64 = 256 * 1024;
 pub(crate) const SNAPSHOT_AT_STOP_MAX: Duration = Duration::from_secs(5);
 /// Retry delay after a snapshot could not be read back.
 pub(crate) const SNAPSHOT_RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// A new snapshot or segment is synced after every this many bytes, which bounds the data that a
-/// log sync can queue behind.
+/// Bytes written to a new snapshot or segment between syncs. Bounds how much data a log sync can
+/// queue behind.
 pub(crate) const FILE_SYNC_BYTES: usize = 1024 * 1024;
 /// Snapshot chunk size. Each chunk has its own checksum.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
@@ -213,9 +213,8 @@ pub(crate) const PEER_PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub(crate) const PEER_REMOVED_MAX: Duration = Duration::from_secs(2);
 /// How long a peer may take to send the rest of a message.
 pub(crate) const PEER_MESSAGE_MAX: Duration = Duration::from_secs(10);
-/// How long a forwarded proposal waits at the leader for room in its sender's budget. The sender's
-/// timeout is much longer, so it is still waiting when the leader responds that the command was not
-/// proposed.
+/// How long the leader queues a forwarded proposal while its sender is over budget. Must be well
+/// below the sender's timeout, so the sender learns that the command was not appended.
 pub(crate) const PEER_PROPOSE_ROOM_MAX: Duration = Duration::from_secs(1);
 /// Snapshots are sent in chunks of this size.
 pub(crate) const SNAPSHOT_FRAME_BYTES: usize = 256 * 1024;
@@ -256,8 +255,8 @@ pub(crate) const LEADER_QUERY_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) const MEMBER_ADDRESS_MAX_BYTES: usize = 261;
 /// A member is considered reachable if it responded to the leader within this time.
 pub(crate) const MEMBER_SILENCE_MAX: Duration = Duration::from_millis(2_000);
-/// Maximum lag, in entries, for promoting a learner or transferring leadership to a voter. This is
-/// more than a distant member lags under load, but few enough to apply in seconds even if every
+/// Maximum lag, in entries, for promoting a learner or transferring leadership to a voter. It
+/// exceeds a distant member's normal lag under load, yet takes only seconds to apply even if every
 /// entry is a batch.
 pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = 512;
 /// Timeout for a membership change.

@@ -22,7 +22,7 @@ pub enum LogEvent {
         /// The name of the operator.
         by: String,
     },
-    /// An admission was withdrawn, by an operator or because the member to replace returned.
+    /// An admission was withdrawn by an operator, or because the member being replaced came back.
     Withdrawn {
         /// The id of the node that was admitted.
         node: u64,

@@ -96,8 +96,8 @@ pub trait Machine: Send + Sync + 'static {
     fn items(_command: &Self::Command) -> u64 {
         1
     }
-    /// Returns whether applying a command of a few kilobytes takes about a millisecond at most, in
-    /// any state. Such a command may run on the consensus thread, which saves waking another.
+    /// Returns whether the command, if at most a few kilobytes, always applies within about a
+    /// millisecond. Such commands may run on the consensus thread, which avoids a thread wakeup.
     fn is_quick(_command: &Self::Command) -> bool {
         false
     }

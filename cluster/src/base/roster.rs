@@ -1,4 +1,4 @@
-//! The roster: the data directories that found a cluster together.
+//! The roster, which lists the data directories of a cluster's founding members.
 
 use std::collections::BTreeMap;
 

@@ -42,7 +42,7 @@ pub(crate) enum Proposed {
 pub(crate) struct Admit {
     /// The node's id.
     pub node: u64,
-    /// The conditions of the admission; `None` withdraws it.
+    /// The admission to grant, or `None` to withdraw the existing one.
     pub admitted: Option<Admitted>,
     /// The name of the operator, as the state machine knows it.
     pub by: String,
