@@ -14,7 +14,7 @@ pub use sha256::Sha256;
 use bincode::enc::write::SizeWriter;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The initial capacity of an encoding, which saves most values from being reallocated.
+/// The encode buffer's initial capacity. Most values fit without reallocating.
 const TYPICAL_BYTES: usize = 256;
 
 /// An encoding or decoding error.

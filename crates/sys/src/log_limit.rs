@@ -60,7 +60,7 @@ pub fn flush() {
 }
 
 fn log_summaries(age: Duration) {
-    let summaries = recent().end_all(age, Instant::now());
+    let summaries = recent().expire_all(age, Instant::now());
     for summary in summaries {
         summary.log();
     }
@@ -81,21 +81,21 @@ impl Recent {
     /// any summaries now due for this message.
     fn note(&mut self, message: &'static str, cause: String, now: Instant) -> (bool, Vec<Summary>) {
         let causes = self.0.entry(message).or_default();
-        let ended = end(message, causes, LOG_REPEAT_PAUSE, now);
+        let summaries = expire(message, causes, LOG_REPEAT_PAUSE, now);
 
         let has_room = causes.len() < LOG_CAUSES_MAX || causes.contains_key(&cause);
         let entry = causes.entry(if has_room { cause } else { OTHER_CAUSES.to_owned() });
         let (_, repeats) = entry.and_modify(|(_, repeats)| *repeats += 1).or_insert((now, 0));
-        (*repeats == 0, ended)
+        (*repeats == 0, summaries)
     }
 
-    fn end_all(&mut self, age: Duration, now: Instant) -> Vec<Summary> {
-        self.0.iter_mut().flat_map(|(message, causes)| end(message, causes, age, now)).collect()
+    fn expire_all(&mut self, age: Duration, now: Instant) -> Vec<Summary> {
+        self.0.iter_mut().flat_map(|(message, causes)| expire(message, causes, age, now)).collect()
     }
 }
 
 /// Evicts causes logged at least `age` ago, and returns summaries for those that recurred.
-fn end(message: &'static str, causes: &mut Causes, age: Duration, now: Instant) -> Vec<Summary> {
+fn expire(message: &'static str, causes: &mut Causes, age: Duration, now: Instant) -> Vec<Summary> {
     causes
         .extract_if(.., |_, (logged, _)| now.duration_since(*logged) >= age)
         .filter(|(_, (_, count))| *count > 0)
@@ -135,12 +135,15 @@ mod tests {
         let mut is_logged = |message, cause: &str| recent.note(message, cause.into(), start).0;
         assert!(is_logged("a", "x") && is_logged("a", "y") && is_logged("b", "x"));
         assert!(!is_logged("a", "x") && !is_logged("a", "x"));
-        assert_eq!(recent.end_all(LOG_REPEAT_PAUSE, start + LOG_REPEAT_PAUSE / 2), []);
+        assert_eq!(recent.expire_all(LOG_REPEAT_PAUSE, start + LOG_REPEAT_PAUSE / 2), []);
 
         let later = start + LOG_REPEAT_PAUSE;
         assert_eq!(recent.note("a", "x".into(), later), (true, vec![summary("x", 2)]));
         assert_eq!(recent.note("a", "x".into(), later), (false, vec![]));
-        assert_eq!(recent.end_all(LOG_REPEAT_PAUSE, later + LOG_REPEAT_PAUSE), [summary("x", 1)]);
+        assert_eq!(
+            recent.expire_all(LOG_REPEAT_PAUSE, later + LOG_REPEAT_PAUSE),
+            [summary("x", 1)]
+        );
     }
 
     #[test]
@@ -150,6 +153,6 @@ mod tests {
         assert_eq!(logged, LOG_CAUSES_MAX + 1);
         assert!(recent.note("b", "x".into(), start).0);
         let rest = summary(OTHER_CAUSES, (1_000 - logged) as u64);
-        assert_eq!(recent.end_all(LOG_REPEAT_PAUSE, start + LOG_REPEAT_PAUSE), [rest]);
+        assert_eq!(recent.expire_all(LOG_REPEAT_PAUSE, start + LOG_REPEAT_PAUSE), [rest]);
     }
 }

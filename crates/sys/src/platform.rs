@@ -108,8 +108,8 @@ pub fn drop_new_connections(listener: &SockRef<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the memory that this process may use, in bytes: the machine's, or the lowest limit of its
-/// cgroups. Returns `None` outside Linux, or if these are hidden.
+/// Returns this process's memory limit in bytes: the lowest of physical memory and its cgroup
+/// limits. Returns `None` outside Linux, or if none of them is visible.
 ///
 /// # Errors
 ///

@@ -70,9 +70,9 @@ pub fn word(text: &str) -> String {
     if is_plain { text.to_owned() } else { quoted(text) }
 }
 
-/// Truncates a string to `most` characters, noting how many were omitted.
-pub fn shortened(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
+/// Truncates a string to `max_chars` characters, noting how many were omitted.
+pub fn shortened(text: &str, max_chars: usize) -> String {
+    match text.char_indices().nth(max_chars) {
         Some((end, _)) => format!("{}… (+{})", &text[..end], text[end..].chars().count()),
         None => text.to_owned(),
     }

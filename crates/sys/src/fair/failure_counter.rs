@@ -52,7 +52,7 @@ impl<K: Hash + Eq> FailureCounter<K> {
         Some(window.count)
     }
 
-    /// Takes back a failure that was added at `added_at`, unless a new window has started since.
+    /// Refunds a failure that was added at `added_at`, unless a new window has started since.
     pub fn refund(&mut self, key: &K, added_at: Instant) {
         if let Some(window) = self.windows.get_mut(key)
             && window.ends_at <= added_at + Self::WINDOW

@@ -16,15 +16,15 @@ pub const PAUSE_FACTOR: u32 = 7;
 /// Work that uses less CPU time causes no pause, since timers are too coarse for it.
 const CHARGED_MIN: Duration = Duration::from_micros(250);
 
-/// A [`Slot`] that is released only after a pause in proportion to the work done with it. The time is
-/// measured rather than estimated, so no input can be undercharged.
+/// A [`Slot`] whose release is delayed in proportion to the CPU time used. That time is measured
+/// rather than estimated, so no input can be undercharged.
 ///
 /// Move it into the work, so that a client cannot avoid the pause by disconnecting.
 pub struct MeteredSlot<K: Ord + Clone + Send + 'static> {
     /// `None` only during drop.
     slot: Option<Slot<K>>,
     used: Mutex<Duration>,
-    /// The threads that do the work have no timers.
+    /// Runs the delayed release, because worker threads have no timers.
     runtime: Handle,
 }
 

@@ -49,11 +49,11 @@ impl<K: Ord + Clone + Send + 'static> Threads<K> {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
         let slot = self.queue.take(key, cost).await;
-        let result = self.pool.threads.spawn_blocking(move || {
+        let task = self.pool.threads.spawn_blocking(move || {
             let _slot = slot;
             work()
         });
-        result.await
+        task.await
     }
 }
 

@@ -70,8 +70,8 @@ impl Key {
     ) -> Vec<u8> {
         let mut sealed = vec![SEALED_VERSION];
         sealed.extend(self.version.to_be_bytes());
-        let bound = [&sealed, aad].concat();
-        sealed.extend(encrypt(&self.bytes, nonce, &bound, plaintext));
+        let associated_data = [&sealed, aad].concat();
+        sealed.extend(encrypt(&self.bytes, nonce, &associated_data, plaintext));
         sealed
     }
 

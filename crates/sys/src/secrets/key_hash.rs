@@ -4,12 +4,12 @@ use std::fmt;
 
 use super::Secret;
 
-/// Enough to check a key, but not to use it. Written as `<64 hex digits> <last four characters>`.
+/// Verifies a key without revealing it. Formatted as `<64 hex digits> <last four characters>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyHash {
     /// The key's SHA-256 hash.
     pub hash: [u8; 32],
-    /// The key's last four characters, by which people recognize it.
+    /// The key's last four characters, for display.
     pub last_four: String,
 }
 

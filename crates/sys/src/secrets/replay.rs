@@ -46,19 +46,21 @@ impl ReplayKey {
     }
 
     fn seal_with(&self, nonce: [u8; NONCE_BYTES], plaintext: &[u8]) -> Vec<u8> {
-        [&[VERSION], encrypt(&self.key, nonce, &self.bound(), plaintext).as_slice()].concat()
+        let encrypted = encrypt(&self.key, nonce, &self.associated_data(), plaintext);
+        [&[VERSION], encrypted.as_slice()].concat()
     }
 
     /// Decrypts the output of [`ReplayKey::seal`]. Returns `None` if it was encrypted with a
     /// different key.
     pub fn open(&self, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        decrypt(&self.key, &self.bound(), sealed.strip_prefix(&[VERSION])?)
+        let encrypted = sealed.strip_prefix(&[VERSION])?;
+        decrypt(&self.key, &self.associated_data(), encrypted)
     }
 
-    fn bound(&self) -> [u8; 33] {
-        let mut bound = [VERSION; 33];
-        bound[1..].copy_from_slice(&self.record);
-        bound
+    fn associated_data(&self) -> [u8; 33] {
+        let mut data = [VERSION; 33];
+        data[1..].copy_from_slice(&self.record);
+        data
     }
 }
 
