@@ -134,12 +134,11 @@ fn report(file: &Path, format: Format, ChainState { head, pruned, .. }: &ChainSt
         0 => Default::default(),
         seq => (format!(", after the {seq} that were pruned"), format!(" --after-seq {seq}")),
     };
-    let check = match format {
-        Format::Json | Format::Jsonl | Format::Csv => {
-            let hash = hex::encode(head.hash);
-            format!(" To verify: authrai audit verify {file}{after} --head {hash}")
-        }
-        Format::Ocsf => String::new(),
+    let check = if format.is_verifiable() {
+        let hash = hex::encode(head.hash);
+        format!(" To verify: authrai audit verify {file}{after} --head {hash}")
+    } else {
+        String::new()
     };
     format!("{events} in {file}{earlier}.{check}\n")
 }

@@ -124,10 +124,15 @@ async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
     place.read(EXPORT, "logs", &[], 0);
     let exported = fs::read(place.path(&format!("logs/{org}-live.json"))).expect("an export");
     assert_eq!(serde_json::from_slice::<Vec<Value>>(&exported).expect("JSON"), before);
-    place.read(EXPORT, "audit.csv", &["--organization-id", name.as_str().expect("a name")], 0);
-    let (csv, head) = (place.path("audit.csv"), &before.last().expect("an event")["hash"]);
-    ended(&run(&["audit", "verify", &csv, "--head", head.as_str().expect("a hash")], ""), 0);
-    assert!(!fs::read_to_string(csv).expect("text").contains(";="), "a formula");
+    let json = place.path(&format!("logs/{org}-live.json"));
+    let head = before.last().expect("an event")["hash"].as_str().expect("a hash");
+    ended(&run(&["audit", "verify", &json, "--head", head], ""), 0);
+    let by_name = ["--organization-id", name.as_str().expect("a name")];
+    assert!(!place.read(EXPORT, "audit.csv", &by_name, 0).contains("To verify"));
+    let csv = fs::read_to_string(place.path("audit.csv")).expect("text");
+    assert_eq!(csv.lines().count(), before.len() + 1);
+    assert!(csv.contains(head), "the last event is missing");
+    assert!(!csv.contains(";="), "a formula");
     assert!(files(place.path("data").as_ref()) == untouched, "the data directory has changed");
     assert_eq!(fs::read_dir(place.0.path()).expect("read").count(), 4, "a working copy is left");
 

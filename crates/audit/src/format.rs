@@ -42,6 +42,11 @@ impl Format {
         Self::ALL.into_iter().find(|format| format.as_str() == name)
     }
 
+    /// Whether an export in this format can be verified offline without converting it first.
+    pub const fn is_verifiable(self) -> bool {
+        matches!(self, Self::Json | Self::Jsonl)
+    }
+
     /// Returns the `Content-Type` header value.
     pub const fn media_type(self) -> &'static str {
         match self {

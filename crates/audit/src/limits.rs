@@ -26,6 +26,6 @@ pub const ARCHIVE_DETAIL_MAX_CHARS: usize = 500;
 /// The largest audit sequence number: the largest integer that every JSON parser represents
 /// exactly.
 pub const SEQ_MAX: u64 = (1 << 53) - 1;
-/// Maximum export row size accepted by offline verification. A row is at most twice the size of a
+/// Maximum export row size accepted by offline verification. Leaves room for a reformatted
 /// record.
 pub const AUDIT_ROW_MAX_BYTES: usize = 32 * 1024 * 1024;

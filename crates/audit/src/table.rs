@@ -10,7 +10,7 @@
 use super::record::EventFields;
 
 /// Number of columns.
-pub const COLUMNS: usize = 13;
+const COLUMNS: usize = 13;
 
 /// The column names.
 pub const HEADER: [&str; COLUMNS] = [

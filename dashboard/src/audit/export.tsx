@@ -72,7 +72,7 @@ export function Export({ filter, log }: { filter: EventFilter; log: Log }) {
       {saved && (
         <Alert color="teal" role="status" title={`Saved ${name} (${bytes(saved.size)}).`}>
           {saved.first > 1 && `Events before ${number(saved.first)} have been pruned. `}
-          {!isFiltered && format !== "ocsf" && (
+          {!isFiltered && (format === "json" || format === "jsonl") && (
             <>
               To prove later that it is complete and unchanged, keep {saved.receipt ? "these" : "this"} with it:
               <Group gap="xs" mt="xs">

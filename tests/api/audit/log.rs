@@ -202,9 +202,6 @@ async fn an_export_equals_the_query_and_can_be_verified_offline() {
     );
     for (format, kind) in [("json", "application/json"), ("csv", "text/csv")] {
         let export = caller.get(&format!("/v1/audit/export?format={format}")).await;
-        let expected = Expected { head: Some(head), ..Expected::default() };
-        let intact = offline::check(export.text.as_bytes(), None, expected).expect("intact");
-        assert_eq!(intact, VerifiedExport { length, head, confirmed: Some(length) });
         assert_eq!(
             crate::api::audit::pruned_log::checkpoint_of(caller, &export).await.size,
             length
@@ -212,8 +209,13 @@ async fn an_export_equals_the_query_and_can_be_verified_offline() {
         assert!(export.header("content-type").is_some_and(|value| value.starts_with(kind)));
         let disposition = export.header("content-disposition").expect("a file name");
         assert!(disposition.ends_with(&format!(".{format}\"")), "{disposition}");
-        check_with_the_command(&export.text, &head_hash);
     }
+
+    let export = caller.get("/v1/audit/export?format=json").await;
+    let expected = Expected { head: Some(head), ..Expected::default() };
+    let intact = offline::check(export.text.as_bytes(), None, expected).expect("intact");
+    assert_eq!(intact, VerifiedExport { length, head, confirmed: Some(length) });
+    check_with_the_command(&export.text, &head_hash);
     node.stop().await;
 }
 

@@ -361,7 +361,7 @@ async fn all_items(callers: &Callers) -> Vec<Value> {
 async fn check_export(caller: &Caller, folder: &Path) {
     let verified = get_with_lease(caller, "/v1/audit/verify").await.expect(200);
     assert_eq!(verified["ok"], true, "{verified}");
-    for format in ["json", "csv"] {
+    for format in ["json", "jsonl"] {
         let file = folder.join(format!("audit.{format}"));
         let export =
             get_with_lease(caller, &format!("/v1/audit/export?format={format}")).await.text;
@@ -370,6 +370,11 @@ async fn check_export(caller: &Caller, folder: &Path) {
         let checked = checked.expect("the binary");
         assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
     }
+
+    let export = get_with_lease(caller, "/v1/audit/export?format=csv").await.text;
+    let rows = csv::Reader::from_reader(export.as_bytes()).into_records();
+    let rows: Vec<_> = rows.collect::<Result<_, _>>().expect("well-formed CSV");
+    assert!(rows.len() as u64 >= verified["length"].as_u64().expect("a number"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -128,12 +128,12 @@ async fn pruned_events_are_proved_by_the_archive_or_not_at_all() {
     fs::remove_file(tenant.path("state")).expect("removed");
     tenant.monitor(url, &["--events"], 0).await;
 
-    for file in ["log.csv", "log.jsonl"] {
+    for file in ["log.json", "log.jsonl"] {
         let printed = tenant.run(&["audit", "export", file, "--url", url], 0).await;
         let check: Vec<_> = printed.rsplit("authrai ").next().unwrap().split_whitespace().collect();
         assert!(tenant.run(&check, 0).await.contains(&format!("first: {}", pruned + 1)));
     }
-    assert!(tenant.run(&["audit", "verify", "log.csv"], 1).await.contains("--receipt"));
+    assert!(tenant.run(&["audit", "verify", "log.json"], 1).await.contains("--receipt"));
 
     let receipt = tenant.run(&["audit", "proof", "2", "--archive", archive, "--url", url], 0).await;
     fs::write(tenant.path("receipt"), receipt).expect("written");
@@ -157,7 +157,7 @@ async fn pruned_events_are_proved_by_the_archive_or_not_at_all() {
 
     let check = ["audit", "verify", archive, "--key", &key, "--checkpoint"];
     let (old, new) =
-        ([&check[..], &["seen"]].concat(), [&check[..], &["log.csv.checkpoint"]].concat());
+        ([&check[..], &["seen"]].concat(), [&check[..], &["log.json.checkpoint"]].concat());
     tenant.run(&old, 0).await;
     assert!(tenant.run(&new, 1).await.contains("The archive ends at"));
     let (missing, damaged) = (&objects[1], objects[2].lines_file());
@@ -168,5 +168,27 @@ async fn pruned_events_are_proved_by_the_archive_or_not_at_all() {
     let printed = tenant.run(&old, 1).await;
     let gap = format!("none contains events {} to {}", missing.first, missing.last);
     assert!(printed.contains(&gap) && printed.contains(&damaged), "{printed}");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn verifying_a_csv_export_fails_and_names_a_command_that_works() {
+    let node = TestNode::start().await;
+    let tenant = Tenant::of(&node.api);
+    let url = node.api.url.as_str();
+    let has_log_key = async || node.api.get("/.well-known/audit-keys").await.status == 200;
+    until_true("the log key", has_log_key).await;
+
+    let printed = tenant.run(&["audit", "export", "log.csv", "--url", url], 0).await;
+    assert!(!printed.contains("To verify"), "{printed}");
+
+    let error = tenant.run(&["audit", "verify", "log.csv"], 1).await;
+    assert!(error.contains("log.csv: CSV exports cannot be verified"), "{error}");
+
+    let suggestion = error.split('`').nth(1).expect("a command");
+    let export: Vec<_> = suggestion.split_whitespace().skip(1).chain(["--url", url]).collect();
+    let printed = tenant.run(&export, 0).await;
+    let verify: Vec<_> = printed.rsplit("authrai ").next().unwrap().split_whitespace().collect();
+    assert!(tenant.run(&verify, 0).await.contains("audit.jsonl: intact"));
     node.stop().await;
 }

@@ -14,7 +14,7 @@ pub fn hash_from_hex(text: &str) -> Option<Hash> {
     (!text.contains(|character: char| character.is_ascii_uppercase())).then_some(hash)
 }
 
-/// One row, independent of the format.
+/// One row of an export.
 pub struct Row<'a> {
     pub seq: u64,
     /// The event's canonical JSON (JCS), without `prev_hash` and `hash`.
@@ -76,7 +76,7 @@ impl ChainChecker {
 
     /// Builds a failure for the next row.
     pub fn bad(&self, seq: Option<u64>, defect: RowError) -> ExportError {
-        ExportError::Bad(BadRow { row: self.next_row(), line: None, seq, defect })
+        ExportError::Bad(BadRow { row: self.next_row(), seq, defect })
     }
 
     /// Checks that `row` is the next row and returns its hash.

@@ -1,13 +1,12 @@
 //! Offline audit log verification for exports, [`receipt`]s and [`archived`] chains.
 //!
 //! [`check`] streams an export of any size, recomputes every hash, and reports the first bad row.
-//! JSON may be reformatted, since hashes cover the canonical form, but CSV lines must be exactly as
-//! exported. Only gapless exports pass, so filtered ones fail. A file truncated between two rows is
-//! still a valid chain: only an [`Expected`] head or checkpoint reveals the truncation.
+//! The JSON may be reformatted, since hashes cover the canonical form. Only gapless exports pass,
+//! so filtered ones fail. A file truncated between two rows is still a valid chain: only an
+//! [`Expected`] head or checkpoint reveals the truncation.
 
 pub mod archived;
 mod checker;
-mod csv;
 mod json;
 pub mod receipt;
 mod result;
@@ -17,7 +16,7 @@ mod tests;
 
 use std::io;
 
-use crate::format::Format;
+use crate::{format::Format, table};
 
 pub use checker::{ChainChecker, Expected, hash_from_hex};
 pub use json::read_lines;
@@ -29,26 +28,36 @@ pub fn check(
     format: Option<Format>,
     expected: Expected,
 ) -> Result<VerifiedExport, ExportError> {
-    let format = match format {
-        Some(format) => format,
-        None => detect_format(&mut file)?,
-    };
     let mut checker = ChainChecker::new(expected);
-    match format {
-        Format::Csv => csv::read(file, &mut checker),
-        Format::Json => json::read_array(file, &mut checker),
-        Format::Jsonl | Format::Ocsf => json::read_lines(file, &mut checker),
-    }?;
+    let start = file.fill_buf()?;
+
+    match format.or_else(|| detect_format(start)) {
+        Some(Format::Json) => json::read_array(file, &mut checker)?,
+        Some(Format::Jsonl | Format::Ocsf) => json::read_lines(file, &mut checker)?,
+        Some(Format::Csv) => return Err(ExportError::Csv),
+        None => {
+            let reason = if start.is_empty() {
+                "it is empty"
+            } else {
+                "it is neither a JSON array of events nor JSON Lines"
+            };
+            return Err(checker.bad(None, RowError::NotAnExport(reason.to_owned())));
+        }
+    }
+
     checker.finish()
 }
 
-fn detect_format(file: &mut impl io::BufRead) -> io::Result<Format> {
-    let start = file.fill_buf()?;
+fn detect_format(start: &[u8]) -> Option<Format> {
+    if start.starts_with(table::HEADER.join(",").as_bytes()) {
+        return Some(Format::Csv);
+    }
+
     let mut bytes = start.iter().filter(|byte| !byte.is_ascii_whitespace());
-    // A TOML file can begin with `[` too.
-    Ok(match (bytes.next(), bytes.next()) {
-        (Some(b'{'), _) => Format::Jsonl,
-        (Some(b'['), None | Some(b'{' | b']')) => Format::Json,
-        _ => Format::Csv,
-    })
+    match (bytes.next(), bytes.next()) {
+        (Some(b'{'), _) => Some(Format::Jsonl),
+        // A TOML file can begin with `[` too.
+        (Some(b'['), None | Some(b'{' | b']')) => Some(Format::Json),
+        _ => None,
+    }
 }

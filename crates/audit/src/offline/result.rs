@@ -21,6 +21,9 @@ pub enum ExportError {
     /// The file could not be read completely.
     #[error("{0}")]
     Unreadable(#[from] io::Error),
+    /// The file is a CSV export, which is meant for spreadsheets.
+    #[error("CSV exports cannot be verified")]
+    Csv,
     /// A row is damaged, modified, missing or duplicated.
     #[error("{0}")]
     Bad(BadRow),
@@ -38,10 +41,8 @@ pub enum ExportError {
 /// The first bad row of an export.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BadRow {
-    /// The row number, starting at 1 and excluding the header.
+    /// The row number, starting at 1.
     pub row: u64,
-    /// The line number, starting at 1. `None` for JSON.
-    pub line: Option<u64>,
     /// The `seq` of the event, if it can be read.
     pub seq: Option<u64>,
     /// The first problem with the row.
@@ -51,11 +52,8 @@ pub struct BadRow {
 impl fmt::Display for BadRow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "row {}", self.row)?;
-        match (self.line, self.seq) {
-            (Some(line), Some(seq)) => write!(f, " (line {line}, seq {seq})")?,
-            (Some(line), None) => write!(f, " (line {line})")?,
-            (None, Some(seq)) => write!(f, " (seq {seq})")?,
-            (None, None) => {}
+        if let Some(seq) = self.seq {
+            write!(f, " (seq {seq})")?;
         }
         write!(f, ": {}", self.defect)
     }
@@ -99,9 +97,6 @@ pub enum RowError {
         /// The expected `seq`.
         expected: u64,
     },
-    /// A CSV column differs from the event.
-    #[error("column {0} was changed: it does not agree with event_json")]
-    ColumnMismatch(&'static str),
     /// The file ends before the expected head.
     #[error(
         "it is missing: the file ends before the head that was given, or that head belongs to \

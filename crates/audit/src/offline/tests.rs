@@ -12,8 +12,8 @@ use crate::sample;
 use crate::{record::Entry, table};
 
 const LENGTH: u64 = 7;
-/// The formats that preserve an event's exact JSON.
-const FORMATS: [Format; 3] = [Format::Json, Format::Jsonl, Format::Csv];
+/// The formats that can be verified.
+const FORMATS: [Format; 2] = [Format::Json, Format::Jsonl];
 
 /// The rows of an export, before they are joined into a file.
 fn rows(format: Format) -> Vec<String> {
@@ -22,30 +22,11 @@ fn rows(format: Format) -> Vec<String> {
 
 fn row(link: &sample::Link, seq: u64, format: Format) -> String {
     let entry = Entry { seq, prev_hash: link.prev_hash, hash: link.hash, text: link.text.clone() };
-    match format {
-        Format::Json => entry.json(),
-        Format::Jsonl | Format::Ocsf => entry.json() + "\n",
-        Format::Csv => {
-            let (prev_hash, hash) = (hex::encode(entry.prev_hash), hex::encode(entry.hash));
-            let fields = entry.fields().unwrap();
-            let cells = table::cells(&fields, &prev_hash, &hash, &entry.text);
-            line(cells.iter().map(String::as_bytes))
-        }
-    }
-}
-
-fn line<'a>(cells: impl Iterator<Item = &'a [u8]>) -> String {
-    let mut writer = table::writer();
-    writer.write_record(cells).unwrap();
-    String::from_utf8(writer.into_inner().unwrap()).unwrap()
+    if format == Format::Json { entry.json() } else { entry.json() + "\n" }
 }
 
 fn file(rows: &[String], format: Format) -> String {
-    match format {
-        Format::Json => format!("[{}]", rows.join(",")),
-        Format::Jsonl | Format::Ocsf => rows.concat(),
-        Format::Csv => table::HEADER.join(",") + "\r\n" + &rows.concat(),
-    }
+    if format == Format::Json { format!("[{}]", rows.join(",")) } else { rows.concat() }
 }
 
 fn checked(file: &str, head: Option<Hash>) -> Result<VerifiedExport, ExportError> {
@@ -163,7 +144,6 @@ fn the_first_bad_row_is_reported_with_its_defect() {
             tamper(&mut rows);
             let bad = bad_row(&file(&rows, format), None);
             assert_eq!((bad.row, &bad.defect), (row, &defect), "{name} in {format:?}: {bad}");
-            assert_eq!(bad.line, (format == Format::Csv).then_some(row + 1), "{name}");
         }
     }
 }
@@ -182,21 +162,12 @@ fn a_rewritten_row_with_a_valid_hash_does_not_continue_the_chain() {
 }
 
 #[test]
-fn every_column_must_match_the_event() {
-    for (column, name) in table::HEADER.iter().enumerate() {
-        let mut rows = rows(Format::Csv);
-        let mut reader = csv_reader(&rows[2]);
-        let mut cells: Vec<String> =
-            reader.records().next().unwrap().unwrap().iter().map(str::to_owned).collect();
-        cells[column].insert(0, 'x');
-        rows[2] = line(cells.iter().map(String::as_bytes));
-        let bad = bad_row(&file(&rows, Format::Csv), None);
-        assert_eq!(bad.row, 3, "{name}: {bad}");
+fn csv_export_is_recognized_and_rejected() {
+    let export = table::HEADER.join(",") + "\r\n";
+    for format in [None, Some(Format::Csv)] {
+        let outcome = check(export.as_bytes(), format, Expected::default());
+        assert!(matches!(outcome, Err(ExportError::Csv)), "{outcome:?}");
     }
-}
-
-fn csv_reader(row: &str) -> ::csv::Reader<&[u8]> {
-    ::csv::ReaderBuilder::new().has_headers(false).from_reader(row.as_bytes())
 }
 
 #[test]
@@ -215,13 +186,8 @@ fn truncation_inside_a_row_is_detected_without_the_head() {
         let whole = file(&rows(format), format);
         for end in 0..whole.len() {
             let Some(cut) = whole.get(..end) else { continue };
-            let between_rows = match format {
-                Format::Json => false,
-                Format::Jsonl | Format::Ocsf => {
-                    cut.ends_with('\n') || whole[end..].starts_with('\n')
-                }
-                Format::Csv => cut.ends_with("\r\n"),
-            };
+            let between_rows =
+                format == Format::Jsonl && (cut.ends_with('\n') || whole[end..].starts_with('\n'));
             assert_eq!(checked(cut, None).is_ok(), between_rows, "{format:?} cut at {end}");
             let is_whole = format == Format::Jsonl && end + 1 == whole.len();
             assert_eq!(checked(cut, Some(head())).is_ok(), is_whole, "{format:?} cut at {end}");
@@ -237,13 +203,6 @@ fn reformatted_json_passes() {
     assert_eq!(checked(&pretty, Some(head())).unwrap().length, LENGTH);
     let escaped = file(&rows, Format::Json).replace('é', "\\u00e9") + "\n";
     assert_eq!(checked(&escaped, Some(head())).unwrap().length, LENGTH);
-}
-
-#[test]
-fn csv_lines_can_end_in_lf_or_crlf_but_not_in_both() {
-    let whole = file(&rows(Format::Csv), Format::Csv);
-    assert!(checked(&whole.replace("\r\n", "\n"), None).is_ok());
-    assert_eq!(bad_row(&whole.replacen("\r\n", "\n", 1), None).row, 1);
 }
 
 #[test]
@@ -295,11 +254,10 @@ proptest! {
 
     #[test]
     fn any_changed_byte_is_found_and_its_row_reported(
-        csv: bool,
         place in any::<prop::sample::Index>(),
         byte: u8,
     ) {
-        let format = if csv { Format::Csv } else { Format::Json };
+        let format = Format::Json;
         let rows = rows(format);
         let whole = file(&rows, format);
         let mut bytes = whole.clone().into_bytes();
@@ -311,19 +269,19 @@ proptest! {
         };
         let row = row_at(&rows, &whole, place);
         prop_assert!(
-            bad.row == row || bad.row == row + 1 && is_between_rows(&whole, place, format),
+            bad.row == row || bad.row == row + 1 && is_between_rows(&whole, place),
             "byte {} of row {} changed to {}: {}", place, row, byte, bad
         );
     }
 
     #[test]
     fn any_dropped_swapped_or_repeated_row_is_found(
-        csv: bool,
+        lines: bool,
         first in 0..LENGTH as usize,
         second in 0..LENGTH as usize,
         change in 0..3,
     ) {
-        let format = if csv { Format::Csv } else { Format::Json };
+        let format = if lines { Format::Jsonl } else { Format::Json };
         let mut rows = rows(format);
         let expected = match change {
             0 => {
@@ -351,10 +309,6 @@ fn row_at(rows: &[String], whole: &str, place: usize) -> u64 {
 }
 
 /// Whether byte `place` is punctuation between two rows. Such damage is reported for the next row.
-fn is_between_rows(whole: &str, place: usize, format: Format) -> bool {
-    let byte = whole.as_bytes()[place];
-    match format == Format::Csv {
-        true => matches!(byte, b'\r' | b'\n'),
-        false => matches!(byte, b',' | b']' | b'}' | b'"'),
-    }
+fn is_between_rows(whole: &str, place: usize) -> bool {
+    matches!(whole.as_bytes()[place], b',' | b']' | b'}' | b'"')
 }

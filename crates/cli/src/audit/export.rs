@@ -58,7 +58,7 @@ pub async fn run(out: &Path, format: Option<Format>, flags: &ArgMatches) -> Resu
 
     let events = output::counted(checkpoint.size.saturating_sub(first_seq.max(1) - 1), "event");
     print(&format!("{events} in {}.\n", out.display()))?;
-    if format == Format::Ocsf {
+    if !format.is_verifiable() {
         return Ok(());
     }
 

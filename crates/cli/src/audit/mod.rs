@@ -43,9 +43,9 @@ pub enum Command {
     /// Print the keys that verify checkpoints and receipts, newest first
     Keys,
     /// Export the whole audit log to a file
-    #[command(after_help = "Also saves the checkpoint as FILE.checkpoint and, if older events \
-        were pruned, the first event's receipt as FILE.tlog-proof. Prints the command that \
-        verifies the export.")]
+    #[command(after_help = "For JSON and JSON Lines, also saves the checkpoint as \
+        FILE.checkpoint and, if older events were pruned, the first event's receipt as \
+        FILE.tlog-proof, and prints the command that verifies the export.")]
     Export {
         /// File to create
         #[arg(value_name = "FILE", value_parser = output::new_file())]

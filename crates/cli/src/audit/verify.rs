@@ -35,7 +35,7 @@ removed, moved or duplicated. A truncated or completely rewritten log is detecte
 
 Exit codes: 0 intact, 1 not intact, 66 a file cannot be read, 69 the archive cannot be read.")]
 pub struct Verify {
-    /// A receipt, an export (JSON, JSON Lines or CSV), or an archive directory or URL; - reads
+    /// A receipt, an export (JSON or JSON Lines), or an archive directory or URL; - reads
     /// standard input
     #[arg(value_name = "FILE")]
     input: PathBuf,
@@ -58,8 +58,8 @@ pub struct Verify {
     /// Hash of an event that the export must contain; use when you have no checkpoint
     #[arg(long, value_name = "HASH", value_parser = head)]
     head: Option<Hash>,
-    /// Export format [default: auto-detect]
-    #[arg(long, value_parser = formats())]
+    /// Export format: json or jsonl [default: auto-detect]
+    #[arg(long, value_parser = formats(), hide_possible_values = true)]
     format: Option<Format>,
 }
 
@@ -235,6 +235,10 @@ fn not_intact(name: &str, failure: &offline::ExportError) -> Failure {
         offline::ExportError::Bad(_) => {
             "The rows before it are intact. Export the log again and verify the new file. GET \
              /v1/audit/verify checks the node's own log."
+        }
+        offline::ExportError::Csv => {
+            "Run `authrai audit export audit.jsonl` to export the log as JSON Lines, and verify \
+             that file."
         }
         offline::ExportError::OtherTree(_) => {
             "Unless the files belong to different logs, events were rewritten. Keep the files."

@@ -35,7 +35,7 @@ const _: () = assert!(CALL_BODY_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 const _: () = assert!(FORWARDED_ANSWER_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 // A response may echo a command's contents, with worst-case escaping.
 const _: () = assert!(FORWARDED_ANSWER_MAX_BYTES >= 7 * PROPOSED_MAX_BYTES);
-// An export row contains a record twice: as columns, and as escaped JSON in one cell.
+// Offline verification accepts any exported record, with room for reformatting.
 const _: () = assert!(AUDIT_ROW_MAX_BYTES >= 3 * RECORD_MAX_BYTES);
 // `State::decide` limits events and items to less than half the downstream limits.
 const _: () = assert!(2 * EVENT_MAX_BYTES < RECORD_MAX_BYTES);

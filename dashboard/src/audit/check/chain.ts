@@ -10,7 +10,7 @@ import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/
 export type Row = { seq: number; text: string; prevHash: string; hash: string };
 
 export const DEFECTS = {
-  NotAnExport: "this is not a JSON or JSON Lines export. For CSV, use authrai audit verify",
+  NotAnExport: "this is not a JSON or JSON Lines export. Create one with authrai audit export audit.jsonl",
   Damaged: "it is corrupt",
   Truncated: "the file ends partway through it",
   HashMismatch: "its content was changed, so it does not match its hash",

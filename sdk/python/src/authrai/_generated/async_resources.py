@@ -542,7 +542,7 @@ class AsyncAudit(_Resource):
         that existed when the request arrived, and the `AuthRAI-Checkpoint` header holds its signed
         checkpoint. Events before `AuthRAI-First-Seq` have been pruned and are not included.
 
-        To verify an unfiltered export offline, use `authrai audit verify`. In CSV, the last column,
+        `authrai audit verify` checks unfiltered JSON and JSON Lines exports. In CSV, the last column,
         `event_json`, holds the event in RFC 8785 (JCS) form, without `hash` and `prev_hash`. `hash` is
         the SHA-256 of the 32 bytes of `prev_hash` followed by that string. To prevent formula injection
         in spreadsheets, with any common separator, `event_json` uses JSON escapes such as `\\u003d` and
