@@ -33,8 +33,8 @@ impl Format {
     /// accepted.
     pub fn of_file(file: &Path) -> Option<Self> {
         let name = file.file_name()?.to_string_lossy().replace(".ocsf.jsonl", ".ocsf");
-        let (_, ending) = name.rsplit_once('.')?;
-        Self::named(ending)
+        let (_, extension) = name.rsplit_once('.')?;
+        Self::named(extension)
     }
 
     /// Returns the format with this name.

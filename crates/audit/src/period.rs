@@ -12,11 +12,14 @@ const UNITS: [(char, Seconds, usize); 4] =
 
 /// Parses a positive whole number with the unit `s`, `m`, `h` or `d`.
 pub fn parse(text: &str) -> Option<Seconds> {
-    UNITS.into_iter().find_map(|(unit, seconds, digits_max)| {
-        let number = text.strip_suffix(unit).filter(|number| number.len() <= digits_max)?;
-        let is_plain = number.starts_with(|first| ('1'..='9').contains(&first));
-        Some(number.parse::<Seconds>().ok().filter(|_| is_plain)? * seconds)
-    })
+    let (unit, unit_s, digits_max) = UNITS.into_iter().find(|(unit, ..)| text.ends_with(*unit))?;
+    let digits = text.strip_suffix(unit)?;
+    if digits.len() > digits_max || !digits.starts_with(|first| matches!(first, '1'..='9')) {
+        return None;
+    }
+
+    let count: Seconds = digits.parse().ok()?;
+    Some(count * unit_s)
 }
 
 /// Parses `forever` or a period.

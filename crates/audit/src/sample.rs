@@ -65,15 +65,18 @@ pub struct Link {
 
 /// The first `length` events of a sample chain, which is built lazily and cached.
 pub fn links(length: u64) -> impl Iterator<Item = Link> {
-    static MADE: Mutex<Vec<Link>> = Mutex::new(Vec::new());
-    let mut made = MADE.lock().unwrap();
-    let mut head = made.last().map_or(Head::START, |link| link.head.clone());
+    static CACHE: Mutex<Vec<Link>> = Mutex::new(Vec::new());
+    let mut cache = CACHE.lock().unwrap();
+
+    let mut head = cache.last().map_or(Head::START, |link| link.head.clone());
     for seq in head.seq + 1..=length {
         let text = serde_json_canonicalizer::to_string(&event(seq)).unwrap();
-        let (prev_hash, record) = (head.hash, chain::append(&mut head, text.as_bytes()));
-        made.push(Link { text, prev_hash, hash: head.hash, record, head: head.clone() });
+        let prev_hash = head.hash;
+        let record = chain::append(&mut head, text.as_bytes());
+        cache.push(Link { text, prev_hash, hash: head.hash, record, head: head.clone() });
     }
-    Vec::from(&made[..length as usize]).into_iter()
+
+    Vec::from(&cache[..length as usize]).into_iter()
 }
 
 /// The head of a sample chain with `length` events.
@@ -86,6 +89,8 @@ pub fn head(length: u64) -> Head {
 pub fn state(pruned: u64, length: u64) -> State {
     let mut state = State::default();
     let chain = state.chain_mut(Tenant::SYSTEM);
-    (chain.pruned, chain.archived, chain.head) = (head(pruned), pruned, head(length));
+    chain.pruned = head(pruned);
+    chain.archived = pruned;
+    chain.head = head(length);
     state
 }

@@ -65,41 +65,49 @@ impl fmt::Display for Text {
 /// Fills in a template's placeholders, replacing each `[a|b]` with its first complete alternative.
 /// `names` maps ids and resource URLs to display names.
 pub fn fill(template: &str, event: &Value, names: &Value) -> Text {
-    let chosen = |(nth, part): (usize, &str)| {
-        let mut alternatives = part.split('|').map(|it| replaced(it, event, names));
-        let is_optional = nth % 2 == 1;
-        alternatives.find(|(_, is_complete)| *is_complete || !is_optional).map(|(text, _)| text)
-    };
-    Text::join(template.split(['[', ']']).enumerate().filter_map(chosen), "")
+    // Required text and bracketed alternatives alternate.
+    let parts = template.split(['[', ']']).enumerate().filter_map(|(index, part)| {
+        let is_required = index % 2 == 0;
+        part.split('|').find_map(|alternative| {
+            let (text, is_complete) = substitute(alternative, event, names);
+            (is_complete || is_required).then_some(text)
+        })
+    });
+    Text::join(parts, "")
 }
 
 /// Fills in the placeholders, and returns whether all of them had a value.
-fn replaced(text: &str, event: &Value, names: &Value) -> (Text, bool) {
-    let (mut out, mut is_complete) = (Text::default(), true);
-    for (nth, part) in text.split(['{', '}']).enumerate() {
-        if nth % 2 == 0 {
+fn substitute(text: &str, event: &Value, names: &Value) -> (Text, bool) {
+    let mut out = Text::default();
+    let mut is_complete = true;
+
+    for (index, part) in text.split(['{', '}']).enumerate() {
+        if index % 2 == 0 {
             out = out + part;
             continue;
         }
+
         let (path, kind) = part.split_once(':').unwrap_or((part, ""));
         let value = path.split('.').fold(event, |value, name| &value[name]);
         is_complete &= match kind.split_once(' ').unwrap_or((kind, "")) {
-            ("is", wanted) => plain(value) == wanted,
+            ("is", expected) => plain(value) == expected,
             ("named", _) => is_named(value, names),
-            ("other", _) => is_something(value) && *value != event["actor"]["id"],
-            _ => is_something(value),
+            ("other", _) => is_truthy(value) && *value != event["actor"]["id"],
+            _ => is_truthy(value),
         };
-        out = out
-            + match path {
-                "actor" => actor(value, names),
-                "data.target_service" if value == "any" => Text::from("any resource"),
-                _ => shown(value, kind, names),
-            };
+
+        let rendered = match path {
+            "actor" => actor(value, names),
+            "data.target_service" if value == "any" => Text::from("any resource"),
+            _ => render(value, kind, names),
+        };
+        out = out + rendered;
     }
+
     (out, is_complete)
 }
 
-/// Returns a value as `{path:is value}` spells it.
+/// Formats a value for comparison with the literal in `{path:is literal}`.
 fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -112,7 +120,7 @@ fn is_named(id: &Value, names: &Value) -> bool {
     id.as_str().is_some_and(|id| names[id].is_string())
 }
 
-fn is_something(value: &Value) -> bool {
+fn is_truthy(value: &Value) -> bool {
     match value {
         Value::Null => false,
         Value::Bool(flag) => *flag,
@@ -126,18 +134,18 @@ fn is_something(value: &Value) -> bool {
 fn actor(actor: &Value, names: &Value) -> Text {
     match actor["type"].as_str() {
         Some("setup") => "The setup".into(),
-        Some("node") => Text::from("Node ") + shown(&actor["id"], "", names),
+        Some("node") => Text::from("Node ") + render(&actor["id"], "", names),
         Some("operator_key") if !is_named(&actor["id"], names) => "An operator".into(),
-        _ => shown(&actor["id"], "", names),
+        _ => render(&actor["id"], "", names),
     }
 }
 
-fn shown(value: &Value, kind: &str, names: &Value) -> Text {
-    let short = |text: &str| untrusted::shortened(text, VALUE_MAX_CHARS);
+fn render(value: &Value, kind: &str, names: &Value) -> Text {
     let number = value.as_u64().unwrap_or_default();
     if let Some(noun) = kind.strip_prefix("count ") {
         return counted(units::number(number), noun).into();
     }
+
     match (kind, value) {
         ("if", _) | (_, Value::Null) => Text::default(),
         _ if kind.starts_with("is ") => Text::default(),
@@ -148,32 +156,36 @@ fn shown(value: &Value, kind: &str, names: &Value) -> Text {
         ("pairs", Value::Object(members)) => Text::join(members.iter().map(pair), ", "),
         ("seconds", _) => units::duration(number).into(),
         ("time", Value::String(time)) => units::minute(time).into(),
-        ("fields", Value::Object(changes)) => listed(changes.keys().map(|it| words(it))),
-        (_, Value::Array(items)) => listed(items.iter().map(|it| shown(it, kind, names))),
-        ("quote", Value::String(text)) => untrusted::quoted(&short(text)).into(),
-        ("name", Value::String(name)) => Look::Strong.of(untrusted::word(&short(name))),
+        ("fields", Value::Object(changes)) => listed(changes.keys().map(|field| words(field))),
+        (_, Value::Array(items)) => listed(items.iter().map(|item| render(item, kind, names))),
+        ("quote", Value::String(text)) => untrusted::quoted(&shorten(text)).into(),
+        ("name", Value::String(name)) => Look::Strong.of(untrusted::word(&shorten(name))),
         ("words", Value::String(text)) => words(text),
-        ("code", Value::String(text)) => Look::Code.of(untrusted::word(&short(text))),
+        ("code", Value::String(text)) => Look::Code.of(untrusted::word(&shorten(text))),
         (_, Value::String(text)) => {
-            Look::Strong.of(untrusted::word(&short(names[text].as_str().unwrap_or(text))))
+            Look::Strong.of(untrusted::word(&shorten(names[text].as_str().unwrap_or(text))))
         }
-        (_, other) => short(&other.to_string()).into(),
+        (_, other) => shorten(&other.to_string()).into(),
     }
+}
+
+fn shorten(text: &str) -> String {
+    untrusted::shortened(text, VALUE_MAX_CHARS)
 }
 
 /// Returns `cents 4900`. A string is quoted, so that it cannot pose as a number or another pair.
 fn pair((name, value): (&String, &Value)) -> Text {
-    let value = if value.is_null() { "null".into() } else { shown(value, "quote", &Value::Null) };
+    let value = if value.is_null() { "null".into() } else { render(value, "quote", &Value::Null) };
     Text::from(untrusted::word(name)) + " " + value
 }
 
 /// Returns "a or b or c". Nothing is truncated, because that would misrepresent a rule.
 fn either(patterns: &[Value], look: Look, names: &Value) -> Text {
-    let pattern = |text: &str| match text {
+    let parts = patterns.iter().filter_map(Value::as_str).map(|text| match text {
         "" => Text::from("(none)"),
         _ => look.of(untrusted::word(names[text].as_str().unwrap_or(text))),
-    };
-    Text::join(patterns.iter().filter_map(Value::as_str).map(pattern), " or ")
+    });
+    Text::join(parts, " or ")
 }
 
 fn words(snake_case: &str) -> Text {
@@ -184,7 +196,10 @@ fn words(snake_case: &str) -> Text {
 fn listed(items: impl ExactSizeIterator<Item = Text>) -> Text {
     let more = items.len().saturating_sub(LIST_MAX_ITEMS);
     let mut items: Vec<Text> = items.take(LIST_MAX_ITEMS).collect();
-    items.extend((more > 0).then(|| format!("{more} more").into()));
+    if more > 0 {
+        items.push(format!("{more} more").into());
+    }
+
     let last = items.pop().unwrap_or_default();
     if items.is_empty() { last } else { Text::join(items, ", ") + " and " + last }
 }

@@ -31,7 +31,6 @@ pub const HEADER: [&str; COLUMNS] = [
 
 /// Returns one event's cells. Both hashes are in hex, and `text` is the canonical JSON (JCS).
 pub fn cells(fields: &EventFields, prev_hash: &str, hash: &str, text: &str) -> [String; COLUMNS] {
-    let optional = |field: &Option<String>| escape_formula(field.as_deref().unwrap_or_default());
     [
         fields.seq.to_string(),
         escape_formula(&fields.id),
@@ -39,9 +38,9 @@ pub fn cells(fields: &EventFields, prev_hash: &str, hash: &str, text: &str) -> [
         escape_formula(&fields.at),
         escape_formula(&fields.actor.kind),
         escape_formula(&fields.actor.id),
-        optional(&fields.agent_id),
-        optional(&fields.token_id),
-        optional(&fields.policy_id),
+        escape_formula(fields.agent_id.as_deref().unwrap_or_default()),
+        escape_formula(fields.token_id.as_deref().unwrap_or_default()),
+        escape_formula(fields.policy_id.as_deref().unwrap_or_default()),
         escape_formula(&fields.request_id),
         prev_hash.to_owned(),
         hash.to_owned(),
@@ -56,12 +55,12 @@ pub fn writer() -> csv::Writer<Vec<u8>> {
 }
 
 /// Scans a string for characters that would start a formula.
-struct Formulas {
+struct FormulaScanner {
     /// Whether a spreadsheet could treat the next character as the start of a cell.
     at_cell_start: bool,
 }
 
-impl Formulas {
+impl FormulaScanner {
     /// Cell separators, and the line breaks that JSON does not escape.
     const SEPARATORS: [char; 6] = [',', ';', '|', '\u{85}', '\u{2028}', '\u{2029}'];
     /// Characters that start a formula, including their full-width forms.
@@ -69,7 +68,7 @@ impl Formulas {
 
     /// Returns whether `next` would start a formula. Spreadsheets may ignore leading quotes and
     /// spaces.
-    fn begins_one(&mut self, next: char) -> bool {
+    fn starts_formula(&mut self, next: char) -> bool {
         let begins = self.at_cell_start && Self::STARTS.contains(&next);
         let is_dropped = next == '"' || next.is_whitespace();
         self.at_cell_start = Self::SEPARATORS.contains(&next) || self.at_cell_start && is_dropped;
@@ -80,11 +79,11 @@ impl Formulas {
 /// Adds an apostrophe before each formula, and replaces tabs, line breaks and other control
 /// characters.
 fn escape_formula(cell: &str) -> String {
-    let mut formulas = Formulas { at_cell_start: true };
+    let mut scanner = FormulaScanner { at_cell_start: true };
     let mut escaped = String::with_capacity(cell.len());
     for next in cell.chars() {
         let next = if next.is_control() { char::REPLACEMENT_CHARACTER } else { next };
-        if formulas.begins_one(next) {
+        if scanner.starts_formula(next) {
             escaped.push('\'');
         }
         escaped.push(next);
@@ -95,11 +94,13 @@ fn escape_formula(cell: &str) -> String {
 /// Escapes the first character of each formula inside JSON strings as `\uXXXX`. Outside strings,
 /// `-` can only start a number.
 fn escape_formulas_in_json(text: &str) -> String {
-    let mut formulas = Formulas { at_cell_start: true };
+    let mut scanner = FormulaScanner { at_cell_start: true };
     let mut escaped = String::with_capacity(text.len());
-    let (mut in_string, mut after_backslash) = (false, false);
+    let mut in_string = false;
+    let mut after_backslash = false;
+
     for next in text.chars() {
-        if formulas.begins_one(next) && in_string {
+        if scanner.starts_formula(next) && in_string {
             escaped += &format!("\\u{:04x}", u32::from(next));
         } else {
             escaped.push(next);
@@ -107,6 +108,7 @@ fn escape_formulas_in_json(text: &str) -> String {
         in_string ^= next == '"' && !after_backslash;
         after_backslash = next == '\\' && !after_backslash;
     }
+
     escaped
 }
 

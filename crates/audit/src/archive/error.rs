@@ -78,21 +78,27 @@ const CAUSES: [(&str, &str); 17] = [
 /// Returns the cause of a store error and its fix, followed by the store's own message.
 pub(super) fn explain(error: &(dyn Error + 'static)) -> String {
     let text = error.to_string();
-    let by_text = || CAUSES.iter().find(|(sign, _)| text.contains(sign)).map(|(_, cause)| *cause);
-    let of_disk = || fault::chain(error).find_map(|cause| of_disk(cause.downcast_ref()?));
-    let cause = match by_text() {
-        Some(cause) => cause.to_owned(),
+    let cause = match CAUSES.iter().find(|(pattern, _)| text.contains(pattern)) {
+        Some(&(_, cause)) => cause.to_owned(),
         None if fault::chain(error).any(<dyn Error>::is::<HttpError>) => format!(
             "the store cannot be reached: {}. Check its address in AWS_ENDPOINT_URL",
             fault::explain(fault::of(error))
         ),
-        None => of_disk().unwrap_or("the store failed. Check its log").to_owned(),
+        None => fault::chain(error)
+            .find_map(|cause| explain_io(cause.downcast_ref()?))
+            .unwrap_or("the store failed. Check its log")
+            .to_owned(),
     };
-    let printable = text.chars().map(|c| if c.is_control() { ' ' } else { c });
-    format!("{cause} ({})", printable.take(ARCHIVE_DETAIL_MAX_CHARS).collect::<String>())
+
+    let detail: String = text
+        .chars()
+        .map(|c| if c.is_control() { ' ' } else { c })
+        .take(ARCHIVE_DETAIL_MAX_CHARS)
+        .collect();
+    format!("{cause} ({detail})")
 }
 
-fn of_disk(error: &io::Error) -> Option<&'static str> {
+fn explain_io(error: &io::Error) -> Option<&'static str> {
     use io::ErrorKind as Kind;
     match error.kind() {
         Kind::NotFound => Some(NO_DIRECTORY),

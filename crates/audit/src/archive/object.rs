@@ -36,9 +36,12 @@ impl ObjectName {
     pub(super) fn of_file(origin: &str, file: &str) -> Option<Self> {
         let range = file.strip_suffix(LINES_SUFFIX).or_else(|| file.strip_suffix(PROOF_SUFFIX))?;
         let (first, last) = range.split_once('-')?;
-        let (first, last) = (first.parse().ok()?, last.parse().ok()?);
-        let is_name = (1..=last).contains(&first) && range == format!("{first:020}-{last:020}");
-        is_name.then(|| Self { origin: origin.to_owned(), first, last })
+        let first = first.parse().ok()?;
+        let last = last.parse().ok()?;
+
+        let is_canonical =
+            (1..=last).contains(&first) && range == format!("{first:020}-{last:020}");
+        is_canonical.then(|| Self { origin: origin.to_owned(), first, last })
     }
 
     /// Returns the path of the events file, relative to the archive URL.
@@ -133,19 +136,25 @@ impl Object {
 
     /// Returns the head before the object, the root after it, and the signed checkpoint.
     fn open_proof(&self, keys: &[VerifierKey]) -> Result<(Head, Hash, String), String> {
+        const NOT_INCLUDED: &str = "its inclusion path does not lead to its checkpoint's root";
+
         let text = std::str::from_utf8(&self.proof).map_err(|_| "it is not text")?;
         let Receipt { extra, index, path, checkpoint: note } =
             text.parse::<Receipt>().map_err(|error| error.to_string())?;
         let Checkpoint { origin, size, root } =
             Checkpoint::open(&note, keys).map_err(|error| error.to_string())?;
+
         let first = index.saturating_add(1);
         if self.name != (ObjectName { origin: origin.clone(), first, last: size }) {
             return Err(format!("it is for events {first} to {size} of {origin}"));
         }
+
         let event = read_event(first, &extra).map_err(|what| format!("its event {what}"))?;
-        let before = Head::before(index, event.prev_hash, &path, size)
-            .filter(|_| tree::proves_inclusion(tree::leaf(&event.hash), index, size, &path, &root))
-            .ok_or("its inclusion path does not lead to its checkpoint's root")?;
+        let before = Head::before(index, event.prev_hash, &path, size).ok_or(NOT_INCLUDED)?;
+        if !tree::proves_inclusion(tree::leaf(&event.hash), index, size, &path, &root) {
+            return Err(NOT_INCLUDED.to_owned());
+        }
+
         Ok((before, root, note))
     }
 
@@ -156,13 +165,15 @@ impl Object {
         root: &Hash,
         mut each: impl FnMut(&Entry),
     ) -> Result<Head, String> {
-        let not_zstd = |error: io::Error| format!("it cannot be decompressed: {error}");
-        let mut decoder = zstd::Decoder::with_buffer(self.lines.as_slice()).map_err(not_zstd)?;
-        decoder.window_log_max(OBJECT_WINDOW_MAX_BITS).map_err(not_zstd)?;
-        let (mut lines, mut line) = (BufReader::new(decoder.take(OBJECT_MAX_BYTES)), Vec::new());
+        let mut decoder =
+            zstd::Decoder::with_buffer(self.lines.as_slice()).map_err(decompression_failed)?;
+        decoder.window_log_max(OBJECT_WINDOW_MAX_BITS).map_err(decompression_failed)?;
+        let mut lines = BufReader::new(decoder.take(OBJECT_MAX_BYTES));
+
+        let mut line = Vec::new();
         for seq in self.name.first..=self.name.last {
             line.clear();
-            lines.read_until(b'\n', &mut line).map_err(not_zstd)?;
+            lines.read_until(b'\n', &mut line).map_err(decompression_failed)?;
             let json =
                 line.strip_suffix(b"\n").ok_or_else(|| format!("it is missing event {seq}"))?;
             let event = read_event(seq, json).map_err(|what| format!("event {seq} {what}"))?;
@@ -172,7 +183,8 @@ impl Object {
             head.push(event.hash);
             each(&event);
         }
-        if !lines.fill_buf().map_err(not_zstd)?.is_empty() {
+
+        if !lines.fill_buf().map_err(decompression_failed)?.is_empty() {
             return Err(format!("it has extra data after event {}", self.name.last));
         }
         if head.root() != *root {
@@ -182,25 +194,36 @@ impl Object {
     }
 }
 
+fn decompression_failed(error: impl std::fmt::Display) -> String {
+    format!("it cannot be decompressed: {error}")
+}
+
 /// Parses the full JSON of event `seq`, which must be byte for byte as a node writes it. The error
 /// completes the phrase "the event …".
 fn read_event(seq: u64, json: &[u8]) -> Result<Entry, String> {
     #[derive(Deserialize)]
-    struct Place<'a> {
+    struct Position<'a> {
         seq: u64,
         prev_hash: &'a str,
     }
-    let unreadable = || "is not a valid JSON event".to_owned();
-    let json = std::str::from_utf8(json).map_err(|_| unreadable())?;
-    let place: Place<'_> = serde_json::from_str(json).map_err(|_| unreadable())?;
-    if place.seq != seq {
-        return Err(format!("is missing: event {} is in its place", place.seq));
+    const INVALID: &str = "is not a valid JSON event";
+
+    let json = std::str::from_utf8(json).map_err(|_| INVALID)?;
+    let position: Position<'_> = serde_json::from_str(json).map_err(|_| INVALID)?;
+
+    if position.seq != seq {
+        return Err(format!("is missing: event {} is in its place", position.seq));
     }
+
     let mut prev_hash = Hash::default();
-    hex::decode_to_slice(place.prev_hash, &mut prev_hash).map_err(|_| unreadable())?;
-    let (open, _) = json.rsplit_once(r#","prev_hash":"#).ok_or_else(unreadable)?;
-    let text = format!("{open}}}");
-    let entry =
-        Entry { seq, prev_hash, hash: chain::event_hash(&prev_hash, text.as_bytes()), text };
-    if entry.json() == json { Ok(entry) } else { Err("does not match its hash".to_owned()) }
+    hex::decode_to_slice(position.prev_hash, &mut prev_hash).map_err(|_| INVALID)?;
+    let (hashed_fields, _) = json.rsplit_once(r#","prev_hash":"#).ok_or(INVALID)?;
+    let text = format!("{hashed_fields}}}");
+    let hash = chain::event_hash(&prev_hash, text.as_bytes());
+
+    let entry = Entry { seq, prev_hash, hash, text };
+    if entry.json() != json {
+        return Err("does not match its hash".to_owned());
+    }
+    Ok(entry)
 }

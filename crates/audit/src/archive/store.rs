@@ -87,8 +87,10 @@ impl Archive {
     pub async fn probe(&self) -> Result<(), ArchiveError> {
         // This prefix does not exist, so the response is small.
         let folder = Path::from("probe");
-        let listed = self.run(|store| async move { store.list(Some(&folder)).try_next().await });
-        listed.await?.map(drop).map_err(|error| self.failed(&error))
+        self.run(|store| async move { store.list(Some(&folder)).try_next().await })
+            .await?
+            .map_err(|error| self.failed(&error))?;
+        Ok(())
     }
 
     /// Returns the origins that have objects, in order.
@@ -98,16 +100,23 @@ impl Archive {
     /// [`ArchiveError::Store`].
     pub async fn origins(&self) -> Result<Vec<String>, ArchiveError> {
         self.probe().await?;
+
         let mut folders = vec![Path::default()];
         for _level in ["cluster", "organization", "environment"] {
             for folder in std::mem::take(&mut folders) {
-                let listed = self.store.list_with_delimiter(Some(&folder)).await;
-                folders.extend(listed.map_err(|error| self.failed(&error))?.common_prefixes);
+                let listing = self
+                    .store
+                    .list_with_delimiter(Some(&folder))
+                    .await
+                    .map_err(|error| self.failed(&error))?;
+                folders.extend(listing.common_prefixes);
             }
             // Other directories, such as `lost+found`, may be unreadable.
-            folders
-                .retain(|it| it.parts().next().is_some_and(|id| hex::decode(id.as_ref()).is_ok()));
+            folders.retain(|folder| {
+                folder.parts().next().is_some_and(|id| hex::decode(id.as_ref()).is_ok())
+            });
         }
+
         folders.sort();
         Ok(folders.into_iter().map(String::from).collect())
     }
@@ -118,18 +127,20 @@ impl Archive {
     ///
     /// Fails if the store fails or contains an events file that does not belong to an object.
     pub async fn objects(&self, origin: &str) -> Result<Vec<ObjectName>, ArchiveError> {
-        let (mut files, mut names) = (self.store.list(Some(&origin.into())), BTreeSet::new());
+        let mut files = self.store.list(Some(&origin.into()));
+        let mut names = BTreeSet::new();
         while let Some(file) = files.try_next().await.map_err(|error| self.failed(&error))? {
-            let own = file.location.filename().unwrap_or_default();
-            let name = ObjectName::of_file(origin, own);
+            let file_name = file.location.filename().unwrap_or_default();
+            let name = ObjectName::of_file(origin, file_name);
             // A tool that reads every file with this extension would mistake its lines for events.
-            if name.is_none() && own.ends_with(".jsonl.zst") {
+            if name.is_none() && file_name.ends_with(".jsonl.zst") {
                 let what =
                     "nodes never write a file with this name, so no checkpoint covers it".into();
                 return Err(ArchiveError::Damaged { file: file.location.into(), what });
             }
             names.extend(name);
         }
+
         Ok(names.into_iter().collect())
     }
 
@@ -140,7 +151,8 @@ impl Archive {
     /// Fails if the store fails, or if a file is missing or larger than a node would ever write.
     pub async fn fetch(&self, name: &ObjectName) -> Result<Object, ArchiveError> {
         let lines = self.get(name.lines_file()).await?;
-        Ok(Object { name: name.clone(), lines, proof: self.get(name.proof_file()).await? })
+        let proof = self.get(name.proof_file()).await?;
+        Ok(Object { name: name.clone(), lines, proof })
     }
 
     /// Writes whichever of an object's files do not exist yet. They are durable on return.
@@ -164,12 +176,13 @@ impl Archive {
     async fn get(&self, file: String) -> Result<Vec<u8>, ArchiveError> {
         let path = Path::from(file.as_str());
         let read = self.run(|store| async move {
-            let found = store.get(&path).await?;
-            if found.meta.size > OBJECT_MAX_BYTES {
+            let response = store.get(&path).await?;
+            if response.meta.size > OBJECT_MAX_BYTES {
                 return Ok(None);
             }
-            found.bytes().await.map(Some)
+            response.bytes().await.map(Some)
         });
+
         match read.await? {
             Ok(Some(bytes)) => Ok(bytes.into()),
             Ok(None) => Err(ArchiveError::Damaged { file, what: "it is far too large".into() }),
@@ -187,8 +200,9 @@ impl Archive {
         &self,
         operation: impl FnOnce(Arc<dyn ObjectStore>) -> F,
     ) -> Result<F::Output, ArchiveError> {
-        let (operation, directory) = (operation(Arc::clone(&self.store)), self.directory.clone());
-        let done = timeout(Duration::from_secs(ARCHIVE_OPERATION_MAX_S), async {
+        let operation = operation(Arc::clone(&self.store));
+        let directory = self.directory.clone();
+        let attempt = timeout(Duration::from_secs(ARCHIVE_OPERATION_MAX_S), async {
             let permit = OPERATIONS.acquire().await;
             tokio::spawn(async move {
                 let _permit = permit;
@@ -201,14 +215,17 @@ impl Archive {
             })
             .await?
         });
-        let hangs = |_| ArchiveError::Store {
-            url: self.url.to_string(),
-            cause: format!(
-                "the store did not respond within {ARCHIVE_OPERATION_MAX_S} s. Check the store, \
-                 and the network or the mount"
-            ),
-        };
-        done.await.map_err(hangs)?.map_err(|error| self.failed(&error))
+
+        match attempt.await {
+            Ok(result) => result.map_err(|error| self.failed(&error)),
+            Err(_) => Err(ArchiveError::Store {
+                url: self.url.to_string(),
+                cause: format!(
+                    "the store did not respond within {ARCHIVE_OPERATION_MAX_S} s. Check the \
+                     store, and the network or the mount"
+                ),
+            }),
+        }
     }
 
     fn failed(&self, error: &(dyn Error + 'static)) -> ArchiveError {
@@ -219,11 +236,18 @@ impl Archive {
 /// Like [`AmazonS3Builder::from_env`], but skips empty variables, which templates produce for unset
 /// ones.
 fn s3_from_env() -> AmazonS3Builder {
-    let settings = std::env::vars_os().filter_map(|(name, value)| {
-        let name = name.to_str().filter(|name| name.starts_with("AWS_") && !value.is_empty())?;
-        Some((name.to_ascii_lowercase().parse().ok()?, value.into_string().ok()?))
-    });
-    settings.fold(AmazonS3Builder::new(), |s3, (key, value)| s3.with_config(key, value))
+    let mut s3 = AmazonS3Builder::new();
+    for (name, value) in std::env::vars_os() {
+        if let Some(name) = name.to_str()
+            && name.starts_with("AWS_")
+            && let Ok(key) = name.to_ascii_lowercase().parse()
+            && let Some(value) = value.to_str()
+            && !value.is_empty()
+        {
+            s3 = s3.with_config(key, value);
+        }
+    }
+    s3
 }
 
 /// Returns the store rooted at `url`, and its directory if it is local.
@@ -233,6 +257,7 @@ fn connect(
 ) -> Result<(Arc<dyn ObjectStore>, Option<PathBuf>), AnyError> {
     let url = Url::parse(url)?;
     let prefix = Path::from_url_path(url.path())?;
+
     match (url.scheme(), url.host_str(), url.to_file_path()) {
         ("file", None, Ok(directory)) => {
             let disk = LocalFileSystem::new().with_fsync(true);
@@ -246,8 +271,12 @@ fn connect(
                 ..RetryConfig::default()
             };
             // Buckets with object lock reject uploads without a checksum.
-            let s3 = s3.with_bucket_name(bucket).with_checksum_algorithm(Checksum::SHA256);
-            Ok((Arc::new(PrefixStore::new(s3.with_retry(retry).build()?, prefix)), None))
+            let s3 = s3
+                .with_bucket_name(bucket)
+                .with_checksum_algorithm(Checksum::SHA256)
+                .with_retry(retry)
+                .build()?;
+            Ok((Arc::new(PrefixStore::new(s3, prefix)), None))
         }
         _ => Err("the archive URL must be s3://BUCKET/PREFIX or file:///DIRECTORY".into()),
     }

@@ -48,15 +48,20 @@ const ACTORS: [(&str, Term); Actor::TYPES.len()] = [
 pub fn convert(tenant: Tenant, event: &str) -> Result<Value, String> {
     let event: Value =
         serde_json::from_str(event).map_err(|error| format!("it is not an event: {error}"))?;
-    let mapping = event["event"].as_str().and_then(event_type).map(|it| &it.ocsf);
-    let mapping = mapping.ok_or("this version of AuthRAI does not recognize its name")?;
+    let mapping = event["event"]
+        .as_str()
+        .and_then(event_type)
+        .map(|event_type| &event_type.ocsf)
+        .ok_or("this version of AuthRAI does not recognize its name")?;
     let source = Source { org: tenant.org.to_string().into(), tenant, event: &event, mapping };
+
     let mut object = source.base()?;
     match mapping.class {
         Class::Authentication => source.add_authentication(&mut object),
         Class::AuthorizeSession => source.add_authorization(&mut object),
         Class::EntityManagement(entity) => object["entity"] = source.entity(entity),
     }
+
     remove_empty(&mut object);
     object["unmapped"] = event;
     Ok(object)
@@ -74,20 +79,25 @@ impl Source<'_> {
     /// Returns the first of `members` found in the event or its data. `organization_id` defaults to
     /// the organization that owns the chain.
     fn get(&self, members: &[&str]) -> &Value {
-        let places = members.iter().flat_map(|member| {
-            let implied = if *member == "organization_id" { &self.org } else { &Value::Null };
-            [&self.event["data"][member], &self.event[member], implied]
-        });
-        places.into_iter().find(|value| !value.is_null()).unwrap_or(&Value::Null)
+        members
+            .iter()
+            .flat_map(|member| {
+                let implied = if *member == "organization_id" { &self.org } else { &Value::Null };
+                [&self.event["data"][member], &self.event[member], implied]
+            })
+            .find(|value| !value.is_null())
+            .unwrap_or(&Value::Null)
     }
 
     /// Returns the attributes common to all classes.
     fn base(&self) -> Result<Value, String> {
-        let Self { event, mapping: &Mapping { class, activity, severity, status, .. }, .. } = *self;
+        let event = self.event;
+        let Mapping { class, activity, severity, status, .. } = *self.mapping;
         let time = millis(&event["at"]).ok_or("it has no timestamp")?;
         let (actor_name, actor_type) = actor(&event["actor"]).ok_or("it has no actor")?;
         let (type_uid, type_name) = activity.event_type(class);
         let data = &event["data"];
+
         let mut object = json!({
             "time": time,
             "type_uid": type_uid,
@@ -107,6 +117,7 @@ impl Source<'_> {
                 "log_name": self.tenant.environment.as_str(),
             },
         });
+
         if let Some(address) = event["actor"]["address"].as_str() {
             object["src_endpoint"] = json!({ "ip": address });
         }
@@ -120,12 +131,16 @@ impl Source<'_> {
 
     /// Renders the mapping's message template with this event's fields.
     fn template(&self) -> String {
-        let parts = self.mapping.template.split(['{', '}']).enumerate();
-        let filled = parts.map(|(place, part)| match place % 2 {
-            0 => part.to_owned(),
-            _ => text(self.get(&[part])).unwrap_or_default(),
-        });
-        filled.collect()
+        let mut message = String::new();
+        // Literal text and field names alternate.
+        for (index, part) in self.mapping.template.split(['{', '}']).enumerate() {
+            if index % 2 == 0 {
+                message.push_str(part);
+            } else if let Some(value) = text(self.get(&[part])) {
+                message.push_str(&value);
+            }
+        }
+        message
     }
 
     fn add_authentication(&self, object: &mut Value) {
@@ -135,6 +150,7 @@ impl Source<'_> {
         if !self.get(&["grant_type"]).is_null() {
             set(object, ["auth_protocol_id", "auth_protocol"], OAUTH);
         }
+
         if self.mapping.status == Status::Failure {
             if !self.get(&["last_at"]).is_null() {
                 object["count"] = self.get(&["count"]).clone();
@@ -163,6 +179,7 @@ impl Source<'_> {
         if let Activity::Logon | Activity::AssignPrivileges = self.mapping.activity {
             object["actor"]["app_uid"] = self.event["agent_id"].clone();
         }
+
         if self.event["event"] != "token.denied" {
             object["session"] = json!({
                 "uid": self.get(&["token_id", "session_id", "grant_id"]),
@@ -173,13 +190,15 @@ impl Source<'_> {
     }
 
     fn entity(&self, Entity { kind, id, attribute }: Entity) -> Value {
+        let (_, kind_name) = kind;
         let mut entity = match id {
             Some(id) => json!({
                 "uid": text(self.get(&[id])),
                 "name": self.get(&["name", "domain", "identifier", "issuer", "url"]),
             }),
-            None => json!({ "name": kind.1 }),
+            None => json!({ "name": kind_name }),
         };
+
         if let Some(attribute) = attribute {
             entity[attribute] = entity.clone();
         }
@@ -190,11 +209,15 @@ impl Source<'_> {
 
 /// Returns an actor's display name and OCSF user type.
 fn actor(actor: &Value) -> Option<(String, Term)> {
-    let (_, (name, kind)) =
-        Actor::TYPES.iter().zip(ACTORS).find(|(it, _)| actor["type"] == **it)?;
-    // The setup actor's id is just its type.
-    let id = actor["id"].as_str().filter(|id| actor["type"] != *id);
-    Some((id.map_or_else(|| name.to_owned(), |id| format!("{name} {id}")), kind))
+    let index = Actor::TYPES.iter().position(|actor_type| actor["type"] == *actor_type)?;
+    let (name, user_type) = ACTORS[index];
+
+    let display_name = match actor["id"].as_str() {
+        // The setup actor's id is just its type.
+        Some(id) if actor["type"] != id => format!("{name} {id}"),
+        _ => name.to_owned(),
+    };
+    Some((display_name, user_type))
 }
 
 fn user(id: &Value, (type_id, name): Term) -> Value {
@@ -202,8 +225,9 @@ fn user(id: &Value, (type_id, name): Term) -> Value {
 }
 
 /// Sets a term's id and caption attributes.
-fn set(object: &mut Value, [id, caption]: [&str; 2], term: Term) {
-    (object[id], object[caption]) = (term.0.into(), term.1.into());
+fn set(object: &mut Value, [id_key, caption_key]: [&str; 2], (id, caption): Term) {
+    object[id_key] = id.into();
+    object[caption_key] = caption.into();
 }
 
 /// Converts a JSON string or number to a string.
@@ -219,9 +243,13 @@ fn millis(time: &Value) -> Option<u64> {
 /// Removes null attributes and any objects left empty. OCSF permits neither.
 fn remove_empty(value: &mut Value) {
     if let Some(object) = value.as_object_mut() {
-        object.values_mut().for_each(remove_empty);
-        object.retain(|_, it| !it.is_null() && it.as_object().is_none_or(|it| !it.is_empty()));
+        object.retain(|_, attribute| {
+            remove_empty(attribute);
+            !attribute.is_null() && attribute.as_object().is_none_or(|fields| !fields.is_empty())
+        });
     } else if let Some(list) = value.as_array_mut() {
-        list.iter_mut().for_each(remove_empty);
+        for item in list {
+            remove_empty(item);
+        }
     }
 }

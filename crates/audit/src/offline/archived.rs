@@ -88,7 +88,8 @@ impl ArchivedChain {
     /// Returns the receipt for event `seq` under its object's checkpoint.
     pub async fn receipt(&self, seq: u64) -> Result<Receipt, ArchivedChainError> {
         let object = self.object_of(seq)?;
-        let (mut hashes, mut extra) = (Vec::new(), Vec::new());
+        let mut hashes = Vec::new();
+        let mut extra = Vec::new();
         let Checked { before, checkpoint, .. } =
             self.archive.fetch(object).await?.check(&self.keys, |event| {
                 hashes.push(event.hash);
@@ -96,8 +97,9 @@ impl ArchivedChain {
                     extra = event.json().into_bytes();
                 }
             })?;
-        let (index, root_of) = (seq - 1, subtrees(before, &hashes));
-        let path = tree::inclusion_proof(index, object.last, root_of)?;
+
+        let index = seq - 1;
+        let path = tree::inclusion_proof(index, object.last, subtrees(before, &hashes))?;
         Ok(Receipt { extra, index, path, checkpoint })
     }
 
@@ -110,29 +112,33 @@ impl ArchivedChain {
     ) -> Result<(Vec<Hash>, Hash), ArchivedChainError> {
         // Do a dry run to find which subtrees the proof needs. Each object supplies the subtrees
         // that end within it, plus the tree's right edge before its first event.
-        let mut wanted = BTreeMap::<u64, Vec<Subtree>>::new();
+        let mut needed = BTreeMap::<u64, Vec<Subtree>>::new();
         let Ok(_) = tree::consistency_proof(from, to, |subtree| {
-            wanted.entry(subtree.end().max(from)).or_default().push(subtree);
+            needed.entry(subtree.end().max(from)).or_default().push(subtree);
             Ok::<_, Infallible>(Hash::default())
         });
         let Ok(_) = tree::root(to, |subtree| {
-            wanted.entry(to).or_default().push(subtree);
+            needed.entry(to).or_default().push(subtree);
             Ok::<_, Infallible>(Hash::default())
         });
+
         let mut by_object = BTreeMap::<&ObjectName, Vec<Subtree>>::new();
-        for (seq, subtrees) in wanted {
+        for (seq, subtrees) in needed {
             by_object.entry(self.object_of(seq)?).or_default().extend(subtrees);
         }
+
         let mut roots = BTreeMap::new();
-        for (object, wanted) in by_object {
+        for (object, needed) in by_object {
             let (checked, hashes) = self.read(object).await?;
             let root_of = subtrees(checked.before, &hashes);
-            for subtree in wanted {
+            for subtree in needed {
                 roots.insert(subtree, root_of(subtree)?);
             }
         }
-        let root_of =
-            |it: Subtree| roots.get(&it).copied().ok_or(ArchivedChainError::NotArchived(it.end()));
+
+        let root_of = |subtree: Subtree| {
+            roots.get(&subtree).copied().ok_or(ArchivedChainError::NotArchived(subtree.end()))
+        };
         Ok((tree::consistency_proof(from, to, root_of)?, tree::root(to, root_of)?))
     }
 
@@ -145,7 +151,8 @@ impl ArchivedChain {
     ) -> Result<(), ArchivedChainError> {
         while head.seq < seq {
             let object = self.object_of(head.seq + 1)?;
-            let (mut hashes, mut lines) = (Vec::new(), String::new());
+            let mut hashes = Vec::new();
+            let mut lines = String::new();
             let checked = self.archive.fetch(object).await?.check(&self.keys, |event| {
                 hashes.push(event.hash);
                 if (head.seq + 1..=seq).contains(&event.seq) {
@@ -155,6 +162,7 @@ impl ArchivedChain {
             if head_at(checked.before.clone(), &hashes, head.seq) != *head {
                 return Err(ArchivedChainError::Forked(object.lines_file()));
             }
+
             keep(lines.as_bytes());
             *head = head_at(checked.before, &hashes, seq);
         }
@@ -168,52 +176,66 @@ impl ArchivedChain {
         first_seq: u64,
         against: Option<&Checkpoint>,
     ) -> Result<Vec<ArchivedChainError>, ArchiveError> {
-        let (mut flaws, mut next, mut previous) = (Vec::new(), None, None::<Head>);
+        let mut errors = Vec::new();
+        let mut next = None;
+        let mut previous_head: Option<Head> = None;
+
         for object in self.objects.iter().filter(|object| object.last >= first_seq) {
             let first = next.unwrap_or(first_seq.min(object.first));
             if object.first > first {
-                flaws.push(ArchivedChainError::Gap { first, last: object.first - 1 });
+                errors.push(ArchivedChainError::Gap { first, last: object.first - 1 });
             } else if object.first < first {
-                flaws.push(ArchivedChainError::Overlap(object.lines_file()));
+                errors.push(ArchivedChainError::Overlap(object.lines_file()));
             }
             next = Some(first.max(object.last.saturating_add(1)));
+
             let (Checked { before, head, .. }, hashes) = match self.read(object).await {
                 Ok(read) => read,
                 Err(error @ ArchiveError::Store { .. }) => return Err(error),
                 Err(error @ (ArchiveError::Missing { .. } | ArchiveError::Damaged { .. })) => {
-                    flaws.push(error.into());
+                    errors.push(error.into());
                     continue;
                 }
             };
-            if previous.replace(head).is_some_and(|it| it.seq == before.seq && it != before) {
-                flaws.push(ArchivedChainError::Forked(object.lines_file()));
-            }
-            if let Some(tree) = against.filter(|it| (object.first..=object.last).contains(&it.size))
-                && head_at(before, &hashes, tree.size).root() != tree.root
+            if previous_head
+                .is_some_and(|previous| previous.seq == before.seq && previous != before)
             {
-                flaws.push(ArchivedChainError::OtherTree(tree.size));
+                errors.push(ArchivedChainError::Forked(object.lines_file()));
+            }
+            previous_head = Some(head);
+
+            if let Some(checkpoint) = against
+                && (object.first..=object.last).contains(&checkpoint.size)
+                && head_at(before, &hashes, checkpoint.size).root() != checkpoint.root
+            {
+                errors.push(ArchivedChainError::OtherTree(checkpoint.size));
             }
         }
+
         let checked = first_seq..next.unwrap_or(first_seq);
-        let needed = against.map_or(first_seq, |tree| tree.size);
-        flaws.extend(
-            (!checked.contains(&needed)).then_some(ArchivedChainError::NotArchived(needed)),
-        );
-        Ok(flaws)
+        let needed = against.map_or(first_seq, |checkpoint| checkpoint.size);
+        if !checked.contains(&needed) {
+            errors.push(ArchivedChainError::NotArchived(needed));
+        }
+        Ok(errors)
     }
 
     /// Returns the last object containing event `seq`. After a restore, this prefers the new
     /// origin's object.
     fn object_of(&self, seq: u64) -> Result<&ObjectName, ArchivedChainError> {
-        let begun = self.objects.partition_point(|object| object.first <= seq);
-        let object = self.objects[..begun].last().filter(|object| object.last >= seq);
-        object.ok_or(ArchivedChainError::NotArchived(seq))
+        let end = self.objects.partition_point(|object| object.first <= seq);
+        self.objects[..end]
+            .last()
+            .filter(|object| object.last >= seq)
+            .ok_or(ArchivedChainError::NotArchived(seq))
     }
 
     /// Verifies an object and returns its event hashes.
     async fn read(&self, object: &ObjectName) -> Result<(Checked, Vec<Hash>), ArchiveError> {
-        let (files, mut hashes) = (self.archive.fetch(object).await?, Vec::new());
-        Ok((files.check(&self.keys, |event| hashes.push(event.hash))?, hashes))
+        let files = self.archive.fetch(object).await?;
+        let mut hashes = Vec::new();
+        let checked = files.check(&self.keys, |event| hashes.push(event.hash))?;
+        Ok((checked, hashes))
     }
 }
 
@@ -231,11 +253,13 @@ fn subtrees(
     before: Head,
     hashes: &[Hash],
 ) -> impl Fn(Subtree) -> Result<Hash, ArchivedChainError> + use<> {
-    let (mut head, mut roots) = (before.clone(), BTreeMap::new());
+    let mut head = before.clone();
+    let mut roots = BTreeMap::new();
     for hash in hashes {
         roots.insert(Subtree { level: 0, index: head.seq }, tree::leaf(hash));
         roots.extend(head.push(*hash));
     }
+
     move |subtree| {
         let root = roots.get(&subtree).copied().or_else(|| before.subtree(subtree));
         root.ok_or(ArchivedChainError::NotArchived(subtree.end()))

@@ -87,6 +87,7 @@ impl ChainChecker {
         let claimed = hash_from_hex(row.hash).ok_or(RowError::HashMismatch)?;
         let previous = hash_from_hex(row.prev_hash);
         let last = self.last.or(previous).ok_or(RowError::PrevHashMismatch)?;
+
         let follows_last = chain::event_hash(&last, row.text) == claimed;
         if previous == Some(last) {
             if !follows_last {
@@ -97,6 +98,7 @@ impl ChainChecker {
         } else if previous.is_none_or(|hash| chain::event_hash(&hash, row.text) != claimed) {
             return Err(RowError::HashMismatch);
         }
+
         let expected = self.seq.saturating_add(1);
         match row.seq {
             seq if seq > expected => Err(RowError::Missing { expected, missing: seq - expected }),
@@ -108,7 +110,8 @@ impl ChainChecker {
 
     /// Appends a row that [`ChainChecker::check_row`] accepted.
     pub fn append(&mut self, hash: Hash) {
-        (self.seq, self.last) = (self.seq.saturating_add(1), Some(hash));
+        self.seq = self.seq.saturating_add(1);
+        self.last = Some(hash);
         if let Some(tree) = &mut self.tree {
             tree.push(hash);
         }
@@ -120,10 +123,11 @@ impl ChainChecker {
         // Anyone can forge an edge that yields the checkpoint's root. So require at least one row
         // after the edge: that row's hash authenticates all earlier rows.
         let is_at_checkpoint =
-            self.expected.checkpoint.as_ref().is_some_and(|it| it.size == self.seq);
+            self.expected.checkpoint.as_ref().is_some_and(|checkpoint| checkpoint.size == self.seq);
         if self.tree.is_none() && !(is_at_checkpoint && self.seq > self.expected.after_seq) {
             self.tree = self.expected.edge.take_if(|edge| edge.seq == self.seq);
         }
+
         self.last = self.last.or(self.tree.as_ref().map(|tree| tree.hash));
         if self.last.is_some() && self.expected.head == self.last {
             self.confirmed = Some(self.seq);
@@ -139,6 +143,7 @@ impl ChainChecker {
         if self.expected.head.is_some() && self.confirmed.is_none() {
             return Err(self.bad(None, RowError::HeadNotReached));
         }
+
         if let Some(Checkpoint { size, root, .. }) = self.expected.checkpoint {
             if size > self.seq {
                 return Err(self.bad(None, RowError::CheckpointNotReached(size)));
@@ -151,6 +156,7 @@ impl ChainChecker {
                 return Err(ExportError::OtherTree(size));
             }
         }
+
         Ok(VerifiedExport {
             length,
             head: self.last.unwrap_or_default(),

@@ -7,7 +7,7 @@ use serde::{
     Deserializer as _,
     de::{Error as _, SeqAccess, Visitor},
 };
-use serde_json::{Value, error::Category};
+use serde_json::{Map, Value, error::Category};
 
 use super::{
     ExportError, RowError,
@@ -22,12 +22,12 @@ pub fn read_array(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<
         serde_json::Deserializer::from_reader(LimitedReader { file, left: left.clone() });
     let mut failure = None;
     let rows = RowVisitor { checker, left: &left, failure: &mut failure };
-    let read = file.deserialize_seq(rows).and_then(|()| file.end());
-    match (failure, read) {
-        (Some(failure), _) => Err(failure),
-        (None, Ok(())) => Ok(()),
-        (None, Err(error)) => Err(unreadable(error, checker, left.get() == 0)),
+    let result = file.deserialize_seq(rows).and_then(|()| file.end());
+
+    if let Some(failure) = failure {
+        return Err(failure);
     }
+    result.map_err(|error| unreadable(error, checker, left.get() == 0))
 }
 
 /// Checks every event in a JSON Lines file. Call it again to continue with another file.
@@ -72,8 +72,9 @@ impl<R: io::Read> io::Read for LimitedReader<R> {
         if left == 0 {
             return Err(io::Error::other("row too long"));
         }
-        let most = buffer.len().min(left);
-        let read = self.file.read(&mut buffer[..most])?;
+
+        let limit = buffer.len().min(left);
+        let read = self.file.read(&mut buffer[..limit])?;
         self.left.set(left - read);
         Ok(read)
     }
@@ -108,12 +109,13 @@ fn read_row(row: Value, checker: &mut ChainChecker) -> Result<(), ExportError> {
     let seq = row.get("seq").and_then(Value::as_u64);
     let has_hash = row.get("prev_hash").or(row.get("hash")).is_some();
     if checker.next_row() == 1 && row.is_object() && !has_hash {
-        let why = match row.get("class_uid") {
+        let reason = match row.get("class_uid") {
             Some(_) => "it is OCSF, where the hashes cover only the output of `jq -c .unmapped`",
             None => "its first entry has no hash",
         };
-        return Err(checker.bad(seq, RowError::NotAnExport(why.to_owned())));
+        return Err(checker.bad(seq, RowError::NotAnExport(reason.to_owned())));
     }
+
     let event = Event::parse(row).map_err(|what| checker.bad(seq, RowError::Damaged(what)))?;
     let Event { text, prev_hash, hash, .. } = &event;
     let row = Row { seq: event.seq, text: text.as_bytes(), prev_hash, hash };
@@ -137,13 +139,18 @@ impl Event {
     /// Separates an event from its hashes. The error describes the problem.
     pub fn parse(event: Value) -> Result<Self, String> {
         let Value::Object(mut event) = event else { return Err("it is not a JSON object".into()) };
-        let mut take = |field: &str| match event.remove(field) {
-            Some(Value::String(text)) => Ok(text),
-            _ => Err(format!("it has no {field}")),
-        };
-        let (prev_hash, hash) = (take("prev_hash")?, take("hash")?);
+        let prev_hash = take_string(&mut event, "prev_hash")?;
+        let hash = take_string(&mut event, "hash")?;
+
         let text =
             serde_json_canonicalizer::to_string(&event).map_err(|error| error.to_string())?;
         Ok(Self { seq: EventFields::parse(text.as_bytes())?.seq, text, prev_hash, hash })
+    }
+}
+
+fn take_string(event: &mut Map<String, Value>, field: &str) -> Result<String, String> {
+    match event.remove(field) {
+        Some(Value::String(text)) => Ok(text),
+        _ => Err(format!("it has no {field}")),
     }
 }

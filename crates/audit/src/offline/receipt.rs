@@ -66,16 +66,19 @@ fn included_event(receipt: &Receipt, checkpoint: &Checkpoint) -> Result<Entry, R
         .map_err(|error| error.to_string())
         .and_then(|Strict(event)| Event::parse(event))
         .map_err(ReceiptError::NotAnEvent)?;
+
     let prev_hash = hash_from_hex(&prev_hash).ok_or(ReceiptError::Changed)?;
     let hash = chain::event_hash(&prev_hash, text.as_bytes());
     if hash_from_hex(&claimed) != Some(hash) {
         return Err(ReceiptError::Changed);
     }
+
     if seq.checked_sub(1) != Some(*index) {
         return Err(ReceiptError::OtherIndex(seq));
     }
     if !tree::proves_inclusion(tree::leaf(&hash), *index, checkpoint.size, path, &checkpoint.root) {
         return Err(ReceiptError::NotIncluded);
     }
+
     Ok(Entry { seq, prev_hash, hash, text })
 }
