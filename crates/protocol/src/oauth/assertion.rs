@@ -62,24 +62,30 @@ impl<'a> Assertion<'a> {
         if !matches!(jws.typ.as_deref(), None | Some("jwt" | "client-authentication+jwt")) {
             return Err(AssertionError::Header);
         }
-        let subject = jws.text("sub").filter(|subject| jws.text("iss") == Some(subject));
-        let (Some(subject), Some(expires_s)) = (subject, jws.time("exp")) else {
+
+        let subject = jws.text("sub").ok_or(AssertionError::Claims)?;
+        let expires_s = jws.time("exp").ok_or(AssertionError::Claims)?;
+        if jws.text("iss") != Some(subject) {
             return Err(AssertionError::Claims);
-        };
+        }
+
         // An assertion addressed to two servers could be replayed by one against the other.
-        let own = jws.audiences();
-        let is_only = |one: &&str| audiences.iter().any(|allowed| allowed == one);
-        if own.is_empty() || !own.iter().all(is_only) {
+        let claimed = jws.audiences();
+        let all_allowed =
+            claimed.iter().all(|audience| audiences.iter().any(|allowed| allowed == audience));
+        if claimed.is_empty() || !all_allowed {
             return Err(AssertionError::Audience);
         }
-        let begins = ["iat", "nbf"].into_iter().filter_map(|name| jws.time(name)).max();
-        let lasts = expires_s.saturating_sub(now_s);
-        let is_current = (1..=ttl_max_s + SKEW_S).contains(&lasts)
-            && begins.is_none_or(|begins| begins <= now_s + SKEW_S)
+
+        let start_s = ["iat", "nbf"].into_iter().filter_map(|name| jws.time(name)).max();
+        let remaining_s = expires_s.saturating_sub(now_s);
+        let is_current = (1..=ttl_max_s + SKEW_S).contains(&remaining_s)
+            && start_s.is_none_or(|start_s| start_s <= now_s + SKEW_S)
             && jws.unreadable_time().is_none();
         if !is_current {
             return Err(AssertionError::Time(ttl_max_s));
         }
+
         let issued_s = jws.time("iat").unwrap_or(expires_s.saturating_sub(ttl_max_s));
         Ok(Self { subject: subject.to_owned(), expires_s, nonce: jws.nonce(), issued_s, jws })
     }
@@ -89,14 +95,21 @@ impl<'a> Assertion<'a> {
         self.issued_s > time_s.saturating_add(SKEW_S)
     }
 
-    /// Returns the candidate signing keys among the agent's Ed25519 key `own` and its `others`. A
-    /// `kid` selects one of them; the Ed25519 key's `kid` is its thumbprint.
-    pub fn keys(&self, own: &[u8; 32], others: &[NamedKey]) -> Vec<PublicKey> {
+    /// Returns the agent's keys that may have signed the assertion: all of them, unless a `kid`
+    /// selects one. The `kid` of the `primary` Ed25519 key is its thumbprint.
+    pub fn keys(&self, primary: &[u8; 32], others: &[NamedKey]) -> Vec<PublicKey> {
         let key_id = self.jws.key_id.as_ref();
-        let is_own = key_id.is_none_or(|id| *id == thumbprint(own));
-        let is_named = |key: &&NamedKey| key_id.is_none() || key.id.as_ref() == key_id;
-        let others = others.iter().filter(is_named).map(|key| key.key.clone());
-        is_own.then_some(PublicKey::Ed25519(*own)).into_iter().chain(others).collect()
+        let mut keys = Vec::new();
+
+        if key_id.is_none_or(|id| *id == thumbprint(primary)) {
+            keys.push(PublicKey::Ed25519(*primary));
+        }
+        for other in others {
+            if key_id.is_none() || other.id.as_ref() == key_id {
+                keys.push(other.key.clone());
+            }
+        }
+        keys
     }
 }
 

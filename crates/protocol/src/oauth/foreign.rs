@@ -33,6 +33,7 @@ pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String
         is_single_use: is_workload_grant(jws) || issuer.single_use,
     }
     .problems(jws, now_s);
+
     let subject = jws.text("sub").unwrap_or_default();
     let path = subject.strip_prefix(issuer.issuer.trim_end_matches('/'));
     if is_domain && !path.is_some_and(|path| path.starts_with('/')) {
@@ -41,6 +42,7 @@ pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String
     if jws.typ.as_deref() == Some(ID_JAG) {
         problems.push(format!("typ is {ID_JAG}, which identifies a person, not an agent"));
     }
+
     problems
 }
 
@@ -60,50 +62,66 @@ impl Expected<'_> {
     /// Returns every violation, like [`problems`].
     pub(super) fn problems(&self, jws: &Jws<'_>, now_s: u64) -> Vec<String> {
         let mut problems = Vec::new();
-        if !jws.known_algorithm().is_some_and(|known| self.algorithms.contains(&known)) {
-            let wanted: Vec<&str> = self.algorithms.iter().map(|known| known.as_str()).collect();
-            problems.push(format!("alg is {}, expected {}", jws.algorithm, wanted.join(" or ")));
+
+        if !jws.known_algorithm().is_some_and(|algorithm| self.algorithms.contains(&algorithm)) {
+            let expected: Vec<&str> =
+                self.algorithms.iter().map(|algorithm| algorithm.as_str()).collect();
+            problems.push(format!("alg is {}, expected {}", jws.algorithm, expected.join(" or ")));
         }
-        if let Some(wanted) = self.issuer.filter(|wanted| jws.text("iss") != Some(wanted)) {
-            let found = jws.text("iss").unwrap_or_default();
-            problems.push(format!("iss is {found:?}, expected {wanted:?}"));
+        if let Some(expected) = self.issuer
+            && jws.text("iss") != Some(expected)
+        {
+            let actual = jws.text("iss").unwrap_or_default();
+            problems.push(format!("iss is {actual:?}, expected {expected:?}"));
         }
-        problems.extend(check_subject("sub", jws.text("sub").unwrap_or_default()).err());
+        if let Err(problem) = check_subject("sub", jws.text("sub").unwrap_or_default()) {
+            problems.push(problem);
+        }
         let audiences = jws.audiences();
-        if !audiences.iter().any(|one| self.audiences.iter().any(|known| known == one)) {
+        if !audiences
+            .iter()
+            .any(|audience| self.audiences.iter().any(|expected| expected == audience))
+        {
             problems.push(format!("aud is {audiences:?}, expected one of {:?}", self.audiences));
         }
-        self.check_times(jws, now_s, |problem| problems.push(problem));
+
+        self.check_times(jws, now_s, &mut problems);
         problems
     }
 
-    fn check_times(&self, jws: &Jws<'_>, now_s: u64, mut add: impl FnMut(String)) {
+    fn check_times(&self, jws: &Jws<'_>, now_s: u64, problems: &mut Vec<String>) {
         if let Some(name) = jws.unreadable_time() {
-            add(format!("{name} is not a number of seconds since 1970"));
+            problems.push(format!("{name} is not a number of seconds since 1970"));
         }
+
         match jws.time("exp") {
-            None => add("exp is missing".into()),
+            None => problems.push("exp is missing".into()),
             Some(end) if end.saturating_add(FOREIGN_SKEW_S) <= now_s => {
-                add(format!("exp is {} seconds ago", now_s - end));
+                problems.push(format!("exp is {} seconds ago", now_s - end));
             }
             Some(end)
                 if self.is_single_use && end > now_s + SINGLE_USE_TTL_MAX_S + FOREIGN_SKEW_S =>
             {
-                let most = SINGLE_USE_TTL_MAX_S;
-                add(format!("exp is in {} seconds, but at most {most} are allowed", end - now_s));
+                problems.push(format!(
+                    "exp is in {} seconds, but at most {SINGLE_USE_TTL_MAX_S} are allowed",
+                    end - now_s
+                ));
             }
             Some(_) => {}
         }
-        if let Some(begins) = jws.time("nbf").filter(|begins| *begins > now_s + FOREIGN_SKEW_S) {
-            add(format!("nbf is in {} seconds", begins - now_s));
+
+        if let Some(not_before) = jws.time("nbf")
+            && not_before > now_s + FOREIGN_SKEW_S
+        {
+            problems.push(format!("nbf is in {} seconds", not_before - now_s));
         }
         if let Some(issued_at) = jws.time("iat") {
-            let most = self.max_age_s;
+            let max_age_s = self.max_age_s;
             if issued_at > now_s + FOREIGN_SKEW_S {
-                add(format!("iat is in {} seconds", issued_at - now_s));
-            } else if issued_at.saturating_add(most).saturating_add(FOREIGN_SKEW_S) < now_s {
-                add(format!(
-                    "iat is {} seconds ago, but max_age_seconds is {most}",
+                problems.push(format!("iat is in {} seconds", issued_at - now_s));
+            } else if issued_at.saturating_add(max_age_s).saturating_add(FOREIGN_SKEW_S) < now_s {
+                problems.push(format!(
+                    "iat is {} seconds ago, but max_age_seconds is {max_age_s}",
                     now_s - issued_at
                 ));
             }
@@ -157,6 +175,8 @@ impl Bounds {
     ///
     /// Returns the violated rule, as a sentence with no final period.
     pub fn of_person(jws: &Jws<'_>, audience: &str, client: &str) -> Result<Self, String> {
+        const INCOMPLETE: &str = "jti, iat or exp is missing";
+
         if jws.typ.as_deref() != Some(ID_JAG) {
             return Err(format!("typ is not {ID_JAG}"));
         }
@@ -166,14 +186,16 @@ impl Bounds {
         if jws.text("client_id") != Some(client) {
             return Err(format!("client_id is not {client}"));
         }
-        let (Some(issued_at), Some(end), Some(_)) =
-            (jws.time("iat"), jws.time("exp"), jws.text("jti"))
-        else {
-            return Err("jti, iat or exp is missing".into());
-        };
-        if end.saturating_sub(issued_at) > SINGLE_USE_TTL_MAX_S {
+
+        let issued_at = jws.time("iat").ok_or(INCOMPLETE)?;
+        let expires_at = jws.time("exp").ok_or(INCOMPLETE)?;
+        if jws.text("jti").is_none() {
+            return Err(INCOMPLETE.into());
+        }
+        if expires_at.saturating_sub(issued_at) > SINGLE_USE_TTL_MAX_S {
             return Err(format!("exp is more than {SINGLE_USE_TTL_MAX_S} seconds after iat"));
         }
+
         Self::read(jws)
     }
 
@@ -188,41 +210,46 @@ impl Bounds {
             return Err("authorization_details is not supported".into());
         }
         check_bearer(jws)?;
+
         let scope = match jws.claims.get("scope") {
             None => None,
             Some(Value::String(text)) => {
-                Some(read_scope_list(text).map_err(|why| format!("scope {why}"))?)
+                Some(read_scope_list(text).map_err(|error| format!("scope {error}"))?)
             }
             Some(_) => return Err("scope is not a string".into()),
         };
-        let text = |value: &Value| value.as_str().map(str::to_owned);
-        let resources = match jws.claims.get("resource") {
-            None => None,
-            Some(Value::Array(all)) => Some(all.iter().map(text).collect::<Option<_>>()),
-            Some(one) => Some(text(one).map(|one| vec![one])),
-        };
-        match resources {
-            Some(None) => Err("resource is neither a URL nor a list of URLs".into()),
-            resources => Ok(Self { scope, resources: resources.flatten() }),
-        }
+        let resources = jws.claims.get("resource").map(read_resources).transpose()?;
+
+        Ok(Self { scope, resources })
     }
+}
+
+/// Parses a `resource` claim, which is a string or an array of strings.
+fn read_resources(claim: &Value) -> Result<Vec<String>, &'static str> {
+    let items = claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice);
+    items
+        .iter()
+        .map(|item| match item {
+            Value::String(url) => Ok(url.clone()),
+            _ => Err("resource is neither a URL nor a list of URLs"),
+        })
+        .collect()
 }
 
 /// Rejects proof-of-possession tokens (RFC 7800). Exchanging one for a bearer token would drop its
 /// key binding.
 fn check_bearer(jws: &Jws<'_>) -> Result<(), String> {
-    match jws.claims.contains_key("cnf") {
-        true => Err("cnf binds it to a key, and this server issues only bearer tokens".into()),
-        false => Ok(()),
+    if jws.claims.contains_key("cnf") {
+        return Err("cnf binds it to a key, and this server issues only bearer tokens".into());
     }
+    Ok(())
 }
 
 /// Returns whether `issuer` is a SPIFFE trust domain.
 pub fn is_trust_domain(issuer: &str) -> bool {
-    issuer.strip_prefix(SPIFFE).is_some_and(|domain| {
-        let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-._".contains(c);
-        !domain.is_empty() && domain.chars().all(is_name)
-    })
+    let Some(domain) = issuer.strip_prefix(SPIFFE) else { return false };
+    !domain.is_empty()
+        && domain.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-._".contains(c))
 }
 
 #[cfg(test)]

@@ -16,25 +16,31 @@ impl Form {
     ///
     /// Returns the name of a duplicated parameter.
     pub fn read(body: &[u8]) -> Result<Self, String> {
-        let mut form = Self::default();
         let text = str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::from);
-        let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
-        for (name, value) in pairs.filter(|(_, value)| !value.is_empty()) {
-            if form.0.insert(Self::decode(name), Self::decode(value)).is_some() {
+
+        let mut parameters = BTreeMap::new();
+        for (name, value) in text.split('&').filter_map(|pair| pair.split_once('=')) {
+            if value.is_empty() {
+                continue;
+            }
+            if parameters.insert(Self::decode(name), Self::decode(value)).is_some() {
                 return Err(Self::decode(name));
             }
         }
-        Ok(form)
+        Ok(Self(parameters))
     }
 
     /// Decodes a name or value. Input without escapes, such as a token, is simply copied, which is
     /// much faster than `form_urlencoded`.
     pub fn decode(text: &str) -> String {
         // Avoiding an early exit lets the compiler vectorize the loop.
-        match text.bytes().fold(false, |found, byte| found | (byte == b'%') | (byte == b'+')) {
-            true => percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned(),
-            false => text.to_owned(),
+        let has_escapes =
+            text.bytes().fold(false, |seen, byte| seen | (byte == b'%') | (byte == b'+'));
+        if !has_escapes {
+            return text.to_owned();
         }
+
+        percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
     }
 
     /// Returns a parameter's value.

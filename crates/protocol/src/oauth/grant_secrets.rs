@@ -80,6 +80,7 @@ impl GrantSecret {
         let encoded =
             text.strip_prefix(CODE_PREFIX).or_else(|| text.strip_prefix(REFRESH_PREFIX))?;
         let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(encoded).ok()?);
+
         let (grant, rest) = bytes.split_first_chunk()?;
         let (generation, rest) = rest.split_first_chunk()?;
         let (key_version, rest) = rest.split_first_chunk()?;
@@ -91,6 +92,7 @@ impl GrantSecret {
             random: Zeroizing::new(*random),
             mac: mac.try_into().ok()?,
         };
+
         (secret.is_code() == text.starts_with(CODE_PREFIX)).then_some(secret)
     }
 
@@ -101,7 +103,8 @@ impl GrantSecret {
     }
 
     fn body(&self) -> Zeroizing<Vec<u8>> {
-        let (generation, version) = (self.generation.to_be_bytes(), self.key_version.to_be_bytes());
+        let generation = self.generation.to_be_bytes();
+        let version = self.key_version.to_be_bytes();
         Zeroizing::new([&self.grant.0[..], &generation, &version, &*self.random].concat())
     }
 
@@ -120,9 +123,10 @@ impl GrantSecret {
     /// Returns the hash that the grant stores. A code's hash includes its MAC, so even someone with
     /// the key file cannot bind an intercepted code to another challenge.
     pub fn hash(&self) -> Hash {
-        match self.is_code() {
-            true => Sha256::digest(self.text()).into(),
-            false => Sha256::digest(self.random.as_slice()).into(),
+        if self.is_code() {
+            Sha256::digest(self.text()).into()
+        } else {
+            Sha256::digest(self.random.as_slice()).into()
         }
     }
 

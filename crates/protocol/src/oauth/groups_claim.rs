@@ -20,8 +20,8 @@ pub struct GroupsClaim {
 
 impl GroupsClaim {
     /// Returns a claim without any usable group.
-    pub const fn missing(why: UnknownGroups) -> Self {
-        Self { names: BTreeSet::new(), unknown: Some(why) }
+    pub const fn missing(reason: UnknownGroups) -> Self {
+        Self { names: BTreeSet::new(), unknown: Some(reason) }
     }
 
     /// Parses an array of names, or a single name.
@@ -30,13 +30,18 @@ impl GroupsClaim {
         let mut names: BTreeSet<_> = items.iter().filter_map(name).map(str::to_owned).collect();
         let is_readable = items.iter().all(|item| name(item).is_some())
             && !claim.as_str().is_some_and(is_flattened_list);
-        let unknown = match is_readable {
-            true => (names.len() > GROUPS_PER_PERSON_MAX).then_some(UnknownGroups::TooMany),
-            false => Some(UnknownGroups::Unreadable),
+
+        let unknown = if !is_readable {
+            Some(UnknownGroups::Unreadable)
+        } else if names.len() > GROUPS_PER_PERSON_MAX {
+            Some(UnknownGroups::TooMany)
+        } else {
+            None
         };
         if unknown.is_some() {
             names.retain(|name| settings.role_mappings.contains_key(name));
         }
+
         Self { names, unknown }
     }
 }

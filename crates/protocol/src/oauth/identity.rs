@@ -10,25 +10,28 @@ use crate::limits;
 /// Returns whether `claims` satisfies all `required` claims. An array claim matches if any of its
 /// items does.
 pub fn matches(required: &BTreeMap<String, ClaimValue>, claims: &Map<String, Value>) -> bool {
-    required.iter().all(|(name, wanted)| has_claim(claims, name, wanted))
+    required.iter().all(|(name, expected)| has_claim(claims, name, expected))
 }
 
 /// Returns whether `claims` satisfies one required claim.
-pub(super) fn has_claim(claims: &Map<String, Value>, name: &str, wanted: &ClaimValue) -> bool {
-    let found = match claim(claims, name) {
+pub(super) fn has_claim(claims: &Map<String, Value>, name: &str, expected: &ClaimValue) -> bool {
+    let values = match claim(claims, name) {
         None => &[],
         Some(Value::Array(items)) => items.as_slice(),
-        Some(one) => std::slice::from_ref(one),
+        Some(value) => std::slice::from_ref(value),
     };
-    let mut found = found.iter().take(limits::CLAIM_ITEMS_MAX);
-    match wanted {
+    let mut values = values.iter().take(limits::CLAIM_ITEMS_MAX);
+
+    match expected {
         ClaimValue::Text(pattern) => {
             let pattern = Glob::new(pattern);
-            found.filter_map(Value::as_str).any(|text| pattern.matches(text))
+            values.filter_map(Value::as_str).any(|text| pattern.matches(text))
         }
         // JSON has a single number type, so 7.0 equals 7.
-        ClaimValue::Number(wanted) => found.any(|it| it.as_f64() == Some(*wanted as f64)),
-        ClaimValue::Boolean(wanted) => found.any(|it| it.as_bool() == Some(*wanted)),
+        ClaimValue::Number(expected) => {
+            values.any(|value| value.as_f64() == Some(*expected as f64))
+        }
+        ClaimValue::Boolean(expected) => values.any(|value| value.as_bool() == Some(*expected)),
     }
 }
 
@@ -38,26 +41,31 @@ pub fn type_mismatch(
     required: &BTreeMap<String, ClaimValue>,
     claims: &Map<String, Value>,
 ) -> Option<String> {
-    required.iter().find_map(|(name, wanted)| {
-        let wanted = match wanted {
+    required.iter().find_map(|(name, expected)| {
+        let expected = match expected {
             ClaimValue::Text(text) => Value::from(text.as_str()),
             ClaimValue::Number(number) => Value::from(*number),
             ClaimValue::Boolean(value) => Value::from(*value),
         };
-        let found = claim(claims, name).filter(|it| !it.is_array() && !it.is_object())?;
-        let spells = |text: &Value, other: &Value| {
-            !other.is_string() && text.as_str() == Some(&other.to_string())
-        };
-        (spells(found, &wanted) || spells(&wanted, found))
-            .then(|| format!("{name} is {found} in the token, but {wanted} in an identity"))
+        let actual = claim(claims, name).filter(|value| !value.is_array() && !value.is_object())?;
+        (is_stringified(actual, &expected) || is_stringified(&expected, actual))
+            .then(|| format!("{name} is {actual} in the token, but {expected} in an identity"))
     })
+}
+
+/// Whether `text` is the string form of the non-string `value`, such as `"7"` for `7`.
+fn is_stringified(text: &Value, value: &Value) -> bool {
+    !value.is_string() && text.as_str() == Some(&value.to_string())
 }
 
 /// Returns the claim with this name, or at this JSON pointer (RFC 6901). An unverified claim counts
 /// as absent.
 pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
-    let (first, rest) = split(name);
-    claims.get(&*first).filter(|_| !is_unverified(claims, &first))?.pointer(rest)
+    let (name, pointer) = split(name);
+    if is_unverified(claims, &name) {
+        return None;
+    }
+    claims.get(&*name)?.pointer(pointer)
 }
 
 /// Returns whether the issuer marks the claim `name` as unverified, so the user could have entered
@@ -69,12 +77,16 @@ pub(super) fn is_unverified(claims: &Map<String, Value>, name: &str) -> bool {
         "phone_number" => &["phone_number_verified"],
         _ => &[],
     };
-    // Cognito and Apple send booleans as strings.
-    let is_true = |flag: &Value| {
-        *flag == true
-            || flag.as_str().is_some_and(|it| it.eq_ignore_ascii_case("true") || it == "1")
-    };
     flags.iter().filter_map(|flag| claims.get(*flag)).any(|flag| !is_true(flag))
+}
+
+fn is_true(flag: &Value) -> bool {
+    match flag {
+        Value::Bool(flag) => *flag,
+        // Cognito and Apple send booleans as strings.
+        Value::String(text) => text.eq_ignore_ascii_case("true") || text == "1",
+        _ => false,
+    }
 }
 
 /// Splits a name or JSON pointer into a claim name and a pointer into its value, so that `sub` and

@@ -38,11 +38,16 @@ pub fn id_token_problems(
         is_single_use: false,
     }
     .problems(jws, now_s);
+
     // Other kinds of tokens use explicit typing (RFC 8725, section 3.11).
-    let is_other = |typ: &&str| typ.ends_with("+jwt") && *typ != "id_token+jwt";
-    problems.extend(jws.typ.as_deref().filter(is_other).map(|typ| format!("typ is {typ:?}")));
-    let names_party = jws.claims.contains_key("azp") || jws.audiences().len() > 1;
-    if names_party && jws.text("azp") != client.first().map(String::as_str) {
+    if let Some(typ) = jws.typ.as_deref()
+        && typ.ends_with("+jwt")
+        && typ != "id_token+jwt"
+    {
+        problems.push(format!("typ is {typ:?}"));
+    }
+    let needs_azp = jws.claims.contains_key("azp") || jws.audiences().len() > 1;
+    if needs_azp && jws.text("azp") != client.first().map(String::as_str) {
         problems.push("azp is not the client id, so the token was issued to another party".into());
     }
     if jws.time("iat").is_none() {
@@ -51,6 +56,7 @@ pub fn id_token_problems(
     if jws.text("nonce") != Some(nonce) {
         problems.push("nonce does not match this sign-in".into());
     }
+
     problems.extend(subject_problem(&jws.claims, provider));
     problems
 }
@@ -70,6 +76,7 @@ pub fn assertion_problems(
         is_single_use: true,
     }
     .problems(jws, now_s);
+
     problems.extend(subject_problem(&jws.claims, provider));
     let missing = missing_claims(&jws.claims, &provider.settings);
     problems.extend(missing.map(|name| format!("{name} does not match required_claims")));
@@ -79,7 +86,10 @@ pub fn assertion_problems(
 fn subject_problem(claims: &Claims, provider: &IdentityProvider) -> Option<String> {
     let name = provider.subject_claim.as_str();
     // `Expected` has already checked `sub`.
-    check_subject(name, subject(claims, provider)).err().filter(|_| name != "sub")
+    if name == "sub" {
+        return None;
+    }
+    check_subject(name, subject(claims, provider)).err()
 }
 
 /// Returns the value that identifies the person, or an empty string.
@@ -92,8 +102,11 @@ pub fn missing_claims<'a>(
     claims: &'a Claims,
     settings: &'a ProviderSettings,
 ) -> impl Iterator<Item = &'a str> {
-    let missing = settings.required_claims.iter();
-    missing.filter(|(name, wanted)| !has_claim(claims, name, wanted)).map(|(name, _)| name.as_str())
+    settings
+        .required_claims
+        .iter()
+        .filter(|(name, expected)| !has_claim(claims, name, expected))
+        .map(|(name, _)| name.as_str())
 }
 
 /// A person's profile, according to a provider's claims. `None` means the claim is absent.
@@ -113,23 +126,28 @@ impl Profile {
     /// Parses the claims. A name must never block a sign-in, so it is sanitized and truncated
     /// instead.
     pub fn read(claims: &Claims, settings: &ProviderSettings) -> Self {
-        let text = |name: &str, most| cleaned(claim(claims, name)?.as_str()?, most);
-        let parts =
-            ["given_name", "family_name"].map(|it| text(it, NAME_MAX_CHARS).unwrap_or_default());
-        let name = text("name", NAME_MAX_CHARS)
-            .or_else(|| cleaned(&parts.join(" "), NAME_MAX_CHARS))
-            .or_else(|| text("preferred_username", NAME_MAX_CHARS));
+        let given_name = text_claim(claims, "given_name", NAME_MAX_CHARS).unwrap_or_default();
+        let family_name = text_claim(claims, "family_name", NAME_MAX_CHARS).unwrap_or_default();
+        let name = text_claim(claims, "name", NAME_MAX_CHARS)
+            .or_else(|| cleaned(&format!("{given_name} {family_name}"), NAME_MAX_CHARS))
+            .or_else(|| text_claim(claims, "preferred_username", NAME_MAX_CHARS));
+
         // A truncated address could belong to someone else.
-        let is_whole = |email: &String| claims.get("email").is_some_and(|it| it == email.as_str());
-        let groups = claim(claims, &settings.groups_claim).filter(|it| !it.is_null());
-        let groups = groups.map(|found| GroupsClaim::parse(found, settings));
-        let is_linked =
-            claims.get("_claim_names").is_some_and(|it| it.get(&settings.groups_claim).is_some())
-                || settings.groups_claim == "groups" && claims.contains_key("hasgroups");
+        let email = text_claim(claims, "email", EMAIL_MAX_CHARS)
+            .filter(|email| claims.get("email").is_some_and(|raw| raw == email.as_str()));
+
+        let groups = claim(claims, &settings.groups_claim)
+            .filter(|value| !value.is_null())
+            .map(|value| GroupsClaim::parse(value, settings));
+        let is_linked = claims
+            .get("_claim_names")
+            .is_some_and(|names| names.get(&settings.groups_claim).is_some())
+            || settings.groups_claim == "groups" && claims.contains_key("hasgroups");
         let has_linked_groups = is_linked && groups.is_none();
+
         Self {
             name,
-            email: text("email", EMAIL_MAX_CHARS).filter(is_whole),
+            email,
             is_email_unverified: is_unverified(claims, "email"),
             groups,
             has_linked_groups,
@@ -144,19 +162,27 @@ impl Profile {
             has_linked_groups: self.has_linked_groups
                 || self.groups.is_none() && other.has_linked_groups,
             name: self.name.or(other.name),
-            email: self.email.or(other.email).filter(|_| !is_email_unverified),
+            email: if is_email_unverified { None } else { self.email.or(other.email) },
             is_email_unverified,
             groups: self.groups.or(other.groups),
         }
     }
 }
 
-/// Collapses a string to one line and truncates it to `most` characters.
-fn cleaned(text: &str, most: usize) -> Option<String> {
-    let words =
-        text.split(|c: char| c.is_control() || c.is_whitespace()).filter(|it| !it.is_empty());
-    let line: String = Vec::from_iter(words).join(" ").chars().take(most).collect();
-    Some(line.trim_end().to_owned()).filter(|line| !line.is_empty())
+fn text_claim(claims: &Claims, name: &str, max_chars: usize) -> Option<String> {
+    cleaned(claim(claims, name)?.as_str()?, max_chars)
+}
+
+/// Collapses a string to one line and truncates it. Returns `None` if nothing is left.
+fn cleaned(text: &str, max_chars: usize) -> Option<String> {
+    let words: Vec<_> = text
+        .split(|c: char| c.is_control() || c.is_whitespace())
+        .filter(|word| !word.is_empty())
+        .collect();
+    let truncated: String = words.join(" ").chars().take(max_chars).collect();
+
+    let line = truncated.trim_end();
+    (!line.is_empty()).then(|| line.to_owned())
 }
 
 #[cfg(test)]

@@ -35,49 +35,55 @@ pub enum ClientMethod {
 impl ProviderMetadata {
     /// Parses a document. Fields of the wrong type are treated as absent.
     pub fn read(document: &Value) -> Self {
-        let text = |name: &str| document[name].as_str().map(str::to_owned);
-        let list = |name: &str| {
-            let items = document[name].as_array()?.iter().take(limits::CLAIM_ITEMS_MAX);
-            Some(items.filter_map(Value::as_str).map(str::to_owned).collect())
-        };
         Self {
-            authorization_endpoint: text("authorization_endpoint"),
-            token_endpoint: text("token_endpoint"),
-            userinfo_endpoint: text("userinfo_endpoint"),
+            authorization_endpoint: string(&document["authorization_endpoint"]),
+            token_endpoint: string(&document["token_endpoint"]),
+            userinfo_endpoint: string(&document["userinfo_endpoint"]),
             sends_issuer: document["authorization_response_iss_parameter_supported"] == true,
-            response_types: list("response_types_supported"),
-            grant_types: list("grant_types_supported"),
-            challenge_methods: list("code_challenge_methods_supported"),
-            algorithms: list("id_token_signing_alg_values_supported"),
-            scopes: list("scopes_supported"),
-            authentication_methods: list("token_endpoint_auth_methods_supported"),
+            response_types: strings(&document["response_types_supported"]),
+            grant_types: strings(&document["grant_types_supported"]),
+            challenge_methods: strings(&document["code_challenge_methods_supported"]),
+            algorithms: strings(&document["id_token_signing_alg_values_supported"]),
+            scopes: strings(&document["scopes_supported"]),
+            authentication_methods: strings(&document["token_endpoint_auth_methods_supported"]),
         }
     }
 
     /// Returns the provider's ID token signing algorithms that this server supports.
     pub fn usable_algorithms(&self) -> Vec<Algorithm> {
-        let is_used = |known: &Algorithm| {
-            let names =
-                |it: &String| it == known.as_str() || it == "Ed25519" && *known == Algorithm::EdDsa;
-            self.algorithms.as_ref().is_none_or(|used| used.iter().any(names))
-        };
-        Algorithm::ALL.into_iter().filter(is_used).collect()
+        Algorithm::ALL.into_iter().filter(|algorithm| self.may_sign_with(*algorithm)).collect()
+    }
+
+    fn may_sign_with(&self, algorithm: Algorithm) -> bool {
+        let Some(names) = &self.algorithms else { return true };
+        names.iter().any(|name| {
+            name == algorithm.as_str() || (name == "Ed25519" && algorithm == Algorithm::EdDsa)
+        })
     }
 
     /// Returns the authentication methods that the provider offers to a client with or without a
     /// secret, most common first. Many providers accept public clients without advertising it.
     pub fn client_methods(&self, has_secret: bool) -> Vec<ClientMethod> {
-        let Some(offered) = self.authentication_methods.as_ref().filter(|_| has_secret) else {
-            return match has_secret {
-                true => vec![ClientMethod::Basic, ClientMethod::Post],
-                false => vec![ClientMethod::Public],
-            };
+        if !has_secret {
+            return vec![ClientMethod::Public];
+        }
+        let Some(offered) = &self.authentication_methods else {
+            return vec![ClientMethod::Basic, ClientMethod::Post];
         };
-        let known = [
-            ("client_secret_basic", ClientMethod::Basic),
-            ("client_secret_post", ClientMethod::Post),
-        ];
-        let known = known.into_iter().filter(|(name, _)| offered.iter().any(|it| it == name));
-        known.map(|(_, method)| method).collect()
+
+        [("client_secret_basic", ClientMethod::Basic), ("client_secret_post", ClientMethod::Post)]
+            .into_iter()
+            .filter(|(name, _)| offered.iter().any(|offer| offer == name))
+            .map(|(_, method)| method)
+            .collect()
     }
+}
+
+fn string(value: &Value) -> Option<String> {
+    value.as_str().map(str::to_owned)
+}
+
+fn strings(value: &Value) -> Option<Vec<String>> {
+    let items = value.as_array()?;
+    Some(items.iter().take(limits::CLAIM_ITEMS_MAX).filter_map(string).collect())
 }

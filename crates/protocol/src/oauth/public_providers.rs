@@ -8,7 +8,7 @@ use authrai_core::trust::ClaimValue;
 use super::{
     IssuerTenancy, SharedIssuer,
     identity::split,
-    shared_issuers::{is_among, place_of},
+    shared_issuers::{is_among, location_of},
 };
 
 /// Each provider's name, its URLs (as in [`SharedIssuer`]), and the claim that identifies an
@@ -45,7 +45,7 @@ const PERSONAL_TENANTS: [&str; 2] =
 
 /// Returns whether the issuer belongs to Microsoft Entra ID.
 pub fn is_entra(issuer: &str) -> bool {
-    place_of(issuer).is_some_and(|place| is_among(&place, ENTRA))
+    location_of(issuer).is_some_and(|location| is_among(&location, ENTRA))
 }
 
 /// Returns the claim that identifies a person at this issuer. Entra's `sub` differs per
@@ -63,38 +63,43 @@ pub fn check_provider_specificity(
     issuer: &str,
     required: &BTreeMap<String, ClaimValue>,
 ) -> Result<(), String> {
-    let Some(place) = place_of(issuer) else { return Ok(()) };
-    if is_among(&place, ENTRA) {
-        return check_entra_tenant(place.split('/').nth(1).unwrap_or_default());
+    let Some(location) = location_of(issuer) else { return Ok(()) };
+    if is_among(&location, ENTRA) {
+        return check_entra_tenant(location.split('/').nth(1).unwrap_or_default());
     }
-    let Some((name, _, pin)) = PUBLIC.iter().find(|(_, places, _)| is_among(&place, places)) else {
-        let shared = SharedIssuer::at(issuer).map(IssuerTenancy::All);
-        return shared.map_or(Ok(()), |customers| customers.check_specificity(required));
+    let Some((name, _, pin)) = PUBLIC.iter().find(|(_, patterns, _)| is_among(&location, patterns))
+    else {
+        return match SharedIssuer::at(issuer) {
+            Some(shared) => IssuerTenancy::All(shared).check_specificity(required),
+            None => Ok(()),
+        };
     };
-    let pins = |(claim, value): (&String, &ClaimValue)| {
-        [*pin, "sub"].contains(&&*split(claim).0)
-            && matches!(value, ClaimValue::Text(text) if !text.contains('*'))
-    };
-    match required.iter().any(pins) {
-        true => Ok(()),
-        false => Err(format!(
+
+    let is_pinned = required.iter().any(|(path, value)| {
+        let (claim, _) = split(path);
+        let is_exact = matches!(value, ClaimValue::Text(text) if !text.contains('*'));
+        is_exact && (claim == *pin || claim == "sub")
+    });
+    if !is_pinned {
+        return Err(format!(
             "Anyone can create an account at {name}, so required_claims needs `{pin}` with an \
              exact value that belongs to you"
-        )),
+        ));
     }
+    Ok(())
 }
 
 /// Rejects `common`, `organizations`, `consumers`, and anything else that is not a single company's
 /// tenant id.
 fn check_entra_tenant(tenant: &str) -> Result<(), String> {
     let is_id = tenant.len() == 36 && tenant.chars().all(|c| c == '-' || c.is_ascii_hexdigit());
-    match is_id && !PERSONAL_TENANTS.contains(&tenant) {
-        true => Ok(()),
-        false => Err("An Entra issuer must contain your own tenant id, as in \
-                      https://login.microsoftonline.com/TENANT-ID/v2.0. With common or \
-                      organizations, people from any company could sign in"
-            .into()),
+    if !is_id || PERSONAL_TENANTS.contains(&tenant) {
+        return Err("An Entra issuer must contain your own tenant id, as in \
+                    https://login.microsoftonline.com/TENANT-ID/v2.0. With common or \
+                    organizations, people from any company could sign in"
+            .into());
     }
+    Ok(())
 }
 
 #[cfg(test)]

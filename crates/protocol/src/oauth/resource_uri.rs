@@ -14,7 +14,11 @@ pub fn resource_key(text: &str) -> Option<String> {
 }
 
 fn normalized(text: &str) -> Option<String> {
-    Url::parse(text).ok().filter(|url| url.fragment().is_none())?;
+    let url = Url::parse(text).ok()?;
+    if url.fragment().is_some() {
+        return None;
+    }
+
     let key = target::normalized(text).into_owned();
     // The parser decodes the host, so the key may contain characters that the input does not.
     (is_short_uri(text) && is_short_uri(&key)).then_some(key)
@@ -23,8 +27,8 @@ fn normalized(text: &str) -> Option<String> {
 /// Returns whether the string is short enough and contains only URI characters (RFC 3986, section
 /// 2).
 fn is_short_uri(text: &str) -> bool {
-    let is_allowed = |c: char| c.is_ascii_graphic() && !r#""<>\^`{|}"#.contains(c);
-    text.len() <= limits::TARGET_SERVICE_MAX_CHARS && text.chars().all(is_allowed)
+    text.len() <= limits::TARGET_SERVICE_MAX_CHARS
+        && text.chars().all(|c| c.is_ascii_graphic() && !r#""<>\^`{|}"#.contains(c))
 }
 
 #[cfg(test)]

@@ -17,23 +17,31 @@ pub fn read_scope_list(text: &str) -> Result<Vec<String>, String> {
     if scopes.clone().nth(NAMED_SCOPES_MAX).is_some() {
         return Err(format!("may list at most {NAMED_SCOPES_MAX} scopes"));
     }
+
     let mut seen = BTreeSet::new();
-    Ok(scopes.filter(|one| seen.insert(*one)).map(str::to_owned).collect())
+    Ok(scopes.filter(|scope| seen.insert(*scope)).map(str::to_owned).collect())
 }
 
 /// Returns the requested scopes that fall within `bound`. A broader wildcard is replaced by the
 /// scopes in `bound` that it covers.
 pub fn within(requested: &[String], bound: &[String]) -> Vec<String> {
-    let (mut scopes, mut seen) = (Vec::new(), BTreeSet::new());
-    for one in requested {
-        let is_within = bound.iter().any(|known| scope::covers(known, one));
-        let covered = bound.iter().filter(|known| !is_within && scope::covers(one, known));
-        for new in is_within.then_some(one).into_iter().chain(covered) {
-            if seen.insert(new) {
-                scopes.push(new.clone());
+    let mut scopes = Vec::new();
+    let mut seen = BTreeSet::new();
+
+    for request in requested {
+        if bound.iter().any(|allowed| scope::covers(allowed, request)) {
+            if seen.insert(request) {
+                scopes.push(request.clone());
+            }
+            continue;
+        }
+        for allowed in bound {
+            if scope::covers(request, allowed) && seen.insert(allowed) {
+                scopes.push(allowed.clone());
             }
         }
     }
+
     scopes
 }
 

@@ -184,26 +184,27 @@ const SHARED: &[SharedIssuer] = &[
 impl SharedIssuer {
     /// Looks up a shared issuer by URL or trust domain, in any spelling.
     pub fn at(issuer: &str) -> Option<&'static Self> {
-        let place = place_of(issuer)?;
-        SHARED.iter().find(|shared| is_among(&place, shared.urls))
+        let location = location_of(issuer)?;
+        SHARED.iter().find(|shared| is_among(&location, shared.urls))
     }
 }
 
 /// Normalizes a URL to the host and path form used in the tables.
-pub(super) fn place_of(issuer: &str) -> Option<String> {
+pub(super) fn location_of(issuer: &str) -> Option<String> {
     let url = Url::parse(issuer).ok()?;
     let host = url.host_str()?.trim_end_matches('.');
-    let segments = url.path().split('/').filter(|segment| !segment.is_empty());
-    Some(Vec::from_iter([host].into_iter().chain(segments)).join("/").to_ascii_lowercase())
+    let mut parts = vec![host];
+    parts.extend(url.path().split('/').filter(|segment| !segment.is_empty()));
+    Some(parts.join("/").to_ascii_lowercase())
 }
 
-/// Returns whether `place` equals one of `known`, or is under one that ends with `/*`.
-pub(super) fn is_among(place: &str, known: &[&str]) -> bool {
-    known.iter().any(|known| match known.strip_suffix("/*") {
-        Some(start) => {
-            place.strip_prefix(start).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        }
-        None => place == *known,
+/// Returns whether `location` equals one of `patterns`, or is under one that ends with `/*`.
+pub(super) fn is_among(location: &str, patterns: &[&str]) -> bool {
+    patterns.iter().any(|pattern| match pattern.strip_suffix("/*") {
+        Some(start) => location
+            .strip_prefix(start)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
+        None => location == *pattern,
     })
 }
 

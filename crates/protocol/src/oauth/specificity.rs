@@ -30,8 +30,11 @@ impl IssuerTenancy {
     /// Returns who can get tokens from this issuer. A known shared issuer cannot be declared
     /// dedicated.
     pub fn of(issuer: &str, is_dedicated: bool) -> Self {
-        let otherwise = if is_dedicated { Self::Own } else { Self::Unknown };
-        SharedIssuer::at(issuer).map_or(otherwise, Self::All)
+        match SharedIssuer::at(issuer) {
+            Some(shared) => Self::All(shared),
+            None if is_dedicated => Self::Own,
+            None => Self::Unknown,
+        }
     }
 
     /// Checks that an identity with these claims cannot match other owners' workloads.
@@ -41,22 +44,29 @@ impl IssuerTenancy {
     /// Says what is missing, as a sentence with no final period.
     pub fn check_specificity(self, claims: &BTreeMap<String, ClaimValue>) -> Result<(), String> {
         let conditions: Vec<_> =
-            claims.iter().map(|(name, value)| Condition { claim: split(name).0, value }).collect();
-        let any = |test: &dyn Fn(&Condition<'_>) -> bool| conditions.iter().any(test);
-        if !any(&|it| it.is_narrow()) {
+            claims.iter().map(|(name, value)| Condition::new(name, value)).collect();
+
+        if !conditions.iter().any(Condition::is_narrow) {
             return Err(
                 "At least one claim must be exact, or have a prefix up to a : or / before its *"
                     .into(),
             );
         }
-        if any(&|it| it.is_of_kubernetes()) && !any(&|it| it.claim == "sub" && it.is_exact()) {
+        if conditions.iter().any(Condition::is_of_kubernetes)
+            && !conditions.iter().any(Condition::is_exact_subject)
+        {
             return Err(format!(
                 "A Kubernetes service account needs its full sub: {SERVICE_ACCOUNT}NAMESPACE:NAME"
             ));
         }
+
         match self {
-            Self::All(shared) if !any(&|it| it.names_owner_at(shared)) => Err(advice(shared)),
-            Self::Unknown if !any(&|it| it.claim == "sub" && it.is_exact_or_prefix()) => Err(
+            Self::All(shared)
+                if !conditions.iter().any(|condition| condition.names_owner_at(shared)) =>
+            {
+                Err(advice(shared))
+            }
+            Self::Unknown if !conditions.iter().any(Condition::is_subject_prefix) => Err(
                 "Third parties may get tokens from this issuer too, so the identity needs a sub \
                  with a literal prefix and no * except at the end. If only your own workloads \
                  get its tokens, set dedicated on the trusted issuer"
@@ -71,7 +81,9 @@ fn advice(shared: &SharedIssuer) -> String {
     let exact = shared.exact.iter().map(|claim| (*claim).to_owned());
     let owned =
         shared.owned.iter().map(|(claim, start, end)| format!("{claim}={start}OWNER{end}*"));
-    let choices = Vec::from_iter(exact.chain(owned).collect::<BTreeSet<_>>()).join(", ");
+    let choices: BTreeSet<_> = exact.chain(owned).collect();
+    let choices = choices.into_iter().collect::<Vec<_>>().join(", ");
+
     format!(
         "Anyone can get tokens from {}, so one of these claims must name the owner: {choices}",
         shared.name
@@ -84,7 +96,12 @@ struct Condition<'a> {
     value: &'a ClaimValue,
 }
 
-impl Condition<'_> {
+impl<'a> Condition<'a> {
+    fn new(name: &'a str, value: &'a ClaimValue) -> Self {
+        let (claim, _) = split(name);
+        Self { claim, value }
+    }
+
     /// Returns the required string, split at its first `*`. Other types yield `("", None)`.
     fn pattern(&self) -> (&str, Option<&str>) {
         match self.value {
@@ -97,16 +114,23 @@ impl Condition<'_> {
 
     /// Returns the prefix that every matching value starts with.
     fn start(&self) -> &str {
-        self.pattern().0
+        let (start, _) = self.pattern();
+        start
     }
 
     fn is_exact(&self) -> bool {
-        self.pattern().1.is_none()
+        let (_, after_wildcard) = self.pattern();
+        after_wildcard.is_none()
     }
 
-    fn is_exact_or_prefix(&self) -> bool {
+    fn is_exact_subject(&self) -> bool {
+        self.claim == "sub" && self.is_exact()
+    }
+
+    /// Returns whether this is a literal `sub`, optionally followed by a trailing `*`.
+    fn is_subject_prefix(&self) -> bool {
         let (start, rest) = self.pattern();
-        !start.is_empty() && rest.is_none_or(str::is_empty)
+        self.claim == "sub" && !start.is_empty() && rest.is_none_or(str::is_empty)
     }
 
     /// Returns whether the condition distinguishes workloads. `iss` is the same for all of an
@@ -119,22 +143,26 @@ impl Condition<'_> {
     fn is_of_kubernetes(&self) -> bool {
         let start = self.start();
         let names_account = start.starts_with(SERVICE_ACCOUNT)
-            || start.contains(':') && SERVICE_ACCOUNT.starts_with(start);
-        self.claim.starts_with("kubernetes.io") || self.claim == "sub" && names_account
+            || (start.contains(':') && SERVICE_ACCOUNT.starts_with(start));
+        self.claim.starts_with("kubernetes.io") || (self.claim == "sub" && names_account)
     }
 
     fn names_owner_at(&self, shared: &SharedIssuer) -> bool {
-        let begins_with_owner = |(claim, start, end): &(&str, &str, char)| {
-            let rest = self.start().strip_prefix(start).filter(|_| self.claim == *claim);
+        if shared.exact.contains(&&*self.claim) && self.is_exact() {
+            return true;
+        }
+        shared.owned.iter().any(|&(claim, prefix, separator)| {
+            self.claim == claim && self.has_owner_between(prefix, separator)
+        })
+    }
+
+    fn has_owner_between(&self, prefix: &str, separator: char) -> bool {
+        let Some(rest) = self.start().strip_prefix(prefix) else { return false };
+        match rest.split_once(separator) {
+            Some((owner, _)) => !owner.is_empty(),
             // In an exact value, the owner may also run to the end of the string.
-            let owner = rest.and_then(|rest| match rest.split_once(*end) {
-                Some((owner, _)) => Some(owner),
-                None => self.is_exact().then_some(rest),
-            });
-            owner.is_some_and(|owner| !owner.is_empty())
-        };
-        shared.exact.contains(&&*self.claim) && self.is_exact()
-            || shared.owned.iter().any(begins_with_owner)
+            None => self.is_exact() && !rest.is_empty(),
+        }
     }
 }
 

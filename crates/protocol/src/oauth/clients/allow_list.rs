@@ -51,16 +51,12 @@ pub struct AllowedClients {
 impl AllowedClients {
     /// Fills in the defaults. With `any_document`, the default allows every document.
     pub fn of(chosen: &Clients, any_document: bool) -> Self {
-        let or = |list: &Option<Vec<String>>, default: &[&str]| {
-            list.clone().unwrap_or_else(|| default.iter().map(|&entry| entry.to_owned()).collect())
-        };
+        let default_documents: &[&str] =
+            if any_document { &[ANY_DOCUMENT] } else { &KNOWN_DOCUMENTS };
         Self {
-            documents: or(
-                &chosen.documents,
-                if any_document { &[ANY_DOCUMENT] } else { &KNOWN_DOCUMENTS },
-            ),
+            documents: list_or_default(chosen.documents.as_deref(), default_documents),
             dynamic_registration: chosen.dynamic_registration,
-            redirects: or(&chosen.redirects, &KNOWN_REDIRECTS),
+            redirects: list_or_default(chosen.redirects.as_deref(), &KNOWN_REDIRECTS),
         }
     }
 
@@ -69,6 +65,7 @@ impl AllowedClients {
         if client.id.starts_with(REGISTERED_PREFIX) {
             return self.dynamic_registration && is_allowed(&self.redirects, &client.redirect_uri);
         }
+
         // An agent's own redirect URIs override the allowlists.
         match agent.client.redirect_uris.as_slice() {
             [] => {
@@ -76,13 +73,21 @@ impl AllowedClients {
                     && is_allowed(&self.documents, &client.id)
                     && may_be_from_document(&client.redirect_uri, agent)
             }
-            own => Redirect::among(own, &client.redirect_uri).is_some(),
+            registered => Redirect::among(registered, &client.redirect_uri).is_some(),
         }
     }
 }
 
-/// Tells a document's redirect URI from one that the agent listed for a while. Only the newest of the
-/// document's are remembered.
+fn list_or_default(list: Option<&[String]>, default: &[&str]) -> Vec<String> {
+    match list {
+        Some(list) => list.to_vec(),
+        None => default.iter().map(|&entry| entry.to_owned()).collect(),
+    }
+}
+
+/// Whether `redirect_uri` may have come from the client's metadata document, rather than from a
+/// list since removed from the agent. Only the document's newest URIs are stored, so a full list
+/// rules nothing out.
 fn may_be_from_document(redirect_uri: &str, agent: &Agent) -> bool {
     let seen = &agent.document_redirects;
     seen.len() == REDIRECT_URIS_MAX || Redirect::among(seen, redirect_uri).is_some()
@@ -103,17 +108,20 @@ pub fn check_entry(text: &str) -> Result<(), String> {
 /// Returns whether any entry allows the URL.
 pub fn is_allowed(entries: &[impl AsRef<str>], text: &str) -> bool {
     let Ok(url) = plain_url(text) else { return false };
-    let allows = |entry: &str| {
+    entries.iter().map(AsRef::as_ref).any(|entry| {
         entry == ANY_DOCUMENT || Url::parse(entry).is_ok_and(|entry| covers(&entry, &url))
-    };
-    entries.iter().any(|entry| allows(entry.as_ref()))
+    })
 }
 
 fn covers(entry: &Url, url: &Url) -> bool {
     let mut segments = url.path().split('/');
     (entry.scheme(), entry.host()) == (url.scheme(), url.host())
         && (entry.port() == url.port() || is_native_app_loopback(entry))
-        && entry.path().trim_end_matches('/').split('/').all(|one| segments.next() == Some(one))
+        && entry
+            .path()
+            .trim_end_matches('/')
+            .split('/')
+            .all(|segment| segments.next() == Some(segment))
         && fits_known_host(entry, url)
 }
 
@@ -121,16 +129,19 @@ fn covers(entry: &Url, url: &Url) -> bool {
 /// could be used to forward the code. The only subpath allowed is a single id, if the entry ends
 /// with a slash.
 fn fits_known_host(entry: &Url, url: &Url) -> bool {
-    let (rest, is_folder) = (url.path().strip_prefix(entry.path()), entry.path().ends_with('/'));
-    let is_id = |id: &str| {
-        !id.is_empty()
-            && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-    };
+    let rest = url.path().strip_prefix(entry.path());
+    let is_folder = entry.path().ends_with('/');
+
     if KNOWN_REDIRECTS.contains(&entry.as_str()) && !is_native_app_loopback(entry) {
         return url.query().is_none()
             && if is_folder { rest.is_some_and(is_id) } else { rest == Some("") };
     }
     !KNOWN_DOCUMENTS.contains(&entry.as_str()) || is_folder || rest == Some("")
+}
+
+fn is_id(segment: &str) -> bool {
+    !segment.is_empty()
+        && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }
 
 #[cfg(test)]

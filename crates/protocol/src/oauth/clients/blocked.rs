@@ -15,15 +15,19 @@ pub fn blocked_host<'a>(
     tenant: Tenant,
     redirect_uri: &str,
 ) -> Option<&'a Arc<Agent>> {
-    let wanted = recipient(redirect_uri)?;
-    let is_wanted = |uri: &String| recipient(uri).as_ref() == Some(&wanted);
+    let target = recipient(redirect_uri)?;
     state.agents.blocked_hosts(tenant).find(|host| {
-        let mut known = host.client.redirect_uris.iter().chain(&host.document_redirects).peekable();
-        match known.peek() {
-            Some(_) => known.any(is_wanted),
+        let client = &host.client;
+        if client.redirect_uris.is_empty() && host.document_redirects.is_empty() {
             // The host was blocked before anyone connected it.
-            None => host.client.metadata_url.iter().any(is_wanted),
+            return client.metadata_url.as_deref().and_then(recipient).as_ref() == Some(&target);
         }
+
+        client
+            .redirect_uris
+            .iter()
+            .chain(&host.document_redirects)
+            .any(|uri| recipient(uri).as_ref() == Some(&target))
     })
 }
 
@@ -32,7 +36,7 @@ pub fn blocked_host<'a>(
 fn recipient(uri: &str) -> Option<String> {
     let url = Url::parse(uri).ok()?;
     let path = if is_native_app_loopback(&url) { url.path().trim_end_matches('/') } else { "" };
-    let (host, path) =
-        (url.host_str().unwrap_or_default(), percent_decode_str(path).decode_utf8_lossy());
+    let path = percent_decode_str(path).decode_utf8_lossy();
+    let host = url.host_str().unwrap_or_default();
     Some(format!("{}://{host}{path}", url.scheme()).to_lowercase())
 }

@@ -27,10 +27,11 @@ pub fn document_url(text: &str, allows_http: bool) -> Result<Url, String> {
     }
     // Require the canonical form. Otherwise a revoked client could come back as a new agent by
     // spelling its URL differently.
-    match url.as_str() == text {
-        true => Ok(url),
-        false => Err("must have a lowercase scheme and host, and no default port".into()),
+    if url.as_str() != text {
+        return Err("must have a lowercase scheme and host, and no default port".into());
     }
+
+    Ok(url)
 }
 
 /// The document fields that we use. Logos and links are ignored.
@@ -54,35 +55,45 @@ impl ClientDocument {
         if document["client_id"] != url {
             return Err("its client_id is not exactly its own URL");
         }
-        if ["client_secret", "client_secret_expires_at"].iter().any(|it| !document[it].is_null()) {
+        if !document["client_secret"].is_null() || !document["client_secret_expires_at"].is_null() {
             return Err("it contains a client_secret, which anyone can read");
         }
-        let lacks = |list: &str, wanted: &str| {
-            !document[list].is_null() && !texts(&document[list]).any(|one| one == wanted)
-        };
-        if lacks("grant_types", "authorization_code") || lacks("response_types", "code") {
+        if excludes(&document["grant_types"], "authorization_code")
+            || excludes(&document["response_types"], "code")
+        {
             return Err("its grant_types or response_types exclude authorization codes");
         }
-        let usable = texts(&document["redirect_uris"]).filter(|uri| redirect_url(uri).is_ok());
-        let redirect_uris: Vec<String> = usable.map(str::to_owned).collect();
+
+        let redirect_uris: Vec<String> = texts(&document["redirect_uris"])
+            .filter(|uri| redirect_url(uri).is_ok())
+            .map(str::to_owned)
+            .collect();
         if redirect_uris.is_empty() {
             return Err("none of its redirect_uris uses https, loopback or an application scheme");
         }
+
         Ok(Self { name: client_name(document), redirect_uris, proof: proof(document)? })
     }
+}
+
+/// Whether `list` is present but does not contain `value`.
+fn excludes(list: &Value, value: &str) -> bool {
+    !list.is_null() && !texts(list).any(|item| item == value)
 }
 
 /// Returns the client's preferred authentication method, or else the strongest one it supports.
 fn proof(document: &Value) -> Result<ClientProof, &'static str> {
     let preferred = &document["token_endpoint_auth_method"];
     let supported = &document["token_endpoint_auth_methods_supported"];
-    let supports = |method: &str| texts(supported).any(|one| one == method);
+    let supports_jwt = texts(supported).any(|method| method == "private_key_jwt");
+    let supports_none = texts(supported).any(|method| method == "none");
     let has_keys = !document["jwks"].is_null() || !document["jwks_uri"].is_null();
+
     match preferred.as_str() {
         Some("none") => Ok(ClientProof::None(())),
         Some("private_key_jwt") => keys(document),
-        _ if supports("private_key_jwt") && (has_keys || !supports("none")) => keys(document),
-        _ if supports("none") || preferred.is_null() && supported.is_null() => {
+        _ if supports_jwt && (has_keys || !supports_none) => keys(document),
+        _ if supports_none || (preferred.is_null() && supported.is_null()) => {
             Ok(ClientProof::None(()))
         }
         _ => Err("its token_endpoint_auth_method is neither none nor private_key_jwt"),
@@ -97,10 +108,10 @@ fn keys(document: &Value) -> Result<ClientProof, &'static str> {
                 return Err("its jwks has a key that is not public");
             }
             let keys = KeySet::read(jwks, limits::TRUSTED_KEYS_MAX).keys;
-            match keys.is_empty() {
-                true => Err("its jwks has no Ed25519, P-256, P-384 or RSA key for signatures"),
-                false => Ok(ClientProof::Keys(keys)),
+            if keys.is_empty() {
+                return Err("its jwks has no Ed25519, P-256, P-384 or RSA key for signatures");
             }
+            Ok(ClientProof::Keys(keys))
         }
         _ => Err("it uses private_key_jwt, which requires either jwks or jwks_uri"),
     }

@@ -20,6 +20,7 @@ pub(super) fn plain_url(text: &str) -> Result<Url, String> {
     if !text.chars().all(|c| c.is_ascii_graphic() && !r#""<>\^`{|}*"#.contains(c)) {
         return Err("must contain only URL characters, and no wildcard".into());
     }
+
     let url = Url::parse(text).map_err(|error| format!("must be an absolute URL: {error}"))?;
     if !url.username().is_empty() || url.password().is_some() {
         return Err("must not contain a user name or password".into());
@@ -27,19 +28,20 @@ pub(super) fn plain_url(text: &str) -> Result<Url, String> {
     if url.fragment().is_some() {
         return Err("must not contain a fragment (#…)".into());
     }
-    if text.split('?').next().unwrap_or_default().split('/').any(leaves_its_path) {
+    if text.split('?').next().unwrap_or_default().split('/').any(is_path_traversal) {
         return Err("must not contain the segments . and .., or an encoded slash".into());
     }
+
     // A browser parses `https:evil.example` as a path, and `https://0x7f.1` as an IP address.
-    let origin = url[..url::Position::AfterHost].to_owned();
-    match text.get(..origin.len()).is_some_and(|start| start.eq_ignore_ascii_case(&origin)) {
-        true => Ok(url),
-        false => Err("must begin with its scheme and host in canonical form".into()),
+    let origin = &url[..url::Position::AfterHost];
+    if !text.get(..origin.len()).is_some_and(|start| start.eq_ignore_ascii_case(origin)) {
+        return Err("must begin with its scheme and host in canonical form".into());
     }
+    Ok(url)
 }
 
 /// Returns whether some servers would treat this segment as path traversal after decoding it.
-fn leaves_its_path(segment: &str) -> bool {
+fn is_path_traversal(segment: &str) -> bool {
     let decoded: Vec<u8> = percent_decode_str(segment).collect();
     let name = decoded.split(|byte| *byte == b';').next().unwrap_or_default();
     matches!(name, b"." | b"..") || decoded.iter().any(|byte| b"/\\%".contains(byte))

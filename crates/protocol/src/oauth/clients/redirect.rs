@@ -28,7 +28,7 @@ const RESERVED_SCHEMES: [&str; 16] = [
 ];
 
 /// Authorization response parameters. If one appeared twice, the client could read the wrong value.
-const ANSWER_PARAMETERS: [&str; 4] = ["code", "state", "iss", "error"];
+const RESPONSE_PARAMETERS: [&str; 4] = ["code", "state", "iss", "error"];
 
 /// Parses a URI that is safe to send a code to: https, http on loopback, or an application scheme.
 ///
@@ -47,7 +47,8 @@ pub fn redirect_url(text: &str) -> Result<Url, String> {
                     scheme"
             .into());
     }
-    if url.query_pairs().any(|(name, _)| ANSWER_PARAMETERS.contains(&&*name)) {
+
+    if url.query_pairs().any(|(name, _)| RESPONSE_PARAMETERS.contains(&&*name)) {
         return Err("must not have the parameters code, state, iss or error".into());
     }
     Ok(url)
@@ -79,7 +80,7 @@ impl Redirect {
     /// may differ.
     pub fn among(registered: &[String], requested: &str) -> Option<Self> {
         let redirect = Self { url: redirect_url(requested).ok()?, text: requested.to_owned() };
-        registered.iter().any(|one| redirect.matches(one)).then_some(redirect)
+        registered.iter().any(|uri| redirect.matches(uri)).then_some(redirect)
     }
 
     /// Returns the redirect for a request that omits it: the only registered URI (OAuth 2.1,

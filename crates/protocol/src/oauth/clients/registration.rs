@@ -45,10 +45,13 @@ impl Registration {
     ///
     /// Fails if none remain, or too many.
     pub fn read(metadata: &Value, allowed: &[impl AsRef<str>]) -> Result<Self, RegistrationError> {
-        let offered = texts(&metadata["redirect_uris"]).take(OFFERED_REDIRECT_URIS_MAX);
-        let kept = offered.filter(|uri| redirect_url(uri).is_ok() && is_allowed(allowed, uri));
-        let redirect_uris: Vec<String> = kept.map(str::to_owned).collect();
+        let redirect_uris: Vec<String> = texts(&metadata["redirect_uris"])
+            .take(OFFERED_REDIRECT_URIS_MAX)
+            .filter(|uri| redirect_url(uri).is_ok() && is_allowed(allowed, uri))
+            .map(str::to_owned)
+            .collect();
         let name = client_name(metadata).unwrap_or_else(|| UNNAMED.into());
+
         match redirect_uris.len() {
             0 => Err(RegistrationError::NoRedirect),
             1..=REDIRECT_URIS_MAX => Ok(Self { name, redirect_uris }),
@@ -64,9 +67,10 @@ impl Registration {
     /// Fails if the id would exceed [`CLIENT_ID_MAX_BYTES`].
     pub fn id(&self, key_file: &KeyFile, issuer: &str) -> Result<String, RegistrationError> {
         let mut uris: Vec<_> =
-            self.redirect_uris.iter().map(|it| without_loopback_port(it)).collect();
+            self.redirect_uris.iter().map(|uri| without_loopback_port(uri)).collect();
         uris.sort();
         uris.dedup();
+
         let lines = format!("{}\n{}", self.name, uris.join("\n"));
         let mac = key_file.identifier_key().mac(PURPOSE, &[issuer.as_bytes(), lines.as_bytes()]);
         let id = format!("{REGISTERED_PREFIX}{}.{}", BASE64.encode(lines), BASE64.encode(mac));
@@ -86,10 +90,12 @@ impl Registration {
     /// Decodes a client id, if it was registered at `issuer`.
     pub fn of_id(key_file: &KeyFile, issuer: &str, id: &str) -> Option<Self> {
         let (lines, mac) = id.strip_prefix(REGISTERED_PREFIX)?.split_once('.')?;
-        let (lines, mac) = (BASE64.decode(lines).ok()?, BASE64.decode(mac).ok()?);
+        let lines = BASE64.decode(lines).ok()?;
+        let mac = BASE64.decode(mac).ok()?;
         if !key_file.identifier_key().has_mac(PURPOSE, &[issuer.as_bytes(), &lines], &mac) {
             return None;
         }
+
         let mut lines = str::from_utf8(&lines).ok()?.split('\n').map(str::to_owned);
         Some(Self { name: lines.next()?, redirect_uris: lines.collect() })
     }
@@ -97,10 +103,14 @@ impl Registration {
 
 /// Returns `client_name` as one short line, or `None` if nothing is left of it.
 pub(super) fn client_name(metadata: &Value) -> Option<String> {
-    let words =
-        metadata["client_name"].as_str()?.split(|c: char| c.is_whitespace() || c.is_control());
-    let spaced = words.filter(|word| !word.is_empty()).flat_map(|word| [" ", word]);
-    let name: String = spaced.flat_map(str::chars).skip(1).take(NAME_MAX_CHARS).collect();
+    let name: String = metadata["client_name"]
+        .as_str()?
+        .split(|c: char| c.is_whitespace() || c.is_control())
+        .filter(|word| !word.is_empty())
+        .flat_map(|word| " ".chars().chain(word.chars()))
+        .skip(1) // The space before the first word.
+        .take(NAME_MAX_CHARS)
+        .collect();
     (!name.is_empty()).then_some(name)
 }
 
