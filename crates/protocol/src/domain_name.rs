@@ -13,6 +13,7 @@ use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
 /// The error completes the sentence "the domain …".
 pub fn normalize(text: &str) -> Result<String, String> {
     const NO_ADDRESS: &str = "must be a domain name, not an IP address";
+
     // Bounds the cost of the Unicode conversion.
     if text.len() > limits::DOMAIN_TEXT_MAX_BYTES {
         return Err(too_long(text.len()));
@@ -28,6 +29,7 @@ pub fn normalize(text: &str) -> Result<String, String> {
     if text.starts_with("*.") {
         return Err("must be one domain: a wildcard cannot be verified".to_owned());
     }
+
     let ascii = Uts46::new()
         .to_ascii(
             text.as_bytes(),
@@ -37,8 +39,9 @@ pub fn normalize(text: &str) -> Result<String, String> {
         )
         .map_err(|_| "must be a domain name, such as acme.example".to_owned())?;
     let name = ascii.strip_suffix('.').unwrap_or(&ascii);
-    let last = name.rsplit('.').next().unwrap_or_default();
-    if last.bytes().all(|byte| byte.is_ascii_digit()) {
+
+    let last_label = name.rsplit('.').next().unwrap_or_default();
+    if last_label.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(NO_ADDRESS.to_owned());
     }
     if !name.contains('.') {
@@ -54,6 +57,7 @@ pub fn normalize(text: &str) -> Result<String, String> {
                 .to_owned(),
         );
     }
+
     Ok(name.to_owned())
 }
 

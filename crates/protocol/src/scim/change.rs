@@ -29,14 +29,14 @@ pub(super) struct Change {
     pub value: Value,
 }
 
-type Read = Result<Change, ScimError>;
+type ParsedChange = Result<Change, ScimError>;
 
 /// All changes that a request makes to a user, in order.
 #[derive(Debug, Clone)]
 pub struct Changes {
     /// Whether attributes that no change mentions are cleared.
     pub(super) is_whole: bool,
-    pub(super) list: Vec<Read>,
+    pub(super) list: Vec<ParsedChange>,
 }
 
 impl Changes {
@@ -71,24 +71,24 @@ impl Changes {
     /// Returns the `externalId` that the request sets, even if other changes are invalid.
     pub fn external_id(&self) -> Option<String> {
         let change =
-            self.list.iter().flatten().rfind(|it| it.path.attribute.name == EXTERNAL_ID)?;
+            self.list.iter().flatten().rfind(|change| change.path.attribute.name == EXTERNAL_ID)?;
         text(&change.value).filter(|id| !id.is_empty())
     }
 }
 
-fn deactivates(change: &Read) -> bool {
-    change
-        .as_ref()
-        .is_ok_and(|it| it.path.attribute.name == ACTIVE && flag(&it.value) == Some(false))
+fn deactivates(change: &ParsedChange) -> bool {
+    let Ok(change) = change else { return false };
+    change.path.attribute.name == ACTIVE && flag(&change.value) == Some(false)
 }
 
-fn of_operation(operation: &Value) -> Vec<Read> {
+fn of_operation(operation: &Value) -> Vec<ParsedChange> {
     let name = member(operation, "op").and_then(Value::as_str).unwrap_or_default();
     let path = match member(operation, "path") {
         None | Some(Value::Null) => "",
         Some(Value::String(path)) => path,
         Some(_) => return vec![Err(ScimError::new("invalidPath", "path must be a string."))],
     };
+
     let error = match (name.to_ascii_lowercase().as_str(), member(operation, "value")) {
         ("add", Some(value)) => return at_path(Operation::Add, path, value),
         ("replace", Some(value)) => return at_path(Operation::Replace, path, value),
@@ -110,14 +110,18 @@ fn of_operation(operation: &Value) -> Vec<Read> {
 
 /// Returns the changes that set `path` to `value`. An empty path means the whole user, in which
 /// case the value's keys are themselves paths.
-fn at_path(operation: Operation, path: &str, value: &Value) -> Vec<Read> {
+fn at_path(operation: Operation, path: &str, value: &Value) -> Vec<ParsedChange> {
     if !unqualified(path).is_empty() {
-        let change = |path| Change { operation, path, value: value.clone() };
-        return Path::read(path).map(|path| path.map(change)).transpose().into_iter().collect();
+        return match Path::read(path) {
+            Ok(Some(path)) => vec![Ok(Change { operation, path, value: value.clone() })],
+            Ok(None) => Vec::new(),
+            Err(error) => vec![Err(error)],
+        };
     }
     let Some(object) = value.as_object() else {
         return vec![Err(ScimError::invalid_value("A value without a path", "an object"))];
     };
+
     let mut changes: Vec<_> =
         object.iter().flat_map(|(path, value)| at_path(operation, path, value)).collect();
     // An object is unordered and may contain `active` in two spellings. Apply deactivations last so
@@ -146,9 +150,13 @@ pub(super) fn text(value: &Value) -> Option<String> {
 
 /// Parses a boolean, which may also be a string, 0 or 1.
 pub(super) fn flag(value: &Value) -> Option<bool> {
-    unwrapped(value).as_bool().or_else(|| match text(value)?.trim().to_ascii_lowercase().as_str() {
+    if let Some(flag) = unwrapped(value).as_bool() {
+        return Some(flag);
+    }
+
+    match text(value)?.trim().to_ascii_lowercase().as_str() {
         "true" | "1" => Some(true),
         "false" | "0" => Some(false),
         _ => None,
-    })
+    }
 }

@@ -1,6 +1,8 @@
 //! Parses and evaluates filters (RFC 7644, section 3.4.2.2), including Entra's
 //! `emails[type eq "work"].value eq "…"`.
 
+use std::cmp::Ordering;
+
 use authrai_core::rfc3339;
 use serde_json::Value;
 
@@ -45,53 +47,59 @@ const OPERATORS: [(&str, Operator); 9] = [
 ];
 
 impl Operator {
-    fn holds(self, actual: &str, wanted: &str) -> bool {
-        let order = || match rfc3339::parse_ms(actual).zip(rfc3339::parse_ms(wanted)) {
-            Some((actual, wanted)) => actual.cmp(&wanted),
-            None => actual.cmp(wanted),
-        };
-        let folded =
-            |test: fn(&str, &str) -> bool| test(&actual.to_lowercase(), &wanted.to_lowercase());
+    fn holds(self, actual: &str, expected: &str) -> bool {
         match self {
-            Self::Equal => folded(|a, b| a == b),
-            Self::NotEqual => folded(|a, b| a != b),
-            Self::Contains => folded(|a, b| a.contains(b)),
-            Self::StartsWith => folded(|a, b| a.starts_with(b)),
-            Self::EndsWith => folded(|a, b| a.ends_with(b)),
-            Self::Greater => order().is_gt(),
-            Self::GreaterOrEqual => order().is_ge(),
-            Self::Less => order().is_lt(),
-            Self::LessOrEqual => order().is_le(),
+            Self::Equal => actual.to_lowercase() == expected.to_lowercase(),
+            Self::NotEqual => actual.to_lowercase() != expected.to_lowercase(),
+            Self::Contains => actual.to_lowercase().contains(&expected.to_lowercase()),
+            Self::StartsWith => actual.to_lowercase().starts_with(&expected.to_lowercase()),
+            Self::EndsWith => actual.to_lowercase().ends_with(&expected.to_lowercase()),
+            Self::Greater => compare(actual, expected).is_gt(),
+            Self::GreaterOrEqual => compare(actual, expected).is_ge(),
+            Self::Less => compare(actual, expected).is_lt(),
+            Self::LessOrEqual => compare(actual, expected).is_le(),
         }
+    }
+}
+
+/// Compares two timestamps chronologically, and any other strings lexicographically.
+fn compare(left: &str, right: &str) -> Ordering {
+    match (rfc3339::parse_ms(left), rfc3339::parse_ms(right)) {
+        (Some(left_ms), Some(right_ms)) => left_ms.cmp(&right_ms),
+        _ => left.cmp(right),
     }
 }
 
 impl Filter {
     /// Parses a filter. A one-word value needs no quotes, as in `primary eq true`.
     pub fn read(text: &str) -> Option<Self> {
+        if text.len() > FILTER_MAX_BYTES {
+            return None;
+        }
+
         let mut parser = Parser { rest: text, terms_left: FILTER_TERMS_MAX };
-        let is_short = text.len() <= FILTER_MAX_BYTES;
-        parser.disjunction().filter(|_| is_short && parser.rest.trim().is_empty())
+        let filter = parser.disjunction()?;
+        parser.rest.trim().is_empty().then_some(filter)
     }
 
     /// Returns whether `value` meets the condition. Only `externalId` equality is case-sensitive.
     pub fn accepts(&self, value: &Value) -> bool {
         match self {
             Self::At(name, inner) => match (member(value, name), self.equality()) {
-                (Some(found), Some((_, wanted))) if name.eq_ignore_ascii_case(EXTERNAL_ID) => {
-                    found == wanted
+                (Some(actual), Some((_, expected))) if name.eq_ignore_ascii_case(EXTERNAL_ID) => {
+                    actual == expected
                 }
                 (Some(Value::Array(items)), _) => items.iter().any(|item| inner.accepts(item)),
-                (found, _) => found.is_some_and(|found| inner.accepts(found)),
+                (actual, _) => actual.is_some_and(|actual| inner.accepts(actual)),
             },
-            Self::Compare(operator, wanted) => match value.get("value").unwrap_or(value) {
-                Value::String(actual) => operator.holds(actual, wanted),
-                other => operator.holds(&other.to_string(), wanted),
+            Self::Compare(operator, expected) => match value.get("value").unwrap_or(value) {
+                Value::String(actual) => operator.holds(actual, expected),
+                other => operator.holds(&other.to_string(), expected),
             },
             Self::Present => !value.is_null(),
             Self::Not(inner) => !inner.accepts(value),
-            Self::And(both) => both.iter().all(|it| it.accepts(value)),
-            Self::Or(both) => both.iter().any(|it| it.accepts(value)),
+            Self::And(operands) => operands.iter().all(|operand| operand.accepts(value)),
+            Self::Or(operands) => operands.iter().any(|operand| operand.accepts(value)),
         }
     }
 
@@ -104,8 +112,8 @@ impl Filter {
 
     /// Returns the conditions joined by `and`.
     pub fn conjuncts(&self) -> Vec<&Self> {
-        let Self::And(both) = self else { return vec![self] };
-        both.iter().flat_map(Self::conjuncts).collect()
+        let Self::And(operands) = self else { return vec![self] };
+        operands.iter().flat_map(Self::conjuncts).collect()
     }
 
     /// Returns the top-level attributes that the filter reads.
@@ -114,7 +122,9 @@ impl Filter {
             Self::At(name, _) => vec![name],
             Self::Compare(..) | Self::Present => Vec::new(),
             Self::Not(inner) => inner.attributes(),
-            Self::And(both) | Self::Or(both) => both.iter().flat_map(Self::attributes).collect(),
+            Self::And(operands) | Self::Or(operands) => {
+                operands.iter().flat_map(Self::attributes).collect()
+            }
         }
     }
 }
@@ -129,45 +139,65 @@ struct Parser<'a> {
 impl<'a> Parser<'a> {
     fn disjunction(&mut self) -> Option<Filter> {
         let left = self.conjunction()?;
-        Some(if self.keyword("or") { Filter::Or([left, self.disjunction()?].into()) } else { left })
+        if !self.keyword("or") {
+            return Some(left);
+        }
+        let right = self.disjunction()?;
+        Some(Filter::Or([left, right].into()))
     }
 
     fn conjunction(&mut self) -> Option<Filter> {
         let left = self.term()?;
-        Some(if self.keyword("and") {
-            Filter::And([left, self.conjunction()?].into())
-        } else {
-            left
-        })
+        if !self.keyword("and") {
+            return Some(left);
+        }
+        let right = self.conjunction()?;
+        Some(Filter::And([left, right].into()))
     }
 
     fn term(&mut self) -> Option<Filter> {
         self.terms_left = self.terms_left.checked_sub(1)?;
+
         if self.keyword("not") {
             return Some(Filter::Not(self.term()?.into()));
         }
         if self.symbol('(') {
-            return self.disjunction().filter(|_| self.symbol(')'));
+            let group = self.disjunction()?;
+            return self.symbol(')').then_some(group);
         }
+
         let path = unqualified(self.word()?);
-        let inner = if self.symbol('[') { self.selection()? } else { self.comparison()? };
-        Some(path.rsplitn(2, '.').fold(inner, |inner, name| Filter::At(name.into(), inner.into())))
+        let mut filter = if self.symbol('[') { self.selection()? } else { self.comparison()? };
+        for name in path.rsplitn(2, '.') {
+            filter = Filter::At(name.into(), filter.into());
+        }
+        Some(filter)
     }
 
     /// Parses what follows `[`.
     fn selection(&mut self) -> Option<Filter> {
-        let selected = self.disjunction().filter(|_| self.symbol(']'))?;
-        Some(if self.symbol('.') { Filter::And([selected, self.term()?].into()) } else { selected })
+        let selector = self.disjunction()?;
+        if !self.symbol(']') {
+            return None;
+        }
+
+        if !self.symbol('.') {
+            return Some(selector);
+        }
+        let condition = self.term()?;
+        Some(Filter::And([selector, condition].into()))
     }
 
     fn comparison(&mut self) -> Option<Filter> {
         if self.keyword("pr") {
             return Some(Filter::Present);
         }
+
         let (_, operator) = OPERATORS.into_iter().find(|(name, _)| self.keyword(name))?;
         if !self.rest.trim_start().starts_with('"') {
             return Some(Filter::Compare(operator, self.word()?.into()));
         }
+
         let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter::<String>();
         let value = strings.next()?.ok()?;
         self.rest = &self.rest[strings.byte_offset()..];
@@ -176,23 +206,23 @@ impl<'a> Parser<'a> {
 
     fn word(&mut self) -> Option<&'a str> {
         let text = self.rest.trim_start();
-        let (word, rest) =
-            text.split_at(text.find([' ', '"', '(', ')', '[', ']']).unwrap_or(text.len()));
+        let end = text.find([' ', '"', '(', ')', '[', ']']).unwrap_or(text.len());
+        let (word, rest) = text.split_at(end);
         self.rest = rest;
         (!word.is_empty()).then_some(word)
     }
 
-    fn keyword(&mut self, wanted: &str) -> bool {
+    fn keyword(&mut self, expected: &str) -> bool {
         let before = self.rest;
-        let is_next = self.word().is_some_and(|word| word.eq_ignore_ascii_case(wanted));
+        let is_next = self.word().is_some_and(|word| word.eq_ignore_ascii_case(expected));
         if !is_next {
             self.rest = before;
         }
         is_next
     }
 
-    fn symbol(&mut self, wanted: char) -> bool {
-        let Some(rest) = self.rest.trim_start().strip_prefix(wanted) else { return false };
+    fn symbol(&mut self, expected: char) -> bool {
+        let Some(rest) = self.rest.trim_start().strip_prefix(expected) else { return false };
         self.rest = rest;
         true
     }

@@ -1,6 +1,8 @@
 //! Attribute paths, such as `name.givenName` and `emails[type eq "work"].value` (RFC 7644, sections
 //! 3.5.2 and 3.10).
 
+use serde_json::Value;
+
 use super::{
     error::ScimError,
     filter::Filter,
@@ -22,6 +24,7 @@ impl Path {
         let text = unqualified(text.trim());
         let (name, rest) = text.split_at(text.find(['[', '.']).unwrap_or(text.len()));
         let Some(attribute) = schema::find(ATTRIBUTES, name) else { return Ok(None) };
+
         let (filter, rest) = match (rest.strip_prefix('['), attribute.kind) {
             (Some(inner), Kind::List(_)) => {
                 let (filter, rest) = inner.rsplit_once(']').ok_or_else(malformed)?;
@@ -30,14 +33,22 @@ impl Path {
             }
             _ => (None, rest),
         };
+
         let parts = attribute.parts();
         match rest.strip_prefix('.') {
             None if rest.is_empty() => Ok(Some(Self { attribute, filter, part: None })),
-            Some(part) if !parts.is_empty() => {
-                Ok(schema::find(parts, part).map(|it| Self { attribute, filter, part: Some(it) }))
-            }
+            Some(part) if !parts.is_empty() => Ok(schema::find(parts, part).map(|part| Self {
+                attribute,
+                filter,
+                part: Some(part),
+            })),
             _ => Err(malformed()),
         }
+    }
+
+    /// Returns whether the path selects this list item. Without a filter, it selects them all.
+    pub fn selects(&self, item: &Value) -> bool {
+        self.filter.as_ref().is_none_or(|filter| filter.accepts(item))
     }
 }
 

@@ -67,8 +67,8 @@ const EMAIL: &[Attribute] = &[
 ];
 
 /// Finds an attribute by name, ignoring case (RFC 7643, section 2.1).
-pub(super) fn find(among: &'static [Attribute], name: &str) -> Option<&'static Attribute> {
-    among.iter().find(|attribute| attribute.name.eq_ignore_ascii_case(name))
+pub(super) fn find(attributes: &'static [Attribute], name: &str) -> Option<&'static Attribute> {
+    attributes.iter().find(|attribute| attribute.name.eq_ignore_ascii_case(name))
 }
 
 /// Strips the User schema prefix from a name.
@@ -83,8 +83,11 @@ pub(super) fn unqualified(name: &str) -> &str {
 
 /// Finds an object's field by name, ignoring case.
 pub(super) fn member<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
-    let mut members = object.as_object()?.iter();
-    members.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    object
+        .as_object()?
+        .iter()
+        .find(|(key, _)| key.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value)
 }
 
 impl Attribute {
@@ -113,6 +116,7 @@ impl Attribute {
             "returned": "default",
             "uniqueness": if is_key { "server" } else { "none" },
         });
+
         if !self.parts().is_empty() {
             description["subAttributes"] = self.parts().iter().map(Self::describe).collect();
         }
@@ -123,13 +127,13 @@ impl Attribute {
 /// Returns the User schema for the service at `base`.
 pub fn user_schema(base: &str) -> Value {
     // Every resource has an `externalId`, so no schema lists it (RFC 7643, section 3.1).
-    let own = ATTRIBUTES.iter().filter(|attribute| attribute.name != EXTERNAL_ID);
+    let attributes = ATTRIBUTES.iter().filter(|attribute| attribute.name != EXTERNAL_ID);
     json!({
         "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Schema"],
         "id": USER,
         "name": "User",
         "description": "A person's account at an identity provider.",
-        "attributes": own.map(Attribute::describe).collect::<Value>(),
+        "attributes": attributes.map(Attribute::describe).collect::<Value>(),
         "meta": {"resourceType": "Schema", "location": format!("{base}/Schemas/{USER}")},
     })
 }

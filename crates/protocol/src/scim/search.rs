@@ -31,13 +31,10 @@ impl Search {
     ///
     /// Fails if the filter is unsupported or a numeric parameter is not a number.
     pub fn read(parameters: &Value) -> Result<Self, ScimError> {
-        let given =
-            |name| member(parameters, name).filter(|value| !value.is_null() && *value != "");
-        let number = |name| given(name).map(|value| whole_number(name, value)).transpose();
         Self {
-            filter: given("filter").map(read_filter).transpose()?,
-            offset: number("startIndex")?.unwrap_or(1).saturating_sub(1),
-            count: number("count")?.unwrap_or(PAGE_USERS_MAX).min(PAGE_USERS_MAX),
+            filter: parameter(parameters, "filter").map(read_filter).transpose()?,
+            offset: whole_number(parameters, "startIndex")?.unwrap_or(1).saturating_sub(1),
+            count: whole_number(parameters, "count")?.unwrap_or(PAGE_USERS_MAX).min(PAGE_USERS_MAX),
             selection: Selection::read(parameters),
         }
         .checked()
@@ -47,13 +44,10 @@ impl Search {
     /// provider that there is nobody to deactivate. Entra's `id eq "…" and manager eq "…"` is
     /// allowed, as it only probes for a change.
     fn checked(self) -> Result<Self, ScimError> {
-        let is_stored = |name: &str| {
-            schema::find(ATTRIBUTES, name).is_some()
-                || ["id", "meta"].iter().any(|it| it.eq_ignore_ascii_case(name))
-        };
         if self.id().is_some() || self.filter.iter().flat_map(Filter::attributes).all(is_stored) {
             return Ok(self);
         }
+
         Err(ScimError::new(
             "invalidFilter",
             "The filter uses an attribute that is not stored. Have the provider match users by \
@@ -79,20 +73,38 @@ impl Search {
 
     /// Returns whether a user matches the filter.
     pub fn accepts(&self, user: &Value) -> bool {
-        self.filter.iter().all(|filter| filter.accepts(user))
+        self.filter.as_ref().is_none_or(|filter| filter.accepts(user))
     }
 
     fn required(&self, attribute: &str) -> Option<&str> {
-        let mut equalities =
-            self.filter.iter().flat_map(Filter::conjuncts).filter_map(Filter::equality);
-        equalities.find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map(|(_, value)| value)
+        self.filter
+            .as_ref()?
+            .conjuncts()
+            .into_iter()
+            .filter_map(Filter::equality)
+            .find(|(name, _)| name.eq_ignore_ascii_case(attribute))
+            .map(|(_, value)| value)
     }
 }
 
-fn whole_number(name: &str, value: &Value) -> Result<usize, ScimError> {
-    let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
-    let number = number.ok_or_else(|| ScimError::invalid_value(name, "a whole number"))?;
-    Ok(usize::try_from(number).unwrap_or(0))
+fn is_stored(attribute: &str) -> bool {
+    schema::find(ATTRIBUTES, attribute).is_some()
+        || attribute.eq_ignore_ascii_case("id")
+        || attribute.eq_ignore_ascii_case("meta")
+}
+
+/// Returns a parameter, unless it is null or empty.
+fn parameter<'a>(parameters: &'a Value, name: &str) -> Option<&'a Value> {
+    member(parameters, name).filter(|value| !value.is_null() && *value != "")
+}
+
+fn whole_number(parameters: &Value, name: &str) -> Result<Option<usize>, ScimError> {
+    let Some(value) = parameter(parameters, name) else { return Ok(None) };
+    let number = value
+        .as_i64()
+        .or_else(|| value.as_str()?.parse().ok())
+        .ok_or_else(|| ScimError::invalid_value(name, "a whole number"))?;
+    Ok(Some(usize::try_from(number).unwrap_or(0)))
 }
 
 fn read_filter(filter: &Value) -> Result<Filter, ScimError> {
@@ -119,21 +131,17 @@ pub fn list(page: Vec<Value>, offset: usize, total: u64) -> Value {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Selection {
     /// Empty means all attributes.
-    wanted: Vec<String>,
+    included: Vec<String>,
     excluded: Vec<String>,
 }
 
 impl Selection {
     /// Parses `attributes` and `excludedAttributes`, each an array or a comma-separated string.
     pub fn read(parameters: &Value) -> Self {
-        let paths = |name| {
-            let value = member(parameters, name).unwrap_or(&Value::Null);
-            let texts = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-            let paths = texts.iter().filter_map(Value::as_str).flat_map(|text| text.split(','));
-            let paths = paths.map(|path| unqualified(path.trim())).filter(|path| !path.is_empty());
-            paths.take(PARAMETERS_MAX).map(str::to_ascii_lowercase).collect()
-        };
-        Self { wanted: paths("attributes"), excluded: paths("excludedAttributes") }
+        Self {
+            included: read_paths(parameters, "attributes"),
+            excluded: read_paths(parameters, "excludedAttributes"),
+        }
     }
 
     /// Reduces the resource to the selected attributes, plus those that are always returned.
@@ -141,27 +149,48 @@ impl Selection {
         if let Some(object) = resource.as_object_mut() {
             object.retain(|name, value| {
                 matches!(name.as_str(), "id" | "schemas")
-                    || self.keeps(&name.to_ascii_lowercase(), value, self.wanted.is_empty())
+                    || self.keeps(&name.to_ascii_lowercase(), value, self.included.is_empty())
             });
         }
         resource
     }
 
     /// Removes the unwanted parts of the value at `path`, and returns whether anything is left.
-    fn keeps(&self, path: &str, value: &mut Value, is_in_wanted: bool) -> bool {
-        let is_wanted = is_in_wanted || self.wanted.iter().any(|it| it == path);
+    fn keeps(&self, path: &str, value: &mut Value, is_parent_included: bool) -> bool {
+        if self.excluded.iter().any(|excluded| excluded == path) {
+            return false;
+        }
+
+        let is_included =
+            is_parent_included || self.included.iter().any(|included| included == path);
         match value {
-            _ if self.excluded.iter().any(|it| it == path) => false,
             Value::Array(list) => {
-                list.retain_mut(|item| self.keeps(path, item, is_wanted));
+                list.retain_mut(|item| self.keeps(path, item, is_included));
                 !list.is_empty()
             }
             Value::Object(object) => {
-                let path_of = |name: &str| format!("{path}.{}", name.to_ascii_lowercase());
-                object.retain(|name, part| self.keeps(&path_of(name), part, is_wanted));
+                object.retain(|name, part| {
+                    let part_path = format!("{path}.{}", name.to_ascii_lowercase());
+                    self.keeps(&part_path, part, is_included)
+                });
                 !object.is_empty()
             }
-            _ => is_wanted,
+            _ => is_included,
         }
     }
+}
+
+fn read_paths(parameters: &Value, name: &str) -> Vec<String> {
+    let value = member(parameters, name).unwrap_or(&Value::Null);
+    let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+
+    items
+        .iter()
+        .filter_map(Value::as_str)
+        .flat_map(|text| text.split(','))
+        .map(|path| unqualified(path.trim()))
+        .filter(|path| !path.is_empty())
+        .take(PARAMETERS_MAX)
+        .map(str::to_ascii_lowercase)
+        .collect()
 }

@@ -86,6 +86,7 @@ impl User {
             apply(&mut user.values, change.as_ref().map_err(Clone::clone)?)?;
             user.is_active = user.values.get(ACTIVE).and_then(flag).unwrap_or(user.is_active);
         }
+
         user.stored().ok_or_else(|| {
             let kind = if changes.is_whole { "invalidValue" } else { "mutability" };
             ScimError::new(kind, "Every user needs a userName.")
@@ -97,8 +98,9 @@ impl User {
         if values.remove(ACTIVE).is_none() {
             values.insert(ACTIVE.into(), Value::Null);
         }
-        let mut take = |name| Some(values.remove(name)?.as_str()?.to_owned());
-        let (user_name, external_id) = (take(USER_NAME)?, take(EXTERNAL_ID));
+        let user_name = take_string(&mut values, USER_NAME)?;
+        let external_id = take_string(&mut values, EXTERNAL_ID);
+
         Some(Stored {
             user_name,
             external_id,
@@ -108,16 +110,25 @@ impl User {
     }
 }
 
+fn take_string(values: &mut Object, name: &str) -> Option<String> {
+    values.remove(name)?.as_str().map(str::to_owned)
+}
+
 fn apply(values: &mut Object, change: &Change) -> Result<(), ScimError> {
     let Path { attribute, part, .. } = change.path;
-    let value = part.map_or_else(|| change.value.clone(), |it| json!({ it.name: change.value }));
+    let value = match part {
+        Some(part) => json!({ part.name: change.value }),
+        None => change.value.clone(),
+    };
     let Kind::List(_) = attribute.kind else { return set(values, attribute, &value) };
+
     let old = values.get(attribute.name).and_then(Value::as_array).cloned().unwrap_or_default();
     let mut list = match (&change.path.filter, part, change.operation) {
         (None, None, Operation::Add) => extended(old.clone(), attribute, &value)?,
         (None, None, Operation::Replace) => extended(Vec::new(), attribute, &value)?,
         _ => with_selected_changed(&old, change, &value)?,
     };
+
     list.retain(|item| !is_empty(item));
     list.truncate(EMAILS_MAX);
     keep_one_primary(&mut list, &old);
@@ -127,13 +138,16 @@ fn apply(values: &mut Object, change: &Change) -> Result<(), ScimError> {
 
 /// Sets a single-valued attribute. An object keeps any sub-attributes that `value` omits.
 fn set(values: &mut Object, attribute: &Attribute, value: &Value) -> Result<(), ScimError> {
-    let wrong = |must_be| ScimError::invalid_value(attribute.name, must_be);
     let new = match attribute.kind {
         _ if value.is_null() => Value::Null,
         // Templates render a missing value as an empty string.
         Kind::Flag if value == "" && attribute.name != ACTIVE => Value::Null,
-        Kind::Text => text(value).ok_or_else(|| wrong("a string"))?.into(),
-        Kind::Flag => flag(value).ok_or_else(|| wrong("true or false"))?.into(),
+        Kind::Text => {
+            text(value).ok_or_else(|| ScimError::invalid_value(attribute.name, "a string"))?.into()
+        }
+        Kind::Flag => flag(value)
+            .ok_or_else(|| ScimError::invalid_value(attribute.name, "true or false"))?
+            .into(),
         Kind::Object(_) | Kind::List(_) => merged(values.get(attribute.name), attribute, value)?,
     };
     put(values, attribute, new);
@@ -146,14 +160,20 @@ fn merged(old: Option<&Value>, attribute: &Attribute, value: &Value) -> Result<V
         return Ok(Value::Null);
     }
     // A bare string sets the main sub-attribute: the full name, or the address.
-    if let (Value::String(_), Some(main)) = (value, attribute.parts().first()) {
+    if value.is_string()
+        && let Some(main) = attribute.parts().first()
+    {
         return merged(old, attribute, &json!({ main.name: value }));
     }
-    let wrong = || ScimError::invalid_value(attribute.name, "an object with its sub-attributes");
+    let Some(fields) = value.as_object() else {
+        return Err(ScimError::invalid_value(attribute.name, "an object with its sub-attributes"));
+    };
+
     let mut object = old.and_then(Value::as_object).cloned().unwrap_or_default();
-    for (name, value) in value.as_object().ok_or_else(wrong)? {
-        schema::find(attribute.parts(), name)
-            .map_or(Ok(()), |part| set(&mut object, part, value))?;
+    for (name, value) in fields {
+        if let Some(part) = schema::find(attribute.parts(), name) {
+            set(&mut object, part, value)?;
+        }
     }
     Ok(object.into())
 }
@@ -181,14 +201,14 @@ fn with_selected_changed(
     value: &Value,
 ) -> Result<Vec<Value>, ScimError> {
     let Path { attribute, filter, .. } = &change.path;
-    let is_selected = |item: &Value| filter.iter().all(|it| it.accepts(item));
     let mut list = old.to_vec();
-    if !list.iter().any(is_selected) && !is_empty(&change.value) {
+    if !list.iter().any(|item| change.path.selects(item)) && !is_empty(&change.value) {
         let selected =
             filter.iter().flat_map(Filter::conjuncts).filter_map(Filter::equality).collect();
         list.push(merged(None, attribute, &selected)?);
     }
-    for item in list.iter_mut().filter(|item| is_selected(item)) {
+
+    for item in list.iter_mut().filter(|item| change.path.selects(item)) {
         *item = merged(Some(item), attribute, value)?;
     }
     Ok(list)
@@ -198,14 +218,17 @@ fn with_selected_changed(
 fn keep_one_primary(list: &mut [Value], old: &[Value]) {
     let mut primary: Vec<_> = list.iter_mut().filter(|item| item[PRIMARY] == true).collect();
     primary.sort_by_key(|item| old.contains(item));
-    primary.into_iter().skip(1).for_each(|item| item[PRIMARY] = false.into());
+    for item in primary.into_iter().skip(1) {
+        item[PRIMARY] = false.into();
+    }
 }
 
 fn put(values: &mut Object, attribute: &Attribute, value: Value) {
-    match is_empty(&value) {
-        true => values.remove(attribute.name),
-        false => values.insert(attribute.name.into(), value),
-    };
+    if is_empty(&value) {
+        values.remove(attribute.name);
+    } else {
+        values.insert(attribute.name.into(), value);
+    }
 }
 
 /// Returns whether a value means "unassigned" (RFC 7643, section 2.5).

@@ -13,14 +13,12 @@ const DOMAINS: [(&str, WebhookFormat); 4] = [
 
 /// Returns the default format for a webhook with this URL.
 pub fn format_of(url: &str) -> WebhookFormat {
-    let host = Url::parse(url)
-        .ok()
-        .and_then(|url| Some(format!(".{}", url.domain()?.trim_end_matches('.'))));
-    let has =
-        |domain: &str| host.as_ref().is_some_and(|host| host.ends_with(&format!(".{domain}")));
+    let Ok(url) = Url::parse(url) else { return WebhookFormat::Standard };
+    let host = url.domain().unwrap_or_default().trim_end_matches('.');
+
     DOMAINS
         .into_iter()
-        .find(|(domain, _)| has(domain))
+        .find(|(domain, _)| host == *domain || host.ends_with(&format!(".{domain}")))
         .map_or(WebhookFormat::Standard, |(_, format)| format)
 }
 

@@ -54,14 +54,19 @@ impl Message {
     /// Fails if the input is not a valid event.
     pub fn of(tenant: Tenant, event: &str) -> Result<Self, NotAnEvent> {
         let parsed: AuditEvent = serde_json::from_str(event).map_err(not_an_event)?;
+
         let mut data = parsed.data;
         let subjects = [
             ("agent_id", parsed.agent_id),
             ("token_id", parsed.token_id),
             ("policy_id", parsed.policy_id),
         ];
-        let subjects = subjects.into_iter();
-        data.extend(subjects.filter_map(|(name, id)| Some((name.to_owned(), id?.into()))));
+        for (name, id) in subjects {
+            if let Some(id) = id {
+                data.insert(name.to_owned(), id.into());
+            }
+        }
+
         let event = parsed.id.parse::<EventId>().map_err(not_an_event)?;
         Ok(Self::new(tenant, event, parsed.event, &parsed.at, data))
     }

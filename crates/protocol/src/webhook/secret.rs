@@ -38,8 +38,8 @@ impl SigningSecret {
 
     /// Parses the output of [`SigningSecret::text`].
     pub fn read(text: &str) -> Option<Self> {
-        let bytes =
-            Zeroizing::new(STANDARD.decode(text.strip_prefix(SIGNING_SECRET_PREFIX)?).ok()?);
+        let encoded = text.strip_prefix(SIGNING_SECRET_PREFIX)?;
+        let bytes = Zeroizing::new(STANDARD.decode(encoded).ok()?);
         Some(Self(Zeroizing::new(bytes.as_slice().try_into().ok()?)))
     }
 
@@ -69,8 +69,8 @@ impl SigningSecret {
         id: WebhookId,
         sealed: &SealedSecret,
     ) -> Result<Self, OpenError> {
-        let opened = keys.open(&associated_data(tenant, id, sealed.version), &sealed.sealed)?;
-        let bytes = opened.as_slice().try_into().map_err(|_| OpenError::NotSealed)?;
+        let plaintext = keys.open(&associated_data(tenant, id, sealed.version), &sealed.sealed)?;
+        let bytes = plaintext.as_slice().try_into().map_err(|_| OpenError::NotSealed)?;
         Ok(Self(Zeroizing::new(bytes)))
     }
 }
@@ -93,18 +93,22 @@ pub fn open_url(keys: &KeyFile, webhook: &Webhook) -> Result<Zeroizing<String>, 
     if !webhook.format.is_chat() {
         return Ok(webhook.url.clone().into());
     }
-    let opened = keys.open(&associated_data(*tenant, *id, secret.version), &secret.sealed)?;
-    Ok(str::from_utf8(&opened).map_err(|_| OpenError::NotSealed)?.to_owned().into())
+
+    let plaintext = keys.open(&associated_data(*tenant, *id, secret.version), &secret.sealed)?;
+    Ok(str::from_utf8(&plaintext).map_err(|_| OpenError::NotSealed)?.to_owned().into())
 }
 
 /// Returns the `webhook-signature` header value: one `v1,…` per secret, separated by spaces. During
 /// a rotation, both secrets sign and the recipient accepts either signature.
 pub fn signature(secrets: &[SigningSecret], id: &str, timestamp_s: u64, body: &[u8]) -> String {
-    let one = |secret: &SigningSecret| one(secret.0.as_slice(), id, timestamp_s, body);
-    secrets.iter().map(one).collect::<Vec<_>>().join(" ")
+    secrets
+        .iter()
+        .map(|secret| sign(secret.0.as_slice(), id, timestamp_s, body))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
-fn one(key: &[u8], id: &str, timestamp_s: u64, body: &[u8]) -> String {
+fn sign(key: &[u8], id: &str, timestamp_s: u64, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("an HMAC takes keys of any length");
     mac.update(format!("{id}.{timestamp_s}.").as_bytes());
     mac.update(body);
@@ -164,7 +168,7 @@ mod tests {
         let key = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
         let body = b"{\"test\": 2432232314}";
         assert_eq!(
-            one(&key, "msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, body),
+            sign(&key, "msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, body),
             "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="
         );
     }
