@@ -99,13 +99,13 @@ impl Admission {
     pub(super) async fn delay(&self, org: OrgId, waited: Duration) {
         let Ok(_delayed) = self.rejections.enter(org) else { return };
         let per_second = worker_threads() * limits::TOKEN_REJECTIONS_PER_THREAD_SECOND;
-        let ms = self.rejections.used() as u64 * 1_000 / per_second;
-        let ms = ms.clamp(limits::TOKEN_WAIT_MAX_MS, limits::TOKEN_REJECTION_DELAY_MAX_MS);
-        sleep(Duration::from_millis(ms).saturating_sub(waited)).await;
+        let delay_ms = (self.rejections.used() as u64 * 1_000 / per_second)
+            .clamp(limits::TOKEN_WAIT_MAX_MS, limits::TOKEN_REJECTION_DELAY_MAX_MS);
+        sleep(Duration::from_millis(delay_ms).saturating_sub(waited)).await;
     }
 
     pub(super) fn note_verification(&self) {
-        // All threads share this flag, so they avoid writing it.
+        // Every thread shares this cache line, so skip the write if the flag is already set.
         if !self.has_verified.load(Ordering::Relaxed) {
             self.has_verified.store(true, Ordering::Relaxed);
         }

@@ -76,14 +76,14 @@ impl Evaluated {
         let needs_approval =
             matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_));
         if needs_approval && request.approval().is_none() {
-            let known = logged.to_ref().answered(state, now_ms(), &evaluation);
-            match (known, &mut logged) {
+            let approval = logged.to_ref().answered(state, now_ms(), &evaluation);
+            match (approval, &mut logged) {
                 (None, _) => logged = request.for_log(state, tenant, true),
                 // The core picks a call's approval itself, so that a call that loses the race for
                 // one can open another.
                 (Some(_), Request::Call(_)) => {}
                 // A caller retrying its request does not have to specify the approval.
-                (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = known,
+                (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = approval,
             }
         }
         Self { request: logged, evaluation, parties, unlisted }
@@ -92,14 +92,14 @@ impl Evaluated {
     /// Returns the result if it has evaluation errors, which the core's reply omits.
     pub(super) fn failed_result(&self) -> Option<PolicyResult> {
         let result = &self.evaluation.result;
-        result.errors().next().map(|_| result.clone())
+        result.errors().next().is_some().then(|| result.clone())
     }
 }
 
 /// Whether a request was rejected only because it became outdated on its way to the log.
-pub(super) const fn needs_new_evaluation(why: &Rejection) -> bool {
+pub(super) const fn needs_new_evaluation(rejection: &Rejection) -> bool {
     matches!(
-        why,
+        rejection,
         Rejection::Stale(()) | Rejection::SigningKeyInactive(()) | Rejection::ExpiredInFlight(())
     )
 }
@@ -122,22 +122,25 @@ impl PendingRequest {
 
 /// Signs the tokens, proposes the batch, and replies to each request.
 pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingRequest>) {
-    let (signer, view) = (keys.signer.load_full(), node.views.load_full());
+    let signer = keys.signer.load_full();
+    let view = node.views.load_full();
     let builder = CommandBuilder {
         signer: signer.as_deref(),
         state: &view.state,
         now_ms: node.proposals.now_ms(),
         public_url: &node.public_url,
     };
+
     let mut proposals = Vec::with_capacity(batch.len());
     let mut handlers = Vec::with_capacity(batch.len());
     // Generate the ids in one go: contiguous ids fill the state's tree leaves instead of splitting
     // them.
     let ids: Vec<_> = batch.iter().map(|_| ApprovalId::from_ulid(mint::ulid())).collect();
     let entropy = Zeroizing::new(mint::entropy(batch.len()));
+
     // Don't yield in this loop: each yield would put the batch behind every ready task.
-    for ((waiting, id), entropy) in batch.into_iter().zip(ids).zip(entropy.iter()) {
-        let PendingRequest { permit, context, evaluated, reply, .. } = waiting;
+    for ((request, id), entropy) in batch.into_iter().zip(ids).zip(entropy.iter()) {
+        let PendingRequest { permit, context, evaluated, reply, .. } = request;
         match builder.command(evaluated, id, entropy) {
             Ok((action, token)) => {
                 proposals.push(Proposal::new(&view.state, context, action, token));
@@ -149,6 +152,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     }
     // Holding an old view would pin memory that the state has since freed.
     drop(view);
+
     let results = node.proposals.commit_batch(proposals).await;
     for ((permit, reply), result) in handlers.into_iter().zip(results) {
         drop(permit);
@@ -173,12 +177,12 @@ impl CommandBuilder<'_> {
         id: ApprovalId,
         entropy: &Entropy,
     ) -> Result<(Action, Option<ReplySecret>), CommandError> {
-        let public_url = || Arc::clone(self.public_url);
         let request = match request {
             Request::Token(request) => Arc::unwrap_or_clone(request),
             Request::Call(request) => {
                 let request = Arc::unwrap_or_clone(request);
-                let call = DecideCall { request, evaluation, id, public_url: public_url() };
+                let public_url = Arc::clone(self.public_url);
+                let call = DecideCall { request, evaluation, id, public_url };
                 return Ok((call.into(), None));
             }
         };
@@ -190,22 +194,31 @@ impl CommandBuilder<'_> {
             PolicyDecision::RequireApproval(_) => request.approval.is_some(),
         };
         if !is_granted {
-            let denial = DenyToken { request, evaluation, id, public_url: public_url() };
+            let public_url = Arc::clone(self.public_url);
+            let denial = DenyToken { request, evaluation, id, public_url };
             return Ok((denial.into(), None));
         }
+
         let signer = self.signer.ok_or(CommandError::NotReady("it has no signing key yet"))?;
-        let (id, issued_at, tenant) = (TokenId(id.0), self.now_ms / 1000, parties.agent.tenant);
+        let id = TokenId(id.0);
+        let issued_at = self.now_ms / 1000;
         let claims = request.claims(&parties, id, issued_at, entropy);
-        let (prefix, expires_at) = (tenant.environment.prefix(), claims.exp);
+        let expires_at = claims.exp;
+        let tenant = parties.agent.tenant;
+        let prefix = tenant.environment.prefix();
         let is_opaque = request.is_single_use(self.state, tenant, &evaluation);
-        let mut token = match is_opaque {
-            true => signer.signer.sign_opaque(prefix, &claims.jti, expires_at, entropy),
-            false => signer.signer.sign(prefix, &claims),
+
+        let mut token = if is_opaque {
+            signer.signer.sign_opaque(prefix, &claims.jti, expires_at, entropy)
+        } else {
+            signer.signer.sign(prefix, &claims)
         };
         if !is_opaque && !request.has_prefix {
             token.drain(..prefix.as_str().len());
         }
-        let (hash, signing_key) = (authrai_token::hash(&token), signer.id);
+
+        let hash = authrai_token::hash(&token);
+        let signing_key = signer.id;
         let issue =
             IssueToken { request, evaluation, id, hash, signing_key, issued_at, expires_at };
         Ok((issue.into(), Some(token.into())))

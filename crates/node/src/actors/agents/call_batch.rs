@@ -50,7 +50,7 @@ impl<'a> CallBatch<'a> {
         self.agents.admission.try_enter_call(org, caller)
     }
 
-    /// Evaluates a call and adds it, unless that takes a policy thread.
+    /// Evaluates a call and adds it. Returns `None` if it is too expensive to evaluate inline.
     pub fn push(
         &mut self,
         permit: CallPermit,
@@ -80,8 +80,8 @@ impl<'a> CallBatch<'a> {
         Some(QueuedCall { reply, unlisted, failed, _caller_share: permit.caller })
     }
 
-    /// Queues all calls with one message. The actor would dispatch the first few of several messages
-    /// as log entries of their own.
+    /// Queues all calls with one message. If they were sent one by one, the actor would start a
+    /// separate log entry for each of the first few.
     pub fn submit(self) {
         if !self.requests.is_empty()
             && let Some(actor) = self.agents.slot.load_full()
@@ -97,7 +97,9 @@ impl QueuedCall {
     pub async fn outcome(self) -> Option<ProposalResult<CallOutcome>> {
         let completed = match self.reply.await {
             Ok(Ok(completed)) => completed,
-            Ok(Err(CommandError::Refused(why))) if needs_new_evaluation(&why) => return None,
+            Ok(Err(CommandError::Refused(rejection))) if needs_new_evaluation(&rejection) => {
+                return None;
+            }
             Ok(Err(error)) => return Some(Err(error)),
             Err(_) => return Some(Err(RESTARTING)),
         };

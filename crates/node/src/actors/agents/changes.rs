@@ -58,12 +58,13 @@ impl NewAgent {
     /// Returns the command, and a new secret key unless the agent has its own public key.
     pub fn into_command(self) -> (CreateAgent, Option<Secret>) {
         let (public_key, secret) = match self.public_key {
-            Some(own) => (own, None),
+            Some(public_key) => (public_key, None),
             None => {
                 let (public_key, secret) = key_pair(self.tenant.environment);
                 (public_key, Some(secret))
             }
         };
+
         let create = CreateAgent {
             id: AgentId::from_ulid(mint::ulid()),
             name: self.name,
@@ -133,18 +134,28 @@ impl Agents {
         command: C,
         secret: Option<&Secret>,
     ) -> ProposalResult<(C::Reply, Option<Secret>)> {
-        let secret: Option<ReplySecret> = secret.map(|it| Zeroizing::new(it.expose().to_owned()));
-        let (proposals, action) = (&self.node.proposals, command.into());
+        let secret: Option<ReplySecret> =
+            secret.map(|secret| Zeroizing::new(secret.expose().to_owned()));
+        let proposals = &self.node.proposals;
+        let action = command.into();
         let admitted = proposals.admit(context.clone(), action.clone(), secret.clone())?;
-        let change = |reply| Box::new(Change { admitted, span: Span::current(), reply });
-        let completed = match call(&self.slot, |reply| AgentsMessage::Change(change(reply))).await {
+
+        let response = call(&self.slot, |reply| {
+            AgentsMessage::Change(Box::new(Change { admitted, span: Span::current(), reply }))
+        })
+        .await;
+        let completed = match response {
             Ok(completed) => completed?,
             // The actor is restarting. Bypass it so that revocations still go through.
             Err(_) => Box::pin(proposals.commit(proposals.admit(context, action, secret)?)).await?,
         };
+
         typed(completed)?.try_map(|(reply, secret)| {
-            let secret = secret.map(|text| Secret::read(&text)).transpose();
-            Ok((reply, secret.map_err(|_| CommandError::Unrecoverable)?))
+            let secret = secret
+                .map(|text| Secret::read(&text))
+                .transpose()
+                .map_err(|_| CommandError::Unrecoverable)?;
+            Ok((reply, secret))
         })
     }
 }

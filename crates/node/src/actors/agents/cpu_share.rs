@@ -33,7 +33,7 @@ impl Load {
         }
     }
 
-    /// Returns how many requests the next interval may start, if this one `started` so many.
+    /// Returns how many requests the next interval may start, given how many this one started.
     pub(super) fn allowance(self, started: usize) -> usize {
         let busy_percent = 100.0 * self.busy.div_duration_f64(self.available);
         let fitting = started as f64 * THREADS_BUSY_MAX_PERCENT as f64 / busy_percent.max(1.0);

@@ -111,7 +111,7 @@ impl Actor for AgentsActor {
         state: &mut AgentsState,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            AgentsMessage::Token(waiting) => state.queue.push(waiting.permit.org(), waiting),
+            AgentsMessage::Token(request) => state.queue.push(request.permit.org(), request),
             AgentsMessage::Calls(calls) => {
                 for call in calls {
                     state.queue.push(call.permit.org(), Box::new(call));
@@ -128,9 +128,9 @@ impl Actor for AgentsActor {
         // Set before reading the counts, so that a batch that ends in between sends a message.
         state.in_flight.is_awaited.store(true, SeqCst);
         while !state.queue.is_empty()
-            && let most @ 1.. = state.batch_size()
+            && let max_requests @ 1.. = state.batch_size()
         {
-            state.start_batch(myself.clone(), most);
+            state.start_batch(myself.clone(), max_requests);
         }
 
         if state.queue.is_empty() {
@@ -159,15 +159,17 @@ impl AgentsState {
         room.min(limits::TOKEN_BATCH_MAX_REQUESTS)
     }
 
-    fn start_batch(&mut self, actor: ActorRef<AgentsMessage>, most: usize) {
-        let (mut requests, mut bytes) = (Vec::new(), 0);
-        while requests.len() < most
+    fn start_batch(&mut self, actor: ActorRef<AgentsMessage>, max_requests: usize) {
+        let mut requests = Vec::new();
+        let mut bytes = 0;
+        while requests.len() < max_requests
             && bytes < limits::TOKEN_BATCH_MAX_BYTES
-            && let Some((_, waiting)) = self.queue.pop()
+            && let Some((_, request)) = self.queue.pop()
         {
-            bytes += waiting.bytes();
-            requests.push(*waiting);
+            bytes += request.bytes();
+            requests.push(*request);
         }
+
         if let Some(interval) = &mut self.interval {
             interval.started += requests.len();
         }
@@ -210,7 +212,7 @@ impl AgentsState {
         } else {
             burst_max
         };
-        for late in self.queue.remove_late(|waiting| now.duration_since(waiting.since) > wait_max) {
+        for late in self.queue.remove_late(|request| now.duration_since(request.since) > wait_max) {
             // Fails if the client has disconnected.
             let _ = late.reply.send(Err(CommandError::Overloaded));
         }

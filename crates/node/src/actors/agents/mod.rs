@@ -104,16 +104,16 @@ impl Agents {
         request: Arc<TokenRequest>,
     ) -> ProposalResult<TokenOutcome> {
         let call = request.call.clone();
-        self.decide(&context, &Request::Token(request)).await?.try_map(
-            |Decided { reply, token, unlisted, failed }| {
-                TokenOutcome::of(reply, unlisted, failed.as_ref(), |granted| {
-                    let TokenReply::Issued(details) = granted else { return None };
-                    let token = token.unwrap_or_default();
-                    let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
-                    Some(SignedToken { token, details, call, single_use })
-                })
-            },
-        )
+        let completed = self.decide(&context, &Request::Token(request)).await?;
+
+        completed.try_map(|Decided { reply, token, unlisted, failed }| {
+            TokenOutcome::of(reply, unlisted, failed.as_ref(), |granted| {
+                let TokenReply::Issued(details) = granted else { return None };
+                let token = token.unwrap_or_default();
+                let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
+                Some(SignedToken { token, details, call, single_use })
+            })
+        })
     }
 
     /// Decides a call made with an access token. `caller` is the id of the person or agent whose
@@ -146,6 +146,7 @@ impl Agents {
         let Some(agent) = view.state.agents.get(&request.agent()) else { return };
         let request = request.for_log(&view.state, agent.tenant, false);
         drop(view);
+
         let rejection = RecordRejection { id: mint::ulid().to_be_bytes(), request, reason };
         if let Err(error) = self.node.proposals.propose(context, rejection).await {
             tracing::debug!(%error, "failed to record a rejected token request");
@@ -156,11 +157,16 @@ impl Agents {
     /// expires before it is committed.
     async fn decide(&self, context: &RequestContext, request: &Request) -> ProposalResult<Decided> {
         let permit = self.admission.enter(context.org).await?;
-        let mut retries = 1..limits::EVALUATION_ATTEMPTS_MAX;
+        let mut attempts = 1;
+
         loop {
             match self.submit(&permit, context, request).await {
-                Err(CommandError::Refused(why))
-                    if needs_new_evaluation(&why) && retries.next().is_some() => {}
+                Err(CommandError::Refused(rejection))
+                    if needs_new_evaluation(&rejection)
+                        && attempts < limits::EVALUATION_ATTEMPTS_MAX =>
+                {
+                    attempts += 1;
+                }
                 Err(CommandError::Overloaded) => {
                     drop(permit);
                     let waited = Duration::from_millis(limits::TOKEN_WAIT_MAX_MS);
@@ -183,30 +189,35 @@ impl Agents {
         let failed = evaluated.failed_result();
 
         let completed = call(&self.slot, |reply| {
-            let (permit, since, context) = (permit.clone(), Instant::now(), context.clone());
-            let request = PendingRequest { permit, since, context, evaluated, reply };
-            AgentsMessage::Token(Box::new(request))
+            AgentsMessage::Token(Box::new(PendingRequest {
+                permit: permit.clone(),
+                since: Instant::now(),
+                context: context.clone(),
+                evaluated,
+                reply,
+            }))
         })
         .await??;
         completed.try_map(|(reply, token)| Ok(Decided { reply, token, unlisted, failed }))
     }
 
     async fn evaluate(&self, request: &Request) -> Result<Evaluated, CommandError> {
-        let now_ms = || self.node.proposals.now_ms();
-        let (evaluation, parties) = self.policies.evaluate(request.clone(), now_ms).await?;
+        let (evaluation, parties) =
+            self.policies.evaluate(request.clone(), || self.node.proposals.now_ms()).await?;
+
         // Checking the names and picking the audited arguments both read all arguments.
-        match request
-            .to_ref()
-            .call()
-            .map_or(0, |it| it.bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT)
-        {
-            0 => Ok(Evaluated::new(&self.node, request, evaluation, parties)),
-            cost => {
-                let (node, request) = (Arc::clone(&self.node), request.clone());
-                let org = parties.agent.tenant.org;
-                let work = move || Evaluated::new(&node, &request, evaluation, parties);
-                Box::pin(self.policies.run(org, cost, work)).await
-            }
+        let argument_bytes = request.to_ref().call().map_or(0, |call| call.bytes);
+        let cost = argument_bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT;
+        if cost == 0 {
+            return Ok(Evaluated::new(&self.node, request, evaluation, parties));
         }
+
+        let node = Arc::clone(&self.node);
+        let request = request.clone();
+        let org = parties.agent.tenant.org;
+        let job = self
+            .policies
+            .run(org, cost, move || Evaluated::new(&node, &request, evaluation, parties));
+        Box::pin(job).await
     }
 }

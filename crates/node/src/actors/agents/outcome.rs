@@ -23,7 +23,7 @@ pub enum RequestOutcome<T> {
     Denied(Option<RuleRef>),
     /// Denied because a rule could not be evaluated.
     Unevaluated(Arc<EvaluationError>),
-    /// Denied by this throttle. With an error, it applies only because it could not be evaluated.
+    /// Denied by this throttle. The error is set if the throttle failed closed during evaluation.
     Throttled(Throttled, Option<Arc<EvaluationError>>),
     /// Denied regardless of the policies, because of this part of the request.
     NotAllowed(Rejected),
@@ -57,15 +57,16 @@ impl<T> RequestOutcome<T> {
     ) -> Result<Self, CommandError> {
         Ok(match reply {
             TokenReply::Issued(_) | TokenReply::Admitted(_) => {
-                let wrong =
-                    || CommandError::Failed("the core returned a reply of the wrong type".into());
-                Self::Granted(granted(reply).ok_or_else(wrong)?)
+                let grant = granted(reply).ok_or_else(|| {
+                    CommandError::Failed("the core returned a reply of the wrong type".into())
+                })?;
+                Self::Granted(grant)
             }
             TokenReply::Pending(approval) => Self::Pending(approval),
             TokenReply::Denied(rule) => error_behind(failed, DenialReason::Policy(rule))
                 .map_or(Self::Denied(rule), Self::Unevaluated),
-            TokenReply::Throttled(by) => {
-                Self::Throttled(by, error_behind(failed, DenialReason::Throttled(by)))
+            TokenReply::Throttled(throttle) => {
+                Self::Throttled(throttle, error_behind(failed, DenialReason::Throttled(throttle)))
             }
             TokenReply::NotAllowed(Rejected::ArgumentName) if let Some(name) = unlisted => {
                 Self::Unlisted(name)
