@@ -14,12 +14,12 @@ use tracing::{error, info};
 use super::report::ARCHIVE_FAILURES_METRIC;
 use crate::{actors::archive::scheduler::pause_after, limits::ARCHIVE_PROBE_EVERY_S};
 
-type Probed = Result<Archive, ArchiveError>;
+type ProbeResult = Result<Archive, ArchiveError>;
 
 /// Periodic probes of one archive. Dropping this value stops them.
 pub(super) struct ArchiveProber {
     pub url: String,
-    newest: watch::Receiver<Option<Probed>>,
+    newest: watch::Receiver<Option<ProbeResult>>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -27,34 +27,36 @@ impl ArchiveProber {
     /// Starts probing.
     pub fn watch(url: String, client: reqwest::Client) -> Self {
         let (results, newest) = watch::channel(None);
-        let task = tokio::spawn(probe_for_ever(Archive::open_through(&url, client), results));
+        let task = tokio::spawn(probe_forever(Archive::open_through(&url, client), results));
         Self { url, newest, _task: AbortOnDropHandle::new(task) }
     }
 
     /// Returns the latest probe result, or `None` until the first probe finishes.
-    pub fn newest(&self) -> Option<Probed> {
+    pub fn newest(&self) -> Option<ProbeResult> {
         self.newest.borrow().clone()
     }
 }
 
-async fn probe_for_ever(opened: Probed, results: watch::Sender<Option<Probed>>) {
+async fn probe_forever(opened: ProbeResult, results: watch::Sender<Option<ProbeResult>>) {
     let mut failures = 0;
     loop {
-        let probed = match opened.clone() {
+        let result = match opened.clone() {
             Ok(archive) => archive.probe().await.map(|()| archive),
             Err(error) => Err(error),
         };
-        let worked = results.borrow().as_ref().map(Result::is_ok);
-        match &probed {
-            Ok(archive) if worked != Some(true) => {
+
+        let was_reachable = results.borrow().as_ref().map(Result::is_ok);
+        match &result {
+            Ok(archive) if was_reachable != Some(true) => {
                 info!(url = archive.url(), "the archive is reachable");
             }
-            Err(error) if worked != Some(false) => {
+            Err(error) if was_reachable != Some(false) => {
                 error!(%error, "the archive is unavailable; the nodes will keep all unarchived events");
             }
             Ok(_) | Err(_) => {}
         }
-        let pause = if probed.is_ok() {
+
+        let pause = if result.is_ok() {
             failures = 0;
             Duration::from_secs(ARCHIVE_PROBE_EVERY_S)
         } else {
@@ -62,7 +64,7 @@ async fn probe_for_ever(opened: Probed, results: watch::Sender<Option<Probed>>) 
             failures += 1;
             pause_after(failures)
         };
-        results.send_replace(Some(probed));
+        results.send_replace(Some(result));
         sleep(pause).await;
     }
 }

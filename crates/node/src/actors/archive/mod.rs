@@ -60,8 +60,7 @@ impl Actor for ArchiveActor {
         if node.voter {
             myself.send_message(RunRound)?;
         }
-        let (access, uploads, prunings) = (None, None, None);
-        Ok(ArchiveState { node, reports, access, uploads, prunings, rounds: 0 })
+        Ok(ArchiveState { node, reports, access: None, uploads: None, prunings: None, rounds: 0 })
     }
 
     async fn handle(
@@ -77,7 +76,9 @@ impl Actor for ArchiveActor {
             work_until(state.prunings.as_mut(), end),
             sleep_until(end),
         );
-        uploaded.and(pruned)?;
+        uploaded?;
+        pruned?;
+
         // A report visits every chain, so produce only one per full scan.
         state.rounds = state.rounds.wrapping_add(1);
         if state.rounds.is_multiple_of(scan::rounds_per_scan(&state.node.views.load().state)) {
@@ -87,12 +88,12 @@ impl Actor for ArchiveActor {
     }
 }
 
-async fn work_until<D: scheduler::LeaderJob>(
-    turns: Option<&mut JobScheduler<D>>,
+async fn work_until<J: scheduler::LeaderJob>(
+    scheduler: Option<&mut JobScheduler<J>>,
     end: Instant,
 ) -> Result<(), tokio::task::JoinError> {
-    match turns {
-        Some(turns) => turns.work_until(end).await,
+    match scheduler {
+        Some(scheduler) => scheduler.work_until(end).await,
         None => Ok(()),
     }
 }
@@ -106,10 +107,13 @@ impl ArchiveState {
             self.access = url.map(|url| ArchiveProber::watch(url, node.archive.client.clone()));
             self.uploads = None;
         }
+
         if !node.handle.leads() {
-            (self.uploads, self.prunings) = (None, None);
+            self.uploads = None;
+            self.prunings = None;
             return;
         }
+
         self.prunings.get_or_insert_with(|| JobScheduler::new(Arc::clone(node), Pruning));
         if self.uploads.is_none()
             && let Some(Ok(archive)) = self.access.as_ref().and_then(ArchiveProber::newest)
@@ -119,13 +123,19 @@ impl ArchiveState {
     }
 
     fn report(&self) -> ArchiveReport {
-        let (view, now) = (self.node.views.load(), self.node.proposals.now_ms());
-        let (state, uploads, prunings) =
-            (&view.state, self.uploads.as_ref(), self.prunings.as_ref());
-        let no_access = self.access.as_ref().and_then(ArchiveProber::newest).and_then(Result::err);
-        let failure = (no_access.map(|error| error.to_string()))
+        let view = self.node.views.load();
+        let state = &view.state;
+        let now = self.node.proposals.now_ms();
+        let uploads = self.uploads.as_ref();
+        let prunings = self.prunings.as_ref();
+
+        let access_error =
+            self.access.as_ref().and_then(ArchiveProber::newest).and_then(Result::err);
+        let failure = access_error
+            .map(|error| error.to_string())
             .or_else(|| uploads?.failure(state, now))
             .or_else(|| prunings?.failure(state, now));
+
         ArchiveReport {
             failure: failure.map(|failure| format!("node {}: {failure}", self.node.id)),
             backlog_since: uploads.and_then(|uploads| uploads.backlog_since(state)),

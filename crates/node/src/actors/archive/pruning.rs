@@ -45,7 +45,10 @@ pub(super) struct ChainProgress {
 impl ChainProgress {
     /// Returns the position and timestamp of the oldest event worth pruning, if one has been found.
     fn oldest(&self, chain: &ChainState) -> Option<(u64, Millis)> {
-        Some((self.searched + 1, self.next_at.filter(|_| self.searched >= chain.pruned.seq)?))
+        if self.searched < chain.pruned.seq {
+            return None;
+        }
+        Some((self.searched + 1, self.next_at?))
     }
 }
 
@@ -61,12 +64,15 @@ fn pause_ms(retention_ms: Millis) -> Millis {
 impl LeaderJob for Pruning {
     type ChainProgress = ChainProgress;
 
-    fn is_due(&self, state: &State, tenant: Tenant, note: &ChainProgress, now: Millis) -> bool {
-        let Some(kept_ms) = retention_ms(state, tenant) else { return false };
+    fn is_due(&self, state: &State, tenant: Tenant, progress: &ChainProgress, now: Millis) -> bool {
+        let Some(retention_ms) = retention_ms(state, tenant) else { return false };
         let chain = state.chain(tenant);
-        let Some((seq, at)) = note.oldest(&chain) else { return note.searched < chain.head.seq };
-        at + kept_ms <= now
-            && note.pruned_at + pause_ms(kept_ms) <= now
+        let Some((seq, at)) = progress.oldest(&chain) else {
+            return progress.searched < chain.head.seq;
+        };
+
+        at + retention_ms <= now
+            && progress.pruned_at + pause_ms(retention_ms) <= now
             && seq <= state.prunable_seq(tenant)
     }
 
@@ -74,18 +80,25 @@ impl LeaderJob for Pruning {
         &self,
         node: &NodeContext,
         tenant: Tenant,
-        note: &mut ChainProgress,
+        progress: &mut ChainProgress,
     ) -> Result<(), TurnError> {
-        let (chain, kept_ms, prunable) = {
-            let state = &node.views.load().state;
-            (state.chain(tenant), retention_ms(state, tenant), state.prunable_seq(tenant))
+        let view = node.views.load_full();
+        let chain = view.state.chain(tenant);
+        let retention_ms = retention_ms(&view.state, tenant);
+        let prunable = view.state.prunable_seq(tenant);
+        drop(view);
+
+        let Some(retention_ms) = retention_ms else {
+            return search(node, tenant, &chain, progress).await;
         };
-        let (Some((oldest, _)), Some(kept_ms)) = (note.oldest(&chain), kept_ms) else {
-            return search(node, tenant, &chain, note).await;
+        let Some((oldest, _)) = progress.oldest(&chain) else {
+            return search(node, tenant, &chain, progress).await;
         };
+
         let now = node.proposals.now_ms();
-        let young = node.audit.first_seq_at(tenant, now.saturating_sub(kept_ms) + 1).await?;
-        let mut last = prunable.min(young - 1);
+        let first_retained =
+            node.audit.first_seq_at(tenant, now.saturating_sub(retention_ms) + 1).await?;
+        let mut last = prunable.min(first_retained - 1);
         if last != chain.head.seq {
             // The tree's edge cannot be computed inside a gap.
             let provable = Gap::around(&node.audit.unprovable(tenant), 1..=last);
@@ -101,7 +114,7 @@ impl LeaderJob for Pruning {
                 node.propose(PruneAudit { chain: tenant, through, newest_at }).await?;
             }
         }
-        note.pruned_at = now;
+        progress.pruned_at = now;
         Ok(())
     }
 }
@@ -111,14 +124,16 @@ async fn search(
     node: &NodeContext,
     tenant: Tenant,
     chain: &ChainState,
-    note: &mut ChainProgress,
+    progress: &mut ChainProgress,
 ) -> Result<(), TurnError> {
-    (note.searched, note.next_at) = (note.searched.max(chain.pruned.seq), None);
+    progress.searched = progress.searched.max(chain.pruned.seq);
+    progress.next_at = None;
+
     let read =
-        node.audit.few_after(tenant, note.searched, SEARCH_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
+        node.audit.few_after(tenant, progress.searched, SEARCH_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
     let entries = match read.await {
         Err(AuditError::Lost(gap)) => {
-            note.next_at = Some(node.audit.time_of(tenant, gap.last).await?);
+            progress.next_at = Some(node.audit.time_of(tenant, gap.last).await?);
             return Ok(());
         }
         entries => entries?,
@@ -127,10 +142,10 @@ async fn search(
     for entry in entries {
         let fields = entry.fields().map_err(TurnError::NeedsOperator)?;
         if fields.event != PRUNED {
-            note.next_at = Some(node.audit.time_of(tenant, entry.seq).await?);
+            progress.next_at = Some(node.audit.time_of(tenant, entry.seq).await?);
             break;
         }
-        note.searched = entry.seq;
+        progress.searched = entry.seq;
     }
     Ok(())
 }
@@ -140,18 +155,25 @@ impl JobScheduler<Pruning> {
     /// first.
     pub fn holds(&self, state: &State, now: Millis) -> Vec<PruningHold> {
         let mut holds = Vec::new();
-        for (tenant, note) in self.notes() {
-            let Some(kept_ms) = retention_ms(state, tenant) else { continue };
-            let Some((seq, oldest_at)) = note.oldest(&state.chain(tenant)) else { continue };
-            if now < oldest_at + kept_ms + pause_ms(kept_ms) + PRUNING_HELD_AFTER_S * 1_000 {
+        for (tenant, progress) in self.progress() {
+            let Some(retention_ms) = retention_ms(state, tenant) else { continue };
+            let Some((seq, oldest_at)) = progress.oldest(&state.chain(tenant)) else { continue };
+            if now
+                < oldest_at + retention_ms + pause_ms(retention_ms) + PRUNING_HELD_AFTER_S * 1_000
+            {
                 continue;
             }
-            let active = state.webhooks.list(&tenant).filter(|webhook| webhook.disabled.is_none());
-            let needs_it =
-                |id: &_| state.webhooks.outbox(id).is_some_and(|it| it.prunable_through() < seq);
-            let holders = active.map(|webhook| webhook.id).filter(needs_it);
-            holds.extend(holders.map(|webhook| PruningHold { oldest_at, tenant, webhook }));
+
+            for webhook in state.webhooks.list(&tenant) {
+                if webhook.disabled.is_none()
+                    && let Some(outbox) = state.webhooks.outbox(&webhook.id)
+                    && outbox.prunable_through() < seq
+                {
+                    holds.push(PruningHold { oldest_at, tenant, webhook: webhook.id });
+                }
+            }
         }
+
         holds.sort_unstable();
         holds.truncate(PRUNING_HOLDS_SHOWN_MAX);
         holds

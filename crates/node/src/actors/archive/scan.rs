@@ -21,9 +21,15 @@ impl ChainScan {
     /// Returns the chains to scan in this round, continuing where the previous round stopped.
     pub fn next_round(&mut self, state: &State) -> Vec<Tenant> {
         let after = self.last_scanned.map_or(Bound::Unbounded, Bound::Excluded);
-        let circle = state.chains.range((after, Bound::Unbounded)).chain(&state.chains);
         let count = state.chains.len().min(CHAINS_SCANNED_PER_ROUND_MAX);
-        let tenants: Vec<_> = circle.map(|(tenant, _)| *tenant).take(count).collect();
+        let tenants: Vec<_> = state
+            .chains
+            .range((after, Bound::Unbounded))
+            .chain(&state.chains) // Wrap around.
+            .map(|(tenant, _)| *tenant)
+            .take(count)
+            .collect();
+
         self.last_scanned = tenants.last().copied();
         tenants
     }

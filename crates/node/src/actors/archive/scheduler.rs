@@ -37,7 +37,7 @@ pub(super) trait LeaderJob: Clone + Send + Sync + 'static {
         &self,
         state: &State,
         tenant: Tenant,
-        note: &Self::ChainProgress,
+        progress: &Self::ChainProgress,
         now: Millis,
     ) -> bool;
 
@@ -46,7 +46,7 @@ pub(super) trait LeaderJob: Clone + Send + Sync + 'static {
         &self,
         node: &NodeContext,
         tenant: Tenant,
-        note: &mut Self::ChainProgress,
+        progress: &mut Self::ChainProgress,
     ) -> impl Future<Output = Result<(), TurnError>> + Send;
 }
 
@@ -81,32 +81,32 @@ impl From<AuditError> for TurnError {
 
 /// Scheduling state for one chain.
 #[derive(Default)]
-struct Chain<N> {
-    note: N,
+struct Chain<P> {
+    progress: P,
     has_turn: bool,
     /// The number of consecutive failed turns.
     failures: u32,
     pauses_until: Option<Instant>,
-    fault: Option<String>,
+    error: Option<String>,
 }
 
 /// The scheduler for one job. Dropping it cancels running turns.
-pub(super) struct JobScheduler<D: LeaderJob> {
+pub(super) struct JobScheduler<J: LeaderJob> {
     node: Arc<NodeContext>,
-    duty: D,
-    chains: BTreeMap<Tenant, Chain<D::ChainProgress>>,
+    job: J,
+    chains: BTreeMap<Tenant, Chain<J::ChainProgress>>,
     queue: RoundRobin<Tenant, ()>,
     scan: ChainScan,
     /// How many removed organizations have already been purged from `chains`.
     removed: u64,
-    running: JoinSet<(Tenant, D::ChainProgress, Result<(), TurnError>)>,
+    running: JoinSet<(Tenant, J::ChainProgress, Result<(), TurnError>)>,
 }
 
-impl<D: LeaderJob> JobScheduler<D> {
-    pub fn new(node: Arc<NodeContext>, duty: D) -> Self {
+impl<J: LeaderJob> JobScheduler<J> {
+    pub fn new(node: Arc<NodeContext>, job: J) -> Self {
         Self {
             node,
-            duty,
+            job,
             chains: BTreeMap::new(),
             queue: RoundRobin::default(),
             scan: ChainScan::default(),
@@ -124,42 +124,47 @@ impl<D: LeaderJob> JobScheduler<D> {
     pub async fn work_until(&mut self, end: Instant) -> Result<(), JoinError> {
         self.forget_removed();
         self.scan();
+
         while Instant::now() < end {
             while self.running.len() < CHAINS_AT_ONCE_MAX
                 && let Some(tenant) = self.next_due()
             {
                 self.start(tenant);
             }
+
             let Ok(Some(ended)) = timeout_at(end, self.running.join_next()).await else { break };
-            let (tenant, note, result) = ended?;
-            self.record(tenant, note, result);
+            let (tenant, progress, result) = ended?;
+            self.record(tenant, progress, result);
             self.queue.push_if_idle(tenant, ());
         }
         Ok(())
     }
 
     /// Returns the progress of each chain that has had a turn.
-    pub fn notes(&self) -> impl Iterator<Item = (Tenant, &D::ChainProgress)> {
-        self.chains.iter().map(|(tenant, chain)| (*tenant, &chain.note))
+    pub fn progress(&self) -> impl Iterator<Item = (Tenant, &J::ChainProgress)> {
+        self.chains.iter().map(|(tenant, chain)| (*tenant, &chain.progress))
     }
 
     /// Returns the error of a chain that still has pending work.
     pub fn failure(&self, state: &State, now: Millis) -> Option<String> {
-        self.chains.iter().find_map(|(tenant, Chain { note, fault, .. })| {
-            fault.as_ref().filter(|_| self.duty.is_due(state, *tenant, note, now)).cloned()
+        self.chains.iter().find_map(|(tenant, chain)| {
+            let error = chain.error.as_ref()?;
+            self.job.is_due(state, *tenant, &chain.progress, now).then(|| error.clone())
         })
     }
 
     fn forget_removed(&mut self) {
         let state = &self.node.views.load().state;
         let removed = state.organizations.deletions.removed_count();
-        if std::mem::replace(&mut self.removed, removed) != removed {
+        if self.removed != removed {
+            self.removed = removed;
             self.chains.retain(|tenant, _| state.chains.contains_key(tenant));
         }
     }
 
     fn scan(&mut self) {
-        let (view, now) = (self.node.views.load(), self.node.proposals.now_ms());
+        let view = self.node.views.load();
+        let now = self.node.proposals.now_ms();
         for tenant in self.scan.next_round(&view.state) {
             if self.can_start(&view.state, tenant, now) {
                 self.queue.push_if_idle(tenant, ());
@@ -168,7 +173,8 @@ impl<D: LeaderJob> JobScheduler<D> {
     }
 
     fn next_due(&mut self) -> Option<Tenant> {
-        let (view, now) = (self.node.views.load(), self.node.proposals.now_ms());
+        let view = self.node.views.load();
+        let now = self.node.proposals.now_ms();
         loop {
             let (tenant, ()) = self.queue.pop()?;
             if view.state.chains.contains_key(&tenant) && self.can_start(&view.state, tenant, now) {
@@ -182,37 +188,49 @@ impl<D: LeaderJob> JobScheduler<D> {
         let chain = self.chains.get(&tenant).unwrap_or(&unknown);
         !chain.has_turn
             && chain.pauses_until.is_none_or(|until| until <= Instant::now())
-            && self.duty.is_due(state, tenant, &chain.note, now)
+            && self.job.is_due(state, tenant, &chain.progress, now)
     }
 
     fn start(&mut self, tenant: Tenant) {
         let chain = self.chains.entry(tenant).or_default();
         chain.has_turn = true;
-        let (node, duty, mut note) = (Arc::clone(&self.node), self.duty.clone(), chain.note);
+
+        let node = Arc::clone(&self.node);
+        let job = self.job.clone();
+        let mut progress = chain.progress;
         self.running.spawn(async move {
-            let result = duty.turn(&node, tenant, &mut note).await;
+            let result = job.turn(&node, tenant, &mut progress).await;
             // Bounds the retry rate when thousands of chains are failing.
             if result.is_err() {
                 sleep(pause_after(1)).await;
             }
-            (tenant, note, result)
+            (tenant, progress, result)
         });
     }
 
-    fn record(&mut self, tenant: Tenant, note: D::ChainProgress, result: Result<(), TurnError>) {
+    fn record(
+        &mut self,
+        tenant: Tenant,
+        progress: J::ChainProgress,
+        result: Result<(), TurnError>,
+    ) {
         // A turn fails if its chain is removed concurrently. That is not an error.
         if !self.node.views.load().state.chains.contains_key(&tenant) {
             self.chains.remove(&tenant);
             return;
         }
+
         let chain = self.chains.entry(tenant).or_default();
-        let (org, environment) = (tenant.org, tenant.environment.as_str());
-        (chain.note, chain.has_turn) = (note, false);
+        chain.progress = progress;
+        chain.has_turn = false;
         chain.failures = if result.is_ok() { 0 } else { chain.failures.saturating_add(1) };
         chain.pauses_until = result.is_err().then(|| Instant::now() + pause_after(chain.failures));
+
+        let org = tenant.org;
+        let environment = tenant.environment.as_str();
         match result {
             Ok(()) => {
-                if chain.fault.take().is_some() {
+                if chain.error.take().is_some() {
                     info!(%org, environment, "archiving or pruning of audit events has recovered");
                 }
             }
@@ -221,10 +239,10 @@ impl<D: LeaderJob> JobScheduler<D> {
             }
             Err(TurnError::NeedsOperator(error)) => {
                 counter!(ARCHIVE_FAILURES_METRIC).increment(1);
-                if chain.fault.is_none() {
+                if chain.error.is_none() {
                     error!(%org, environment, error, "failed to archive or prune audit events; they remain on the nodes");
                 }
-                chain.fault = Some(error);
+                chain.error = Some(error);
             }
         }
     }

@@ -37,48 +37,54 @@ pub(super) struct Upload {
 
 #[derive(Default, Clone, Copy)]
 pub(super) struct ChainProgress {
-    /// The position and timestamp of the oldest unarchived event, as of the last turn.
-    oldest: (u64, Millis),
+    /// The position of the oldest unarchived event, as of the last turn.
+    oldest_seq: u64,
+    /// That event's timestamp.
+    oldest_at: Millis,
     has_uploaded: bool,
 }
 
 impl ChainProgress {
     /// Returns the timestamp of the oldest unarchived event, if a turn has read it.
     fn waits_since(&self, chain: &ChainState) -> Option<Millis> {
-        (self.oldest.0 == chain.archived + 1).then_some(self.oldest.1)
+        (self.oldest_seq == chain.archived + 1).then_some(self.oldest_at)
     }
 }
 
 impl LeaderJob for Upload {
     type ChainProgress = ChainProgress;
 
-    fn is_due(&self, state: &State, tenant: Tenant, note: &ChainProgress, now: Millis) -> bool {
+    fn is_due(&self, state: &State, tenant: Tenant, progress: &ChainProgress, now: Millis) -> bool {
         let chain = state.chain(tenant);
         let backlog = chain.head.seq - chain.archived;
+
         // Archive each event before its retention period ends.
         let half_retention = state.retention(tenant.org).seconds().map(|kept| kept * 1_000 / 2);
         let wait_ms = self.every_ms.min(half_retention.unwrap_or(Millis::MAX));
+
         // A new leader uploads one object immediately to find out whether the store accepts its
         // writes.
-        let is_trial = tenant == Tenant::SYSTEM && !note.has_uploaded;
+        let is_trial = tenant == Tenant::SYSTEM && !progress.has_uploaded;
         let is_urgent = is_trial || chain.uploading.is_some() || backlog >= UPLOAD_DUE_EVENTS;
-        let has_waited = |since: Millis| now.saturating_sub(since) >= wait_ms;
-        backlog > 0 && (is_urgent || note.waits_since(&chain).is_none_or(has_waited))
+        let has_waited =
+            progress.waits_since(&chain).is_none_or(|since| now.saturating_sub(since) >= wait_ms);
+        backlog > 0 && (is_urgent || has_waited)
     }
 
     async fn turn(
         &self,
         node: &NodeContext,
         tenant: Tenant,
-        note: &mut ChainProgress,
+        progress: &mut ChainProgress,
     ) -> Result<(), TurnError> {
         let chain = node.views.load().state.chain(tenant);
         let first = chain.archived + 1;
         if first > chain.head.seq {
             return Ok(());
         }
-        if note.waits_since(&chain).is_none() {
-            note.oldest = (first, node.audit.time_of(tenant, first).await?);
+        if progress.waits_since(&chain).is_none() {
+            progress.oldest_at = node.audit.time_of(tenant, first).await?;
+            progress.oldest_seq = first;
             return Ok(());
         }
 
@@ -94,7 +100,7 @@ impl LeaderJob for Upload {
             return Err(TurnError::Transient("the cluster's archive has changed".into()));
         }
         node.propose(FinishUpload { chain: tenant, first, last }).await?;
-        note.has_uploaded = true;
+        progress.has_uploaded = true;
         Ok(())
     }
 }
@@ -164,6 +170,7 @@ impl Upload {
         if check(node, object).await? == *head {
             return Ok(());
         }
+
         let what =
             "its events differ from those on the nodes, even though it is signed with the log key"
                 .into();
@@ -174,7 +181,9 @@ impl Upload {
 impl JobScheduler<Upload> {
     /// Returns the timestamp of the oldest unarchived event.
     pub fn backlog_since(&self, state: &State) -> Option<Millis> {
-        self.notes().filter_map(|(tenant, note)| note.waits_since(&state.chain(tenant))).min()
+        self.progress()
+            .filter_map(|(tenant, progress)| progress.waits_since(&state.chain(tenant)))
+            .min()
     }
 }
 
@@ -199,10 +208,13 @@ async fn compress(
     let has_room = move |lines: &Lines, last: u64| last < end && (is_committed || !lines.is_full());
     let mut lines = blocking(Lines::new).await?;
     let mut last = first - 1;
+
     while has_room(&lines, last) {
-        let (records, bytes) = (UPLOAD_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
-        let entries = node.audit.few_after(tenant, last, records, bytes).await?;
-        let add = move || {
+        let entries = node
+            .audit
+            .few_after(tenant, last, UPLOAD_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES)
+            .await?;
+        (lines, last) = blocking(move || {
             for entry in entries {
                 if has_room(&lines, last) {
                     lines.push(&entry)?;
@@ -210,9 +222,10 @@ async fn compress(
                 }
             }
             Ok((lines, last))
-        };
-        (lines, last) = blocking(add).await?;
+        })
+        .await?;
     }
+
     Ok((blocking(|| lines.finish()).await?, last))
 }
 
@@ -228,6 +241,7 @@ async fn with_proof(
     let (event, path) = node.audit.receipt(tenant, first, last).await?;
     let checkpoint = node.log_signer.checkpoint(&node.views.load().state, tenant, &head)?;
     let receipt = Receipt { extra: event.json().into_bytes(), index: first - 1, path, checkpoint };
+
     let origin = audit::origin(&node.handle.status().cluster_id, tenant);
     let name = ObjectName { origin, first, last };
     Ok((Object { name, lines, proof: receipt.to_string().into_bytes() }, head))
@@ -236,8 +250,8 @@ async fn with_proof(
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, TurnError> {
-    let done = spawn_blocking(work).await.map_err(io::Error::from).and_then(|result| result);
-    done.map_err(|error| {
+    let result = spawn_blocking(work).await.unwrap_or_else(|error| Err(error.into()));
+    result.map_err(|error| {
         TurnError::NeedsOperator(format!("zstd failed: {error}. Restart the node"))
     })
 }
