@@ -103,16 +103,17 @@ impl ResolvedRequest {
             Cow::Borrowed(_) => None,
             Cow::Owned(normal) => Some(normal),
         };
-        let (tenant, origin) =
-            (parties.agent.tenant, RequestOrigin::new(request.to_ref(), &parties));
+
+        let tenant = parties.agent.tenant;
+        let origin = RequestOrigin::new(request.to_ref(), &parties);
         let resource = view.state.resources.at(tenant, target).cloned();
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
     /// Rejects a target longer than the maximum assumed by condition cost estimates.
     fn checked(self) -> Result<Self, CommandError> {
-        let most = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
-        if self.normal_target.as_ref().is_some_and(|normal| normal.len() > most) {
+        let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
+        if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
             let message = "is too long when percent-encoded; use a shorter URL".into();
             return Err(CommandError::Refused(Rejection::Invalid((
                 "target_service".into(),
@@ -122,7 +123,7 @@ impl ResolvedRequest {
         Ok(self)
     }
 
-    /// Returns the ID of the person whose share pays for the request or, without one, the agent's.
+    /// Returns the ID that the request is queued under: the person's, or else the agent's.
     fn caller(&self) -> [u8; 16] {
         self.parties.person.as_ref().map_or(self.parties.agent.id.0, |person| person.id.0)
     }
@@ -140,14 +141,17 @@ impl ResolvedRequest {
         let state = &self.view.state;
         calendar::add_periods(state, &mut result, at);
 
-        let call = self.request.to_ref().call();
+        let has_call = self.request.to_ref().call().is_some();
+        let delegators =
+            if has_call { state.delegators_digest(&self.parties.delegation_chain) } else { None };
+
         Evaluation {
             result,
             has_unlisted_name: false,
             policy_epoch: state.policies.epoch(self.tenant),
             agent: state.agents.policy_digest_of(&self.parties.agent),
             person: self.parties.person.as_ref().map(|person| person.digest()),
-            delegators: call.and_then(|_| state.delegators_digest(&self.parties.delegation_chain)),
+            delegators,
             at,
         }
     }
@@ -157,6 +161,7 @@ impl ResolvedRequest {
         let request = request.to_ref();
         let token = request.token();
         let resource = self.resource.as_deref();
+
         PolicyInput {
             resource,
             agent: &parties.agent,
@@ -271,12 +276,15 @@ impl Policies {
     ) -> Result<T, CommandError> {
         let resolved = ResolvedRequest::new(self.views.load_full(), request, parties).checked()?;
         let org = resolved.tenant.org;
+
         let explained = if changes.0.is_empty() {
-            let (view, agent) = (Arc::clone(&resolved.view), Arc::clone(&resolved.parties.agent));
+            let view = Arc::clone(&resolved.view);
+            let agent = Arc::clone(&resolved.parties.agent);
             Explained { explanation: self.request_evaluation(resolved, true).await?, view, agent }
         } else {
             self.explain_draft(resolved, changes).await?
         };
+
         let _permit = self.limiter.enter(org)?;
         let cost =
             1 + explained.explanation.matched.len() as u64 / authrai_core::limits::RULES_MAX as u64;
@@ -305,8 +313,7 @@ impl Policies {
         lists_rules: bool,
     ) -> ExplanationResult {
         let permit = self.limiter.enter(resolved.tenant.org)?;
-        let message = |reply| PoliciesMessage { permit, resolved, lists_rules, reply };
-        call(&self.slot, message).await?
+        call(&self.slot, |reply| PoliciesMessage { permit, resolved, lists_rules, reply }).await?
     }
 }
 
@@ -406,14 +413,22 @@ impl PoliciesState {
         let tenant = resolved.tenant;
         let state = &resolved.view.state;
         let epoch = state.policies.epoch(tenant);
-        let known = self.entries.get(&tenant);
-        if let Some(entry) = known.filter(|entry| entry.epoch == epoch) {
+        let cached = self.entries.get(&tenant);
+        if let Some(entry) = cached
+            && entry.epoch == epoch
+        {
             return entry.clone();
         }
-        let latest = known.map(|entry| Arc::clone(&entry.latest));
-        let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
-        let steps = active.map(|policy| policy.steps).sum();
+
+        let latest = cached.map(|entry| Arc::clone(&entry.latest));
+        let steps = state
+            .policies
+            .list(&tenant)
+            .filter(|policy| policy.is_active)
+            .map(|policy| policy.steps)
+            .sum();
         let entry = CacheEntry { epoch, steps, latest: latest.unwrap_or_default() };
+
         self.evict_deleted(state);
         self.insert(tenant, entry.clone());
         entry
@@ -427,6 +442,7 @@ impl PoliciesState {
         {
             self.evict();
         }
+
         self.size += entry.size();
         self.entries.insert(tenant, entry);
         self.handle.published.store(Arc::new(self.entries.clone()));
@@ -434,27 +450,35 @@ impl PoliciesState {
 
     fn evict_deleted(&mut self, state: &State) {
         let deleted = state.organizations.deletions.deleted_count();
-        if deleted > self.deleted {
-            self.deleted = deleted;
-            for tenant in self.entries.clone().keys() {
-                if !state.organizations.is_open(tenant.org) {
-                    self.remove(*tenant);
-                }
+        if deleted <= self.deleted {
+            return;
+        }
+        self.deleted = deleted;
+
+        for tenant in self.entries.clone().keys() {
+            if !state.organizations.is_open(tenant.org) {
+                self.remove(*tenant);
             }
         }
     }
 
     fn remove(&mut self, tenant: Tenant) {
-        self.size -= self.entries.remove(&tenant).map_or(0, |entry| entry.size());
+        if let Some(entry) = self.entries.remove(&tenant) {
+            self.size -= entry.size();
+        }
     }
 
     /// Evicts the next entry in tenant order (round-robin). If that tenant is still active, its
     /// policies are recompiled on demand.
     fn evict(&mut self) {
         let after = self.evicted.map_or(Bound::Unbounded, Bound::Excluded);
-        let next = self.entries.range((after, Bound::Unbounded)).next();
-        let next = next.or_else(|| self.entries.iter().next());
-        self.evicted = next.map(|(tenant, _)| *tenant);
+        self.evicted = self
+            .entries
+            .range((after, Bound::Unbounded))
+            .next()
+            .or_else(|| self.entries.iter().next())
+            .map(|(tenant, _)| *tenant);
+
         if let Some(tenant) = self.evicted {
             self.remove(tenant);
         }
@@ -466,9 +490,12 @@ impl PoliciesState {
 fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<CompiledPolicies> {
     let epoch = view.state.policies.epoch(tenant);
     let mut latest = latest.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = latest.as_ref().filter(|known| known.epoch == epoch) {
-        return Arc::clone(known);
+    if let Some(cached) = &*latest
+        && cached.epoch == epoch
+    {
+        return Arc::clone(cached);
     }
+
     let new = CompiledPolicies::new(epoch, view.state.policies.list(&tenant), latest.as_deref());
     Arc::clone(latest.insert(Arc::new(new)))
 }
@@ -480,17 +507,20 @@ impl CompiledPolicies {
         policies: impl Iterator<Item = &'a Arc<Policy>>,
         older: Option<&Self>,
     ) -> Self {
-        let compile = |policy: &Arc<Policy>| {
-            let known = older.and_then(|older| older.by_id.get(&policy.id));
-            match known.filter(|known| known.source == *policy) {
-                Some(known) => known.clone(),
-                None => CompiledPolicy::new(policy),
-            }
-        };
         let active: Vec<_> = policies.filter(|policy| policy.is_active).collect();
-        let all = || active.iter().map(|policy| (policy.id, compile(policy))).collect();
-        let by_id: BTreeMap<_, _> = authrai_policy::on_parser_stack(all).unwrap_or_else(all);
+        let compile_all =
+            || active.iter().map(|policy| (policy.id, reuse_or_compile(policy, older))).collect();
+        let by_id: BTreeMap<_, _> =
+            authrai_policy::on_parser_stack(compile_all).unwrap_or_else(compile_all);
+
         Self { epoch, set: PolicySet::new(by_id.values()), by_id }
+    }
+}
+
+fn reuse_or_compile(policy: &Arc<Policy>, older: Option<&CompiledPolicies>) -> CompiledPolicy {
+    match older.and_then(|older| older.by_id.get(&policy.id)) {
+        Some(compiled) if compiled.source == *policy => compiled.clone(),
+        _ => CompiledPolicy::new(policy),
     }
 }
 

@@ -44,11 +44,13 @@ impl Policies {
             tokio::task::yield_now().await;
             return work().map_err(CheckError::FieldErrors);
         }
+
         let _permit = self.limiter.enter(org).map_err(CommandError::from)?;
         let cost = 1 + effort.conditions as u64 * cost_of(limits::CONDITION_STEPS_MAX);
-        let checked = self.run(org, cost, move || on_parser_stack(work)).await?;
-        let failed = || CommandError::Failed("the rule validation thread failed".into());
-        checked.ok_or_else(failed)?.map_err(CheckError::FieldErrors)
+        let Some(result) = self.run(org, cost, move || on_parser_stack(work)).await? else {
+            return Err(CommandError::Failed("the rule validation thread failed".into()).into());
+        };
+        result.map_err(CheckError::FieldErrors)
     }
 
     /// Evaluates the policies as if `changes` were applied.
@@ -72,27 +74,29 @@ impl Policies {
         }
 
         let compile = self.compiler(draft, tenant);
-        let explain = move || {
-            let explanation = resolved.explain(&compile());
-            Explained { explanation, view, agent: resolved.parties.agent }
-        };
-        self.lanes.run(lane, tenant.org, cost, explain).await
+        self.lanes
+            .run(lane, tenant.org, cost, move || {
+                let explanation = resolved.explain(&compile());
+                Explained { explanation, view, agent: resolved.parties.agent }
+            })
+            .await
     }
 
-    /// Returns `present` with `tenant`'s `changes` applied, or the reason they would be rejected.
+    /// Returns `current` with `tenant`'s `changes` applied, or the reason they would be rejected.
     pub(super) async fn preview(
         &self,
-        present: Arc<View>,
+        current: Arc<View>,
         tenant: Tenant,
         changes: ApplyPolicies,
     ) -> Result<Arc<View>, CommandError> {
         let cost = cost_of_deciding(&changes);
-        let preview = move || {
-            let at = clock::now_ms().max(present.state.clock);
-            let (state, _) = changes.preview(&present.state, at, tenant)?;
-            Ok(Arc::new(View { index: present.index, state }))
-        };
-        self.run(tenant.org, cost, preview).await?.map_err(CommandError::Refused)
+        self.run(tenant.org, cost, move || {
+            let at = clock::now_ms().max(current.state.clock);
+            let (state, _) = changes.preview(&current.state, at, tenant)?;
+            Ok(Arc::new(View { index: current.index, state }))
+        })
+        .await?
+        .map_err(CommandError::Refused)
     }
 
     /// Returns a function that compiles `tenant`'s policies in `view`, bypassing the cache. It must

@@ -70,13 +70,13 @@ impl Policies {
         if cached.is_none() {
             // Any evaluation compiles the tenant's policies.
             let lists =
-                [ApprovalStatus::Pending, ApprovalStatus::Approved].map(|open| (tenant, open));
-            let any = lists
+                [ApprovalStatus::Pending, ApprovalStatus::Approved].map(|status| (tenant, status));
+            let open_approval = lists
                 .iter()
                 .flat_map(|list| view.state.approvals.list(list).rev())
                 .find(|approval| approval.status_at(at).is_open())
                 .cloned();
-            if let Some(approval) = any {
+            if let Some(approval) = open_approval {
                 self.forecast(&approval, at).await;
             }
         }
@@ -210,7 +210,7 @@ fn likely_grant(approval: &Approval) -> GrantType {
     }
 }
 
-/// Looks up the parties, and adds the person and the grant that an undelegated token would name.
+/// Looks up the parties. For an undelegated token, takes the person and grant from the approval.
 fn parties_of(state: &State, approval: &Approval, request: &Request) -> Option<Parties> {
     let mut parties = request.to_ref().parties(state).ok()?;
     let undelegated = approval.source.as_ref().filter(|source| source.parent.is_none());

@@ -51,8 +51,9 @@ impl Lanes {
             Lane::Heavy => &self.heavy,
         };
 
-        let outcome = threads.run(org, cost, work).await;
-        outcome
+        threads
+            .run(org, cost, work)
+            .await
             .map_err(|error| CommandError::Failed(format!("policy evaluation panicked: {error}")))
     }
 }

@@ -66,15 +66,15 @@ impl Policies {
             let latest = Arc::clone(&entry.latest);
             let resolved = Arc::clone(&resolved);
             let turn = turn.clone();
-            let work = move || {
+            let job = self.lanes.run(lane, org, cost, move || {
                 let policies = compiled(&latest, &resolved.view, resolved.tenant);
                 let evaluate = || attempt(&policies.set, &resolved, lists_rules, call_steps);
                 match turn {
                     Some(turn) => turn.run(evaluate),
                     None => evaluate(),
                 }
-            };
-            if let Some(explanation) = self.lanes.run(lane, org, cost, work).await? {
+            });
+            if let Some(explanation) = job.await? {
                 return Ok(explanation);
             }
         }

@@ -27,13 +27,15 @@ impl Policies {
         request: &TokenRequest,
         parties: &Parties,
     ) -> Result<Vec<(String, PolicyResult)>, CommandError> {
-        let (view, tenant) = (self.views.load_full(), parties.agent.tenant);
+        let view = self.views.load_full();
+        let tenant = parties.agent.tenant;
         let policies = &view.state.policies;
         let has_policies = policies.list(&tenant).any(|policy| policy.is_active);
         let without_scope = TokenRequest { scope: Vec::new(), ..request.clone() };
         let resolve = |request: TokenRequest| {
             ResolvedRequest::new(Arc::clone(&view), request.into(), parties.clone()).checked()
         };
+
         if !has_policies {
             let decision =
                 authrai_policy::default_decision(resolve(without_scope)?.baseline.effect());
@@ -43,13 +45,14 @@ impl Policies {
                 .map(|scope| (scope.clone(), PolicyResult::new(Vec::new(), decision)))
                 .collect());
         }
+
         let mut decisions = Vec::with_capacity(request.scope.len());
         for scope in &request.scope {
-            let one =
+            let resolved =
                 resolve(TokenRequest { scope: vec![scope.clone()], ..without_scope.clone() })?;
-            let result = match self.evaluate_inline(&one) {
+            let result = match self.evaluate_inline(&resolved) {
                 Some(result) => result,
-                None => self.request_evaluation(one, false).await?.result,
+                None => self.request_evaluation(resolved, false).await?.result,
             };
             decisions.push((scope.clone(), result));
             tokio::task::yield_now().await;

@@ -1,4 +1,4 @@
-//! Lets a tenant's checked writes on this node take turns.
+//! Serializes each tenant's checked writes on this node.
 //!
 //! Each such write makes the check of every concurrent one stale. Without turns, a burst of writes
 //! would be checked and proposed a quadratic number of times. Only one write per [`Writer`] queues for
@@ -34,8 +34,9 @@ impl Default for WriteTurns {
 impl WriteTurns {
     /// Waits for `tenant`'s turn, which ends when the slots are dropped.
     pub async fn take(&self, tenant: Tenant, writer: Writer) -> (Slot<Tenant>, Slot<Writer>) {
-        let own = self.writers.take(writer, 1).await;
-        (self.tenants.take(tenant, 1).await, own)
+        let writer_slot = self.writers.take(writer, 1).await;
+        let tenant_slot = self.tenants.take(tenant, 1).await;
+        (tenant_slot, writer_slot)
     }
 }
 

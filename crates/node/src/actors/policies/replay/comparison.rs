@@ -57,12 +57,23 @@ pub struct Compared {
     pub is_uncertain: bool,
 }
 
-/// What one side makes of a request.
-struct Judged {
+/// A request's evaluation under one side's policies.
+struct SideResult {
     outcome: Outcome,
     result: PolicyResult,
     /// See [`Compared::is_uncertain`].
     is_uncertain: bool,
+}
+
+/// The requested scopes, split by whether one side grants them.
+#[derive(Default)]
+struct ScopeSplit {
+    granted: Vec<String>,
+    withheld: Vec<String>,
+    /// The decision on the first withheld scope.
+    first_withheld: Option<PolicyDecision>,
+    /// The decision on the first withheld scope that the other side grants.
+    first_difference: Option<PolicyDecision>,
 }
 
 /// A comparison in progress.
@@ -79,8 +90,10 @@ impl Side {
     }
 
     fn decide(&self, resolved: &ResolvedRequest) -> Result<PolicyResult, Ineligible> {
-        let result = self.set.decide_recorded(&resolved.input(), resolved.baseline.effect());
-        let mut result = result.ok_or(Ineligible::Unjudged)?;
+        let mut result = self
+            .set
+            .decide_recorded(&resolved.input(), resolved.baseline.effect())
+            .ok_or(Ineligible::Unjudged)?;
         resolved.baseline.enforce(&mut result);
         Ok(result)
     }
@@ -115,7 +128,7 @@ impl Comparison {
         sides: &[Side; 2],
         skipped: &mut Skipped,
     ) -> Result<Option<Compared>, Ineligible> {
-        // The resource has moved or was deleted, so no rule can tell whether it is the one meant.
+        // The resource has moved or was deleted, so rules that name a resource cannot be matched.
         if self.resolved.request.to_ref().call().is_some() && self.resolved.resource.is_none() {
             self.skip_candidates(sides, skipped, SkipReason::Resource);
             return Err(Ineligible::AgentRestricted);
@@ -132,7 +145,7 @@ impl Comparison {
         result
     }
 
-    /// Withholds the verdict on every changed rule that could apply to the request.
+    /// Marks every changed rule that could apply to the request as skipped.
     fn skip_candidates(&self, sides: &[Side; 2], skipped: &mut Skipped, reason: SkipReason) {
         let input = self.resolved.input();
         for (index, side) in sides.iter().enumerate() {
@@ -150,17 +163,19 @@ impl Comparison {
         sides: &[Side; 2],
         skipped: &mut Skipped,
     ) -> Result<Option<Compared>, Ineligible> {
+        let [current, proposed] = sides;
         let request = self.resolved.request.to_ref();
         let is_by_scope = request.token().is_some_and(TokenRequest::is_decided_by_scope);
-        let next = request.scope().get(self.by_scope.len()).filter(|_| is_by_scope);
-        if let Some(scope) = next {
-            let one = self.with_scope(vec![scope.clone()]);
-            self.by_scope.push([sides[0].decide(&one)?.decision, sides[1].decide(&one)?.decision]);
+        if is_by_scope && let Some(scope) = request.scope().get(self.by_scope.len()) {
+            let narrowed = self.with_scope(vec![scope.clone()]);
+            let decisions =
+                [current.decide(&narrowed)?.decision, proposed.decide(&narrowed)?.decision];
+            self.by_scope.push(decisions);
             return Ok(None);
         }
 
-        let current = self.judge(&sides[0], 0)?;
-        let proposed = self.judge(&sides[1], 1)?;
+        let current = self.evaluate(current, 0)?;
+        let proposed = self.evaluate(proposed, 1)?;
         let states = sides.each_ref().map(|side| &side.view.state);
         skipped.compare(states, &[current.result, proposed.result]);
 
@@ -170,40 +185,59 @@ impl Comparison {
         }))
     }
 
-    /// Decides the request for the side at index `at`.
-    fn judge(&self, side: &Side, at: usize) -> Result<Judged, Ineligible> {
-        let rejected = |decisions: &[PolicyDecision; 2], at: usize| {
-            !matches!(decisions[at], PolicyDecision::Allow(_))
-        };
-        let scopes = self.resolved.request.to_ref().scope().iter().zip(&self.by_scope);
-        let (withheld, granted): (Vec<_>, Vec<_>) = scopes.partition(|(_, it)| rejected(it, at));
-        let names = |scopes: &[(&String, _)]| scopes.iter().map(|it| it.0.clone()).collect();
-        let only_here = withheld.iter().find(|(_, it)| !rejected(it, 1 - at));
-        if let Some((_, first)) = only_here.or(withheld.first()).filter(|_| granted.is_empty()) {
-            let rule = first[at].rule();
-            return Ok(Judged {
+    /// Splits the scopes for the side at `index`. Empty unless they were evaluated individually.
+    fn split_scopes(&self, index: usize) -> ScopeSplit {
+        let scopes = self.resolved.request.to_ref().scope();
+        let mut split = ScopeSplit::default();
+
+        for (scope, decisions) in scopes.iter().zip(&self.by_scope) {
+            let decision = decisions[index];
+            if matches!(decision, PolicyDecision::Allow(_)) {
+                split.granted.push(scope.clone());
+                continue;
+            }
+
+            split.withheld.push(scope.clone());
+            split.first_withheld.get_or_insert(decision);
+            if matches!(decisions[1 - index], PolicyDecision::Allow(_)) {
+                split.first_difference.get_or_insert(decision);
+            }
+        }
+        split
+    }
+
+    /// Decides the request for the side at `index`.
+    fn evaluate(&self, side: &Side, index: usize) -> Result<SideResult, Ineligible> {
+        let ScopeSplit { granted, withheld, first_withheld, first_difference } =
+            self.split_scopes(index);
+        if granted.is_empty()
+            && let Some(decision) = first_difference.or(first_withheld)
+        {
+            let rule = decision.rule();
+            return Ok(SideResult {
                 outcome: Outcome { decision: Decision::Deny, rule, withheld: Vec::new() },
                 result: PolicyResult::new(Vec::new(), PolicyDecision::Deny(rule)),
                 is_uncertain: self.is_target_shortened,
             });
         }
-        let part = (!withheld.is_empty()).then(|| self.with_scope(names(&granted)));
-        let resolved = part.as_ref().unwrap_or(&self.resolved);
+
+        let resolved = if withheld.is_empty() { &self.resolved } else { &self.with_scope(granted) };
         let result = side.decide(resolved)?;
         let decided = result.decision;
         let is_uncertain =
             self.is_target_shortened && side.set.depends_on_target(&resolved.input(), decided);
+
         let decision = side.conclude(resolved, decided);
         let outcome = match decision {
             Decision::Allow => {
-                let rule = only_here.map_or(decided, |(_, it)| it[at]).rule();
-                Outcome { decision, rule, withheld: names(&withheld) }
+                let rule = first_difference.unwrap_or(decided).rule();
+                Outcome { decision, rule, withheld }
             }
             Decision::Deny | Decision::RequireApproval => {
                 Outcome { decision, rule: decided.rule(), withheld: Vec::new() }
             }
         };
-        Ok(Judged { outcome, result, is_uncertain })
+        Ok(SideResult { outcome, result, is_uncertain })
     }
 
     fn with_scope(&self, scope: Vec<String>) -> ResolvedRequest {

@@ -110,36 +110,44 @@ impl Policies {
         tenant: Tenant,
         changes: ApplyPolicies,
         changed_resources: BTreeSet<ResourceId>,
-        extent: ReplayBounds,
+        bounds: ReplayBounds,
     ) -> Result<Replayed, ReplayError> {
         let _permit = self.replays.enter(tenant.org).map_err(ReplayError::Busy)?;
+
         // Determine the scan's range before loading the view, so that the view contains the agent
         // of every scanned request.
-        let (mut walk, unwritten) =
-            audit.backwards(tenant, past::EVENTS, (extent.from, extent.to)).await?;
+        let (mut scan, unwritten) =
+            audit.backwards(tenant, past::EVENTS, (bounds.from, bounds.to)).await?;
         let current = self.views.load_full();
         let proposed = self.preview(Arc::clone(&current), tenant, changes).await?;
         let sides = [self.side(current, tenant).await?, self.side(proposed, tenant).await?];
-        let start = move || Box::new(Replay::new(tenant, sides, &changed_resources, extent));
-        let mut replay = self.run(tenant.org, TURN_COST, start).await?;
+        let mut replay = self
+            .run(tenant.org, TURN_COST, move || {
+                Box::new(Replay::new(tenant, sides, &changed_resources, bounds))
+            })
+            .await?;
         replay.entries = unwritten.into_iter();
+
         let mut cost = TURN_COST;
         while replay.stopped.is_none() {
             if replay.is_idle() {
-                let Some(entries) = audit.earlier(&mut walk).await? else { break };
+                let Some(entries) = audit.earlier(&mut scan).await? else { break };
                 replay.entries = entries.into_iter();
             }
-            if Instant::now() >= extent.deadline {
+            if Instant::now() >= bounds.deadline {
                 replay.stopped = Some(StopReason::Time);
                 break;
             }
-            let turn = move || replay.turn().map(|took| (replay, took));
-            let took;
-            (replay, took) = self.run(tenant.org, cost, turn).await??;
+
+            let turn =
+                self.run(tenant.org, cost, move || replay.turn().map(|elapsed| (replay, elapsed)));
+            let (resumed, elapsed) = turn.await??;
+            replay = resumed;
             // Charge each turn for the time used by the previous one.
-            cost = 1 + (TURN_COST as f64 * took.div_duration_f64(TURN)) as u64;
+            cost = 1 + (TURN_COST as f64 * elapsed.div_duration_f64(TURN)) as u64;
         }
-        Ok(replay.finish(walk.pruned))
+
+        Ok(replay.finish(scan.pruned))
     }
 
     async fn side(&self, view: Arc<View>, tenant: Tenant) -> Result<Side, CommandError> {
@@ -170,7 +178,7 @@ impl Replay {
         tenant: Tenant,
         sides: [Side; 2],
         changed_resources: &BTreeSet<ResourceId>,
-        extent: ReplayBounds,
+        bounds: ReplayBounds,
     ) -> Self {
         let states = sides.each_ref().map(|side| &side.view.state);
         let skipped = Skipped::new(states, tenant, changed_resources);
@@ -180,8 +188,8 @@ impl Replay {
             sides,
             entries: Vec::new().into_iter(),
             open: None,
-            requests_left: extent.requests_max,
-            reached: extent.to,
+            requests_left: bounds.requests_max,
+            reached: bounds.to,
             stopped: None,
             tally: Tally::default(),
             skipped,
@@ -208,16 +216,21 @@ impl Replay {
             self.reached = example.at;
             match result {
                 Ok(compared) => self.tally.add(example, compared),
-                Err(obstacle) => self.tally.pass_over(obstacle, example.count),
+                Err(reason) => self.tally.pass_over(reason, example.count),
             }
         }
+
         Ok(began.elapsed())
     }
 
     /// Starts comparing the request recorded in `entry`, if there is one and it can be replayed.
     fn begin(&mut self, entry: &Entry) -> Result<(), AuditError> {
-        let damaged = |what| AuditError::Damaged { chain: self.tenant, seq: entry.seq, what };
-        let past = match PastRequest::read(entry).map_err(damaged)? {
+        let recorded = PastRequest::read(entry).map_err(|what| AuditError::Damaged {
+            chain: self.tenant,
+            seq: entry.seq,
+            what,
+        })?;
+        let past = match recorded {
             Recorded::Request(past) => *past,
             Recorded::Summary(count) => {
                 self.tally.summarized += count;
@@ -225,17 +238,19 @@ impl Replay {
             }
             Recorded::Nothing => return Ok(()),
         };
+
         let Some(left) = self.requests_left.checked_sub(1) else {
             self.stopped = Some(StopReason::Requests);
             return Ok(());
         };
         self.requests_left = left;
-        let (at, count) = (past.at, past.count);
+
+        let PastRequest { at, count, .. } = past;
         match self.resolve(past) {
             Ok(open) => self.open = Some(open),
-            Err(obstacle) => {
+            Err(reason) => {
                 self.reached = at;
-                self.tally.pass_over(obstacle, count);
+                self.tally.pass_over(reason, count);
             }
         }
         Ok(())
@@ -243,10 +258,12 @@ impl Replay {
 
     fn resolve(&self, mut past: PastRequest) -> Result<(Example, Comparison), Ineligible> {
         let view = &self.sides[0].view;
-        let parties = past.meet(&view.state)?;
+        let parties = past.resolve_parties(&view.state)?;
         let PastRequest { seq, at, count, request, origin, is_target_shortened, .. } = past;
-        let resolved = ResolvedRequest::new(Arc::clone(view), request.clone(), parties);
-        let resolved = ResolvedRequest { origin, at: Some(at), ..resolved };
+
+        let mut resolved = ResolvedRequest::new(Arc::clone(view), request.clone(), parties);
+        resolved.origin = origin;
+        resolved.at = Some(at);
         Ok((Example { seq, at, count, request }, Comparison::new(resolved, is_target_shortened)))
     }
 

@@ -102,7 +102,8 @@ pub enum Recorded {
 pub enum Ineligible {
     /// The agent is paused, suspended or revoked.
     AgentInactive,
-    /// The agent is no longer allowed these scopes, this tool or this resource, or must now sign its requests.
+    /// The agent is no longer allowed these scopes, this tool or this resource, or must now sign
+    /// its requests.
     AgentRestricted,
     /// The person is suspended or erased, or has no role.
     PersonInactive,
@@ -113,35 +114,46 @@ pub enum Ineligible {
 impl PastRequest {
     /// Parses one of the [`EVENTS`]. The error says what is missing.
     pub fn read(entry: &Entry) -> Result<Recorded, String> {
-        let Event { at, agent_id, data } =
-            serde_json::from_str(&entry.text).map_err(|error| error.to_string())?;
-        let (reason, count) = (data.reason.as_deref(), data.count.unwrap_or(1));
+        let event: Event = serde_json::from_str(&entry.text).map_err(|error| error.to_string())?;
+        let data = &event.data;
+        let reason = data.reason.as_deref();
+        let count = data.count.unwrap_or(1);
         if reason == Some("summarized") {
             return Ok(Recorded::Summary(count));
         }
-        let is_collection = data.approved_by.is_some()
-            || data.request.approval_id.is_some()
-                && !matches!(reason, Some("policy_denied" | "evaluation_error"));
-        if is_collection || data.rejected.is_some() {
+
+        let is_policy_denial = matches!(reason, Some("policy_denied" | "evaluation_error"));
+        let uses_approval =
+            data.approved_by.is_some() || (data.request.approval_id.is_some() && !is_policy_denial);
+        if uses_approval || data.rejected.is_some() {
             return Ok(Recorded::Nothing);
         }
+
+        Ok(Recorded::Request(Box::new(Self::from_event(event, entry.seq, count)?)))
+    }
+
+    fn from_event(event: Event, seq: u64, count: u64) -> Result<Self, String> {
+        let Event { at, agent_id, data } = event;
         let at = data.last_at.clone().unwrap_or(at);
         let agent: AgentId = agent_id.parse().map_err(|_| "it has no agent")?;
-        let (source, person) = (data.source()?, data.subject.parse().ok());
-        let (call, holders) = (data.call().map(Arc::new), data.holders(agent));
-        let Data { scope, ttl, target_service, intent, subject, request: asked, .. } = data;
-        let scope = if asked.scope.is_empty() { scope } else { asked.scope };
+        let source = data.source()?;
+        let person = data.subject.parse().ok();
+        let call = data.call().map(Arc::new);
+        let holders = data.holders(agent);
+
+        let Data { scope, ttl, target_service, intent, subject, request: attributes, .. } = data;
+        let scope = if attributes.scope.is_empty() { scope } else { attributes.scope };
         let request: Request = match source {
             Some(source) => TokenRequest {
                 agent,
                 scope,
-                ttl_s: asked.ttl.unwrap_or(ttl),
+                ttl_s: attributes.ttl.unwrap_or(ttl),
                 target_service,
                 intent,
                 call,
-                single_use: asked.single_use,
+                single_use: attributes.single_use,
                 approval: None,
-                signed: asked.signed.then_some(SignedRequest::ANY),
+                signed: attributes.signed.then_some(SignedRequest::ANY),
                 has_prefix: false,
                 source,
             }
@@ -158,34 +170,41 @@ impl PastRequest {
             }
             .into(),
         };
+
         let (grant_type, client_auth) = RequestOrigin::grant_and_client(request.to_ref());
         let origin = RequestOrigin {
             grant_type,
             client_auth,
-            trusted_issuer: asked.trusted_issuer.unwrap_or_default(),
-            depth: asked.depth,
-            subject: if asked.depth > 0 || person.is_some() { subject } else { String::new() },
-            parent_agent: asked.parent_agent_id.unwrap_or_default(),
-            on_approval: asked.on_approval,
-            changes_target: asked.changes_target,
+            trusted_issuer: attributes.trusted_issuer.unwrap_or_default(),
+            depth: attributes.depth,
+            subject: if attributes.depth > 0 || person.is_some() { subject } else { String::new() },
+            parent_agent: attributes.parent_agent_id.unwrap_or_default(),
+            on_approval: attributes.on_approval,
+            changes_target: attributes.changes_target,
         };
-        let (seq, is_target_shortened) = (entry.seq, asked.is_target_shortened);
+
+        let is_target_shortened = attributes.is_target_shortened;
         let at = rfc3339::parse_ms(&at).ok_or("it has no timestamp")?;
-        let past = Self { seq, at, count, request, origin, is_target_shortened, person, holders };
-        Ok(Recorded::Request(Box::new(past)))
+        Ok(Self { seq, at, count, request, origin, is_target_shortened, person, holders })
     }
 
     /// Looks up the parties in `state`, and drops scopes that the agent is no longer allowed.
-    pub fn meet(&mut self, state: &State) -> Result<Parties, Ineligible> {
-        let agent = state.agents.get(&self.request.to_ref().agent());
-        let agent = agent.filter(|agent| check_active(state, agent).is_ok());
-        let agent = agent.ok_or(Ineligible::AgentInactive)?;
-        let person = self.person.map(|id| facts_of(state, id).ok_or(Ineligible::PersonInactive));
-        let person = person.transpose()?.map(Box::new);
+    pub fn resolve_parties(&mut self, state: &State) -> Result<Parties, Ineligible> {
+        let agent = state
+            .agents
+            .get(&self.request.to_ref().agent())
+            .filter(|agent| check_active(state, agent).is_ok())
+            .ok_or(Ineligible::AgentInactive)?;
+        let person = match self.person {
+            Some(id) => Some(Box::new(facts_of(state, id).ok_or(Ineligible::PersonInactive)?)),
+            None => None,
+        };
+
         self.restrict(agent)?;
         if self.request.to_ref().rejected_by_resource(state, agent.tenant).is_some() {
             return Err(Ineligible::AgentRestricted);
         }
+
         let chain = DelegationChain { holders: self.holders.clone(), ..DelegationChain::default() };
         Ok(Parties {
             person,
@@ -202,12 +221,14 @@ impl PastRequest {
         if agent.require_signature && request.token().is_some_and(|token| token.signed.is_none()) {
             return Err(Ineligible::AgentRestricted);
         }
+
         let Some(allowed) = &agent.client.allowed_scope else { return Ok(()) };
         let scope = within(request.scope(), allowed);
         let is_api = request.token().is_none_or(|token| token.source.grant == GrantType::None);
         if scope.is_empty() || is_api && scope != request.scope() {
             return Err(Ineligible::AgentRestricted);
         }
+
         self.origin.on_approval = within(&self.origin.on_approval, allowed);
         self.request = request.with_scope(scope);
         Ok(())
@@ -239,38 +260,50 @@ fn insert_argument(members: &mut BTreeMap<String, Visible>, path: &str, value: V
 impl Data {
     /// Returns the call, with only the arguments that the event has in full.
     fn call(&self) -> Option<Call> {
-        let visible = |(name, value): (&String, &Value)| {
-            let decoded = || serde_json::from_str(value.as_str()?).ok();
-            let value = match self.encoded_arguments.contains(name) {
-                true => decoded(),
-                false => Some(value.clone()).filter(|_| !self.truncated_arguments.contains(name)),
-            };
-            (name.clone(), value.map_or(Visible::NotRecorded, Visible::Whole))
-        };
         let mut members = BTreeMap::new();
-        for (path, value) in self.arguments.iter().map(visible) {
-            insert_argument(&mut members, &path, value);
+        for (path, value) in &self.arguments {
+            let value =
+                self.original_argument(path, value).map_or(Visible::NotRecorded, Visible::Whole);
+            insert_argument(&mut members, path, value);
         }
 
         let visible = Visible::SomeMembers(members);
         Some(Call { tool: self.tool.clone()?, visible: Some(Arc::new(visible)), ..Call::default() })
     }
 
+    /// Recovers an argument from its recorded form. Returns `None` if it was truncated.
+    fn original_argument(&self, path: &String, recorded: &Value) -> Option<Value> {
+        if self.encoded_arguments.contains(path) {
+            serde_json::from_str(recorded.as_str()?).ok()
+        } else if self.truncated_arguments.contains(path) {
+            None
+        } else {
+            Some(recorded.clone())
+        }
+    }
+
     /// Returns the agents in the delegation chain, ending with `agent`.
     fn holders(&self, agent: AgentId) -> Vec<AgentId> {
-        let acts = std::iter::successors(Some(&self.act), |act| act.get("act"));
-        let ids = acts.filter_map(|act| act["sub"].as_str()).chain([self.subject.as_str()]);
-        ids.filter_map(|id| id.parse().ok()).chain([agent]).collect()
+        std::iter::successors(Some(&self.act), |act| act.get("act"))
+            .filter_map(|act| act["sub"].as_str())
+            .chain([self.subject.as_str()])
+            .filter_map(|id| id.parse().ok())
+            .chain([agent])
+            .collect()
     }
 
     /// Returns just enough of the token source to determine the default decision, or `None` for a
     /// call made with an access token.
     fn source(&self) -> Result<Option<TokenSource>, String> {
+        const UNKNOWN: &str = "its grant_type or client_auth is unknown";
+
         let Some(client_auth) = &self.client_auth else { return Ok(None) };
         let name = self.grant_type.as_deref().unwrap_or_default();
-        let grant = GrantType::ALL.into_iter().find(|known| known.as_str() == name);
-        let auth = ClientAuth::ALL.into_iter().find(|known| known.as_str() == client_auth);
-        let (grant, auth) = grant.zip(auth).ok_or("its grant_type or client_auth is unknown")?;
+        let grant =
+            GrantType::ALL.into_iter().find(|grant| grant.as_str() == name).ok_or(UNKNOWN)?;
+        let auth =
+            ClientAuth::ALL.into_iter().find(|auth| auth.as_str() == client_auth).ok_or(UNKNOWN)?;
+
         Ok(Some(TokenSource {
             has_asserted_scope: self.request.has_asserted_scope,
             ..TokenSource::new(grant, auth, String::new())

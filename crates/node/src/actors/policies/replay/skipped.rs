@@ -1,7 +1,7 @@
 //! Collects the rules about which a replay can give no verdict.
 //!
-//! "Nothing would have changed" is true only if every changed rule was evaluated. A rule that could
-//! not be is named instead, so that its silence is not mistaken for a result.
+//! "Nothing would have changed" is true only if every changed rule was evaluated. The report lists
+//! any that were not, so that nobody assumes they have no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use authrai_core::{
 /// Why a replay cannot tell what a change to a rule would have done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SkipReason {
-    /// A replay does not know what was spent.
+    /// A replay does not know how much of a throttle's budget had been spent.
     Throttle,
     /// The outcome of a call depends on an argument that its event does not record.
     UnrecordedArgument,
@@ -22,7 +22,7 @@ pub enum SkipReason {
     ShortenedTarget,
     /// The rule covers a resource that does not exist yet, is about to change, or has moved.
     Resource,
-    /// A request needs approval either way, but on other terms.
+    /// A request needs approval either way, but the approval requirements differ.
     Approvers,
 }
 
@@ -59,12 +59,12 @@ impl Skipped {
             for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
                 let other = states[1 - side].policies.get(&policy.id).map(AsRef::as_ref);
 
-                for (at, rule) in changed_rules(policy, other) {
-                    skipped.changed[side].insert(at);
+                for (rule_ref, rule) in changed_rules(policy, other) {
+                    skipped.changed[side].insert(rule_ref);
                     if rule.throttle().is_some() {
-                        skipped.add(side, at, SkipReason::Throttle);
+                        skipped.add(side, rule_ref, SkipReason::Throttle);
                     } else if covers_changing_resource(rule, state, changed_resources, side) {
-                        skipped.add(side, at, SkipReason::Resource);
+                        skipped.add(side, rule_ref, SkipReason::Resource);
                     }
                 }
             }
@@ -72,17 +72,17 @@ impl Skipped {
         skipped
     }
 
-    /// Withholds the verdict on those of `rules` that the change adds to `side`, or removes from it.
+    /// Marks `rules` as skipped, but only those that `side` has and the other side lacks.
     pub fn add_changed(&mut self, side: usize, rules: Vec<RuleRef>, reason: SkipReason) {
-        for at in rules {
-            if self.changed[side].contains(&at) {
-                self.add(side, at, reason);
+        for rule_ref in rules {
+            if self.changed[side].contains(&rule_ref) {
+                self.add(side, rule_ref, reason);
             }
         }
     }
 
-    /// Records what the decisions on one request do not show: that it is counted by other throttles,
-    /// or approved on other terms.
+    /// Skips the rules whose effect on a request differs even if its decision does not: throttles
+    /// and approval requirements that apply on only one side.
     pub fn compare(&mut self, states: [&State; 2], results: &[PolicyResult; 2]) {
         let is_denied =
             results.iter().any(|result| matches!(result.decision, PolicyDecision::Deny(_)));
@@ -104,12 +104,12 @@ impl Skipped {
 
             let others: Vec<&Effect> =
                 applied(states[1 - side], &results[1 - side]).map(|(_, effect)| effect).collect();
-            for (at, effect) in applied(states[side], result) {
+            for (rule_ref, effect) in applied(states[side], result) {
                 match effect {
                     _ if others.contains(&effect) => {}
-                    Effect::Throttle(_) => self.add(side, at, SkipReason::Throttle),
+                    Effect::Throttle(_) => self.add(side, rule_ref, SkipReason::Throttle),
                     Effect::RequireApproval(_) if is_held => {
-                        self.add(side, at, SkipReason::Approvers);
+                        self.add(side, rule_ref, SkipReason::Approvers);
                     }
                     Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) => {}
                 }
@@ -117,11 +117,11 @@ impl Skipped {
         }
     }
 
-    fn add(&mut self, side: usize, at: RuleRef, reason: SkipReason) {
+    fn add(&mut self, side: usize, rule_ref: RuleRef, reason: SkipReason) {
         let new = SkippedRule { reason, is_proposed: side == PROPOSED };
-        let known = self.rules.entry(at).or_insert(new);
-        if new.is_proposed && !known.is_proposed {
-            *known = new;
+        let existing = self.rules.entry(rule_ref).or_insert(new);
+        if new.is_proposed && !existing.is_proposed {
+            *existing = new;
         }
     }
 }
@@ -153,11 +153,11 @@ fn covers_changing_resource(
     changed_resources: &BTreeSet<ResourceId>,
     side: usize,
 ) -> bool {
-    let Some(named) = &rule.resources else {
+    let Some(resources) = &rule.resources else {
         return rule.tools.is_some() && !changed_resources.is_empty();
     };
 
-    named.iter().any(|id| {
+    resources.iter().any(|id| {
         changed_resources.contains(id) || side == PROPOSED && state.resources.get(id).is_none()
     })
 }
@@ -173,5 +173,5 @@ fn applied<'a>(
     };
 
     let rules = result.throttles.iter().map(|charge| charge.rule).chain(approvals.iter().copied());
-    rules.filter_map(|at| Some((at, &state.policies.rule_at(at)?.effect)))
+    rules.filter_map(|rule_ref| Some((rule_ref, &state.policies.rule_at(rule_ref)?.effect)))
 }

@@ -83,26 +83,34 @@ impl Tally {
         self.allowed + self.denied + self.need_approval + self.other_scopes
     }
 
-    pub(super) fn pass_over(&mut self, obstacle: Ineligible, count: u64) {
-        *match obstacle {
-            Ineligible::AgentInactive => &mut self.agent_inactive,
-            Ineligible::AgentRestricted => &mut self.agent_restricted,
-            Ineligible::PersonInactive => &mut self.person_inactive,
-            Ineligible::Unjudged => &mut self.unjudged,
-        } += count;
+    pub(super) fn pass_over(&mut self, reason: Ineligible, count: u64) {
+        match reason {
+            Ineligible::AgentInactive => self.agent_inactive += count,
+            Ineligible::AgentRestricted => self.agent_restricted += count,
+            Ineligible::PersonInactive => self.person_inactive += count,
+            Ineligible::Unjudged => self.unjudged += count,
+        }
     }
 
     pub(super) fn add(&mut self, example: Example, Compared { outcomes, is_uncertain }: Compared) {
         self.examined += example.count;
-        self.uncertain += example.count * u64::from(is_uncertain);
+        if is_uncertain {
+            self.uncertain += example.count;
+        }
+
         let [current, proposed] = &outcomes;
-        *match (current.decision == proposed.decision, proposed.decision) {
-            (true, _) if current.withheld == proposed.withheld => return,
-            (true, _) => &mut self.other_scopes,
-            (false, Decision::Allow) => &mut self.allowed,
-            (false, Decision::Deny) => &mut self.denied,
-            (false, Decision::RequireApproval) => &mut self.need_approval,
-        } += example.count;
+        if current.decision != proposed.decision {
+            match proposed.decision {
+                Decision::Allow => self.allowed += example.count,
+                Decision::Deny => self.denied += example.count,
+                Decision::RequireApproval => self.need_approval += example.count,
+            }
+        } else if current.withheld != proposed.withheld {
+            self.other_scopes += example.count;
+        } else {
+            return;
+        }
+
         let request = example.request.to_ref();
         let mut scope = request.scope().to_vec();
         scope.sort_unstable();
@@ -119,13 +127,17 @@ impl Tally {
             if !has_room || self.groups.len() == REPLAY_MAX_GROUPS {
                 return;
             }
-            let withheld = change.outcomes.iter().flat_map(|it| &it.withheld);
+            let withheld = change.outcomes.iter().flat_map(|outcome| &outcome.withheld);
             let texts = change.scope.iter().chain(withheld).chain(&change.tool);
             self.text_bytes += texts.map(String::len).sum::<usize>();
         }
+
         let group = self.groups.entry(change).or_default();
         group.requests += example.count;
-        group.uncertain += example.count * u64::from(is_uncertain);
+        if is_uncertain {
+            group.uncertain += example.count;
+        }
+
         if has_room && group.examples.len() < REPLAY_GROUP_MAX_EXAMPLES {
             let request = example.request.to_ref();
             self.text_bytes +=
