@@ -3,7 +3,7 @@
 //!
 //! Just before sending, it checks that this node is still allowed to deliver.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use authrai_core::{
     Millis,
@@ -72,39 +72,56 @@ pub(super) async fn make(
     let node = &context.node;
     let webhook = node.views.load().state.webhooks.get(&id).cloned().ok_or(NotSent::NotAllowed)?;
     let _slot = context.attempt_slots.take(webhook.tenant.org, is_struggling).await;
+
     // Load the message only now, so that queued attempts hold none in memory.
     let Some((events, body)) = compose(node, &webhook, planned).await else {
         return fail_lost(node, &webhook, planned).await;
     };
+
     // Load after all waiting is done, to use the endpoint's current URL and secrets.
     let view = node.views.load_full();
-    let is_current = |now: &&Arc<Webhook>| {
-        now.disabled.is_none() && now.include_arguments == webhook.include_arguments
-    };
-    let webhook = view.state.webhooks.get(&id).filter(is_current).ok_or(NotSent::NotAllowed)?;
+    let webhook = view
+        .state
+        .webhooks
+        .get(&id)
+        .filter(|current| {
+            current.disabled.is_none() && current.include_arguments == webhook.include_arguments
+        })
+        .ok_or(NotSent::NotAllowed)?;
     let at = clock::now_ms();
     let destination = open(node, webhook, at.max(view.state.clock)).ok_or(NotSent::Unreadable)?;
     if !context.can_deliver() {
         return Err(NotSent::NotAllowed);
     }
+
     let message_id = events.first().map(|(event, _)| event.to_string()).unwrap_or_default();
     let response = node.deliverer.post(destination.message(&message_id, at, body)).await;
     let outcome = response.fault.map_or(DELIVERED, DeliveryError::as_str);
     counter!(ATTEMPTS_METRIC, "outcome" => outcome).increment(1);
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(response.latency_ms) / 1000.0);
+
     // The same jitter keeps the events of one message together.
-    let (now, jitter) = (clock::now_ms(), *secrets::random());
-    let attempt = |(planned, (event, event_name)): (&PlannedAttempt, _)| DeliveryAttempt {
-        seq: planned.seq,
-        event,
-        event_name,
-        number: planned.number,
-        at,
-        latency_ms: response.latency_ms,
-        retry_at: response.fault.and(retry_at(&node.retry_schedule, planned.number, now, jitter)),
-        result: result(response.clone()),
-    };
-    let attempts = planned.iter().zip(events).map(attempt).collect();
+    let jitter = *secrets::random();
+    let now = clock::now_ms();
+    let attempts = planned
+        .iter()
+        .zip(events)
+        .map(|(planned, (event, event_name))| DeliveryAttempt {
+            seq: planned.seq,
+            event,
+            event_name,
+            number: planned.number,
+            at,
+            latency_ms: response.latency_ms,
+            retry_at: response.fault.and(retry_at(
+                &node.retry_schedule,
+                planned.number,
+                now,
+                jitter,
+            )),
+            result: result(response.clone()),
+        })
+        .collect();
     Ok(Sent { attempts, retry_after: response.retry_after })
 }
 
@@ -160,7 +177,10 @@ async fn compose(
     webhook: &Webhook,
     planned: &[PlannedAttempt],
 ) -> Option<(Vec<(EventId, String)>, Vec<u8>)> {
-    let (mut events, mut body, mut entries) = (Vec::new(), Vec::new(), Vec::new());
+    let mut events = Vec::new();
+    let mut body = Vec::new();
+    let mut entries = Vec::new();
+
     for &PlannedAttempt { seq, .. } in planned {
         let (message, text) = match seq {
             CHECKPOINT_SEQ => (sign_checkpoint(node, webhook.id, webhook.tenant)?, String::new()),
@@ -172,6 +192,7 @@ async fn compose(
         events.push((message.event, message.name));
         body = message.body;
     }
+
     if webhook.format.is_chat() {
         body = chat::message(webhook, &node.public_url, entries);
     }
@@ -185,8 +206,10 @@ async fn read(
     tenant: Tenant,
     seq: u64,
 ) -> Option<(Message, String)> {
-    let found = node.audit.few_after(tenant, seq.saturating_sub(1), 1, usize::MAX).await;
-    let entries = found
+    let entries = node
+        .audit
+        .few_after(tenant, seq.saturating_sub(1), 1, usize::MAX)
+        .await
         .inspect_err(|error| {
             log_limited!(
                 error, error,
@@ -195,6 +218,7 @@ async fn read(
             );
         })
         .ok()?;
+
     let text = entries.into_iter().next()?.text;
     Message::of(tenant, &text)
         .map(|message| (message, text))

@@ -21,13 +21,16 @@ impl Changes {
     /// Returns the endpoints whose chain or outbox has changed since the previous call, including
     /// deleted ones. Creating, changing or disabling an endpoint appends an event to its chain.
     pub(super) fn affected(&mut self, state: &State) -> BTreeSet<WebhookId> {
-        let (chains, outboxes) = (state.chains.clone(), state.webhooks.outboxes.clone());
+        let chains = state.chains.clone();
+        let outboxes = state.webhooks.outboxes.clone();
+
         let mut affected: BTreeSet<_> = changed_keys(&self.outboxes, &outboxes).collect();
         if !state.webhooks.is_empty() {
             for tenant in changed_keys(&self.chains, &chains) {
                 affected.extend(state.webhooks.list(&tenant).map(|webhook| webhook.id));
             }
         }
+
         *self = Self { chains, outboxes };
         affected
     }

@@ -74,7 +74,11 @@ pub(super) struct EndpointView {
 impl EndpointView {
     /// Returns the endpoint's view, or `None` if it is disabled.
     pub(super) fn of(state: &State, webhook: &Arc<Webhook>) -> Option<Self> {
-        let outbox = state.webhooks.outbox(&webhook.id).filter(|_| webhook.disabled.is_none())?;
+        if webhook.disabled.is_some() {
+            return None;
+        }
+
+        let outbox = state.webhooks.outbox(&webhook.id)?;
         Some(Self {
             chain_end: state.chain_end(webhook.tenant),
             retention: state.retention(webhook.tenant.org).seconds(),
@@ -100,12 +104,9 @@ pub(super) struct AttemptSlots {
 
 impl Default for AttemptSlots {
     fn default() -> Self {
-        let slots = |capacity: Capacity| {
-            FairQueue::new(capacity.shrink_to(descriptors::at_most(capacity.total)))
-        };
         Self {
-            healthy: slots(limits::WEBHOOK_ATTEMPTS),
-            struggling: slots(limits::WEBHOOK_STRUGGLING_ATTEMPTS),
+            healthy: queue_within_descriptor_limit(limits::WEBHOOK_ATTEMPTS),
+            struggling: queue_within_descriptor_limit(limits::WEBHOOK_STRUGGLING_ATTEMPTS),
         }
     }
 }
@@ -115,4 +116,8 @@ impl AttemptSlots {
         let slots = if is_struggling { &self.struggling } else { &self.healthy };
         slots.take(org, 1).await
     }
+}
+
+fn queue_within_descriptor_limit(capacity: Capacity) -> FairQueue<OrgId> {
+    FairQueue::new(capacity.shrink_to(descriptors::at_most(capacity.total)))
 }

@@ -87,6 +87,7 @@ impl Actor for EndpointActor {
         myself.send_message(EndpointMessage::Check)?;
         let mut queue = DeliveryQueue::new(&outbox);
         queue.combines = webhook.format.is_chat();
+
         Ok(EndpointState {
             id: webhook.id,
             org: webhook.tenant.org,
@@ -133,18 +134,20 @@ impl EndpointState {
         myself: &ActorRef<EndpointMessage>,
     ) -> Result<(), ActorProcessingErr> {
         while self.attempts.try_join_next().is_some() {}
+
         // The webhooks actor will stop this actor if the endpoint was deleted or disabled.
         let Some(view) = self.view() else { return Ok(()) };
         self.queue.catch_up(&view.outbox);
         if self.has_events_to_read(&view) && !self.is_paused() {
             self.read_events(myself, &view).await?;
         }
-        let is_due = |due_at: Option<Millis>| due_at.is_some_and(|at| at <= clock::now_ms());
+
         let wants_checkpoint = is_due(self.checkpoint_due_at(&view));
         if wants_checkpoint || is_due(self.position_due_at(&view)) {
             self.is_reporting = true;
             self.report(myself, None, wants_checkpoint).await?;
         }
+
         let outbox = &view.outbox;
         let pause =
             self.paused_until.max(self.quiet_until).saturating_duration_since(Instant::now());
@@ -152,10 +155,12 @@ impl EndpointState {
             self.set_timer(myself, pause);
             return Ok(());
         }
+
         let per_message = if self.queue.combines { usize::MAX } else { 1 };
         for planned in self.queue.start(outbox, clock::now_ms()).chunks(per_message) {
             self.start_attempt(myself, planned.to_vec());
         }
+
         let due = [
             self.queue.next_due(outbox),
             self.checkpoint_due_at(&view),
@@ -171,26 +176,29 @@ impl EndpointState {
 
     /// Returns when to request the next checkpoint, or `None` if none is needed.
     fn checkpoint_due_at(&self, view: &EndpointView) -> Option<Millis> {
+        if self.is_reporting || !view.outbox.takes_checkpoint(&view.webhook, view.chain_end) {
+            return None;
+        }
+
         let every_ms = self.context.node.send_checkpoints_every.as_secs() * 1_000;
         let last = view.outbox.progress.checkpoint.as_ref();
-        let has_cause =
-            !self.is_reporting && view.outbox.takes_checkpoint(&view.webhook, view.chain_end);
-        has_cause.then(|| last.map_or(0, |last| last.at.saturating_add(every_ms)))
+        Some(last.map_or(0, |last| last.at.saturating_add(every_ms)))
     }
 
     /// Returns when to report the position if it has only skipped events that don't match the
     /// filter. Those events cannot be pruned until it is reported. Without a retention period,
     /// reporting merely saves the next leader some reads.
     fn position_due_at(&self, view: &EndpointView) -> Option<Millis> {
-        match self.queue.position().saturating_sub(self.reported) {
-            _ if self.is_reporting => None,
-            0 => None,
-            limits::WEBHOOK_UNREPORTED_EVENTS_MAX.. => Some(0),
-            _ => {
-                let wait_s = view.retention?.min(limits::WEBHOOK_UNREPORTED_MAX_S);
-                Some(self.reported_at + wait_s * 1_000)
-            }
+        let unreported = self.queue.position().saturating_sub(self.reported);
+        if self.is_reporting || unreported == 0 {
+            return None;
         }
+        if unreported >= limits::WEBHOOK_UNREPORTED_EVENTS_MAX {
+            return Some(0);
+        }
+
+        let wait_s = view.retention?.min(limits::WEBHOOK_UNREPORTED_MAX_S);
+        Some(self.reported_at + wait_s * 1_000)
     }
 
     fn has_events_to_read(&self, view: &EndpointView) -> bool {
@@ -213,6 +221,7 @@ impl EndpointState {
         let bytes = limits::WEBHOOK_QUEUE_MAX_BYTES;
         let after = self.queue.last_read();
         let audit = &self.context.node.audit;
+
         let entries = match audit.few_after(webhook.tenant, after, records, bytes).await {
             Ok(entries) => entries,
             Err(AuditError::Lost(gap)) if !self.context.node.handle.journal().is_repairing() => {
@@ -235,9 +244,10 @@ impl EndpointState {
 
         let latest = self.context.node.views.load_full();
         for entry in entries.into_iter().take_while(|entry| entry.seq <= *chain_end) {
-            let is_wanted = topic::is_for(&latest.state, webhook, entry.seq, &entry.text)?;
-            self.queue.add(outbox, entry.seq, is_wanted);
+            let matches_filter = topic::is_for(&latest.state, webhook, entry.seq, &entry.text)?;
+            self.queue.add(outbox, entry.seq, matches_filter);
         }
+
         if self.has_events_to_read(view) {
             // None of these events matched the filter. Handle other messages before reading on.
             myself.send_message(EndpointMessage::Check)?;
@@ -246,10 +256,12 @@ impl EndpointState {
     }
 
     fn start_attempt(&mut self, myself: &ActorRef<EndpointMessage>, planned: Vec<PlannedAttempt>) {
-        let (context, id) = (Arc::clone(&self.context), self.id);
+        let context = Arc::clone(&self.context);
+        let id = self.id;
         let is_struggling = self.is_struggling;
         let in_progress = context.in_progress.token();
         let myself = myself.clone();
+
         self.attempts.spawn(async move {
             let result = attempt::make(&context, id, &planned, is_struggling).await;
             let ended = EndedAttempt { planned, result, in_progress };
@@ -271,7 +283,7 @@ impl EndpointState {
         let Sent { attempts, retry_after } = match result {
             Ok(sent) => sent,
             Err(error) => {
-                planned.into_iter().for_each(|it| self.queue.put_back(it));
+                self.requeue(planned);
                 let pause = match error {
                     NotSent::NotAllowed => PAUSE,
                     NotSent::Unreadable => PAUSE_UNREADABLE,
@@ -280,8 +292,9 @@ impl EndpointState {
                 return Ok(());
             }
         };
+
         if self.queue.combines && self.slow_down(retry_after) {
-            planned.into_iter().for_each(|it| self.queue.put_back(it));
+            self.requeue(planned);
             return Ok(());
         }
         for planned in planned {
@@ -289,6 +302,7 @@ impl EndpointState {
                 self.queue.put_back(planned);
             }
         }
+
         // Report each event before the position passes the next, or the core would ignore it.
         for attempt in attempts {
             let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
@@ -299,12 +313,18 @@ impl EndpointState {
         Ok(())
     }
 
+    fn requeue(&mut self, planned: Vec<PlannedAttempt>) {
+        for attempt in planned {
+            self.queue.put_back(attempt);
+        }
+    }
+
     /// Delays a chat's next message. Returns whether the last one was throttled, and should be sent
     /// again without counting as a failure.
     fn slow_down(&mut self, retry_after: Option<Duration>) -> bool {
         let interval = Duration::from_millis(limits::CHAT_INTERVAL_MS);
         self.quiet_until = Instant::now() + retry_after.unwrap_or_default().max(interval);
-        self.throttled = retry_after.map_or(0, |_| self.throttled.saturating_add(1));
+        self.throttled = if retry_after.is_some() { self.throttled.saturating_add(1) } else { 0 };
         (1..=limits::CHAT_THROTTLED_MAX).contains(&self.throttled)
     }
 
@@ -316,9 +336,12 @@ impl EndpointState {
         wants_checkpoint: bool,
     ) -> Result<(), ActorProcessingErr> {
         let slot = self.context.result_slots.take(self.org, 1).await;
-        (self.reported, self.reported_at) = (self.queue.position(), clock::now_ms());
+        self.reported = self.queue.position();
+        self.reported_at = clock::now_ms();
+
         let (attempt, in_progress) = attempt.unzip();
-        let (myself, seq) = (myself.clone(), attempt.as_ref().map(|attempt| attempt.seq));
+        let seq = attempt.as_ref().map(|attempt| attempt.seq);
+        let myself = myself.clone();
         let report = Report {
             webhook: self.id,
             position: self.reported,
@@ -339,4 +362,8 @@ impl EndpointState {
         let timer = myself.send_after(wait, || EndpointMessage::Check);
         self.timer = Some(AbortOnDropHandle::new(timer));
     }
+}
+
+fn is_due(due_at: Option<Millis>) -> bool {
+    due_at.is_some_and(|at| at <= clock::now_ms())
 }

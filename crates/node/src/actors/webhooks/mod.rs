@@ -89,10 +89,12 @@ impl Actor for WebhooksActor {
     ) -> Result<WebhooksState, ActorProcessingErr> {
         attempt::register_metrics();
         myself.send_interval(ROUND_EVERY, || WebhooksMessage::RunRound);
+
         let (reports, received) = mpsc::channel(limits::WEBHOOK_REPORTS.total);
         let mut helpers = JoinSet::new();
         helpers.spawn(recorder::run(Arc::clone(&context.node), received));
         helpers.spawn(watch_changes(context.applied.clone(), myself));
+
         let state = WebhooksState {
             context,
             reports,
@@ -116,6 +118,7 @@ impl Actor for WebhooksActor {
             WebhooksMessage::StateChanged(is_waiting) => is_waiting.store(false, Ordering::Release),
             WebhooksMessage::RunRound => state.record_metrics(),
         }
+
         if state.helpers.try_join_next().is_some() {
             return Err("a task of the webhooks actor ended unexpectedly".into());
         }
@@ -134,6 +137,7 @@ impl Actor for WebhooksActor {
             SupervisionEvent::ActorFailed(actor, error) => (actor, Some(error.to_string())),
             _ => return Ok(()),
         };
+
         let stopped = actor.get_id();
         if let Some(why) = error {
             warn!(%why, "an endpoint actor failed; restarting it within a second");
@@ -162,8 +166,10 @@ impl WebhooksState {
     /// changed.
     async fn run_round(&mut self, myself: &ActorRef<WebhooksMessage>, is_full: bool) {
         let view = self.context.node.views.load_full();
-        let (state, could_deliver) = (&view.state, self.can_deliver);
+        let state = &view.state;
+        let could_deliver = self.can_deliver;
         self.can_deliver = self.context.can_deliver();
+
         let mut ids = BTreeSet::new();
         if self.can_deliver {
             ids = self.changes.affected(state);
@@ -172,10 +178,13 @@ impl WebhooksState {
         }
         if is_full || self.can_deliver != could_deliver {
             ids.extend(self.endpoints.keys());
-            ids.extend(state.webhooks.outboxes.keys().filter(|_| self.can_deliver));
+            if self.can_deliver {
+                ids.extend(state.webhooks.outboxes.keys());
+            }
         }
+
         for id in ids {
-            let view = state.webhooks.get(&id).and_then(|it| EndpointView::of(state, it));
+            let view = state.webhooks.get(&id).and_then(|webhook| EndpointView::of(state, webhook));
             self.update(myself, id, view).await;
         }
     }
@@ -188,17 +197,15 @@ impl WebhooksState {
         id: WebhookId,
         view: Option<EndpointView>,
     ) {
-        // During shutdown, the node still records the results of in-flight attempts.
-        let stays = self.can_deliver || self.context.draining.is_cancelled();
-        let Some(view) = view.filter(|_| stays) else {
-            if let Some(endpoint) = self.endpoints.remove(&id) {
-                endpoint.actor.stop(None);
+        let Some(view) = view else { return self.stop(id) };
+        if !self.can_deliver {
+            // During shutdown, the node still records the results of in-flight attempts.
+            if !self.context.draining.is_cancelled() {
+                self.stop(id);
             }
             return;
-        };
-        if !self.can_deliver {
-            return;
         }
+
         match self.endpoints.get_mut(&id) {
             Some(endpoint) if endpoint.view.is_same(&view) => {}
             Some(endpoint) => {
@@ -218,6 +225,12 @@ impl WebhooksState {
                 self.endpoints.insert(id, RunningEndpoint { actor, view });
             }
             Err(error) => warn!(webhook = %id, %error, "failed to start an endpoint actor"),
+        }
+    }
+
+    fn stop(&mut self, id: WebhookId) {
+        if let Some(endpoint) = self.endpoints.remove(&id) {
+            endpoint.actor.stop(None);
         }
     }
 

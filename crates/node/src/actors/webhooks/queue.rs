@@ -65,7 +65,8 @@ impl DeliveryQueue {
 
     /// Returns whether the queue is ready for more events.
     pub(super) fn needs_events(&self) -> bool {
-        self.waiting.len() < if self.combines { limits::CHAT_EVENTS_MAX } else { 1 }
+        let batch_size = if self.combines { limits::CHAT_EVENTS_MAX } else { 1 };
+        self.waiting.len() < batch_size
     }
 
     /// Marks an event as read, and queues it if it matches the endpoint's filter and was not
@@ -90,14 +91,19 @@ impl DeliveryQueue {
         if is_busy || self.unrecorded.len() >= limits::WEBHOOK_UNRECORDED_MAX {
             return started;
         }
+
         if self.has_slot(self.retries.len()) {
             self.start_retries(outbox, now, &mut started);
         }
+
         while self.has_slot(self.first_attempts.len()) && self.has_room_for_failures(outbox) {
+            let Some(&seq) = self.waiting.first() else { break };
             let last = self.position().saturating_add(limits::WEBHOOK_AHEAD_MAX);
             // Combined events end in order, so none gets ahead of the position.
-            let is_near = |seq: &u64| self.combines || *seq <= last;
-            let Some(seq) = self.waiting.first().copied().filter(is_near) else { break };
+            if !self.combines && seq > last {
+                break;
+            }
+
             self.waiting.remove(&seq);
             self.first_attempts.insert(seq);
             started.push(PlannedAttempt { seq, number: 1 });
@@ -106,12 +112,14 @@ impl DeliveryQueue {
     }
 
     fn start_retries(&mut self, outbox: &Outbox, now: Millis, started: &mut Vec<PlannedAttempt>) {
-        let due = outbox.open.iter().filter(|(_, retry)| retry.due_at <= now);
-        let mut due: Vec<_> = due
-            .filter(|(seq, _)| !self.is_in_progress(**seq))
+        let mut due: Vec<_> = outbox
+            .open
+            .iter()
+            .filter(|(seq, retry)| retry.due_at <= now && !self.is_in_progress(**seq))
             .map(|(seq, retry)| (retry.due_at, *seq, retry.attempts))
             .collect();
         due.sort_unstable();
+
         for (_, seq, attempts) in due {
             if !self.has_slot(self.retries.len()) {
                 break;
@@ -125,13 +133,11 @@ impl DeliveryQueue {
     /// the same kind (retry or first attempt).
     fn has_slot(&self, of_this_kind: usize) -> bool {
         let all = self.first_attempts.len() + self.retries.len();
-        match self.combines {
-            true => all < limits::CHAT_EVENTS_MAX,
-            false => {
-                of_this_kind < limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
-                    && all < limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
-            }
+        if self.combines {
+            return all < limits::CHAT_EVENTS_MAX;
         }
+        of_this_kind < limits::WEBHOOK_ATTEMPTS_OF_A_KIND_MAX
+            && all < limits::WEBHOOK_ATTEMPTS_PER_ENDPOINT_MAX
     }
 
     /// Returns whether the outbox would have room for another retry even if all in-flight attempts

@@ -47,11 +47,13 @@ pub(super) async fn run(node: Arc<NodeContext>, mut received: mpsc::Receiver<Rep
         {
             reports.push(report);
         }
+
         let command = command(&reports);
         while let Err(error) = node.propose(command.clone()).await {
             warn!(%error, "failed to record webhook results; retrying");
             sleep(PAUSE_AFTER_FAILURE).await;
         }
+
         for report in reports {
             (report.on_recorded)();
         }
@@ -71,5 +73,6 @@ fn command(reports: &[Report]) -> RecordDeliveries {
         progress.wants_checkpoint |= wants_checkpoint;
         progress.attempts.extend(attempt.clone());
     }
+
     RecordDeliveries { endpoints: endpoints.into_values().collect() }
 }
