@@ -82,13 +82,17 @@ pub(super) async fn document(
     issuer: &str,
     query: &str,
 ) -> Result<Fetched, FetchFailure> {
-    let fetched = fetcher.get(&format!("{}{PATH}{query}", issuer.trim_end_matches('/'))).await;
-    let fetched = fetched
+    let url = format!("{}{PATH}{query}", issuer.trim_end_matches('/'));
+    let fetched = fetcher
+        .get(&url)
+        .await
         .map_err(|error| FetchFailure::of(&format!("the discovery document {PATH}"), &error))?;
-    match text(&fetched.document, "issuer")? {
-        named if named == issuer => Ok(fetched),
-        named => Err(other_issuer(named, issuer)),
+
+    let claimed = text(&fetched.document, "issuer")?;
+    if claimed != issuer {
+        return Err(other_issuer(claimed, issuer));
     }
+    Ok(fetched)
 }
 
 /// Returns a required string field of a discovery document.
@@ -99,17 +103,18 @@ pub(super) fn text<'a>(document: &'a Value, name: &str) -> Result<&'a str, Fetch
     })
 }
 
-fn other_issuer(named: &str, trusted: &str) -> FetchFailure {
-    let hint = match named {
-        _ if named.trim_end_matches('/') == trusted.trim_end_matches('/') => {
-            " (they differ by a trailing slash)"
-        }
-        _ if named.eq_ignore_ascii_case(trusted) => " (they differ only in case)",
-        _ => "",
+fn other_issuer(claimed: &str, trusted: &str) -> FetchFailure {
+    let hint = if claimed.trim_end_matches('/') == trusted.trim_end_matches('/') {
+        " (they differ by a trailing slash)"
+    } else if claimed.eq_ignore_ascii_case(trusted) {
+        " (they differ only in case)"
+    } else {
+        ""
     };
-    let named: String = named.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect();
+
+    let claimed: String = claimed.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect();
     let detail = format!(
-        "the discovery document's issuer is {named:?}, but the trusted issuer is \
+        "the discovery document's issuer is {claimed:?}, but the trusted issuer is \
          {trusted:?}{hint}; use the tokens' exact `iss`, and set keys or jwks_uri if the \
          document specifies a different issuer"
     );
@@ -119,11 +124,17 @@ fn other_issuer(named: &str, trusted: &str) -> FetchFailure {
 /// Returns the raw keys in a key set.
 pub(super) fn keys_of(document: &Value) -> Result<&Vec<Value>, FetchFailure> {
     const CAUSE: &str = "the document at jwks_uri is not a key set";
-    let why = match document {
-        _ if document["jwks_uri"].is_string() => "it is a discovery document; use its jwks_uri",
-        _ if document["kty"].is_string() => "it is a single key, not wrapped in a `keys` array",
-        _ => "it has no `keys` array",
+
+    if let Some(keys) = document["keys"].as_array() {
+        return Ok(keys);
+    }
+
+    let reason = if document["jwks_uri"].is_string() {
+        "it is a discovery document; use its jwks_uri"
+    } else if document["kty"].is_string() {
+        "it is a single key, not wrapped in a `keys` array"
+    } else {
+        "it has no `keys` array"
     };
-    let keys = document["keys"].as_array();
-    keys.ok_or_else(|| FetchFailure::permanent(CAUSE, format!("{CAUSE}: {why}")))
+    Err(FetchFailure::permanent(CAUSE, format!("{CAUSE}: {reason}")))
 }

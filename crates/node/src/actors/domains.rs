@@ -66,12 +66,18 @@ fn to_stored(response: dns::TxtResponse, expected: &str) -> TxtLookup {
         dns::TxtResponse::NoTexts => return TxtLookup::NoTexts(()),
         dns::TxtResponse::NoName => return TxtLookup::NoName(()),
     };
+
     texts.sort_unstable_by_key(|text| text != expected);
-    let printable = |c: char| if c.is_control() { '\u{fffd}' } else { c };
-    let shortened = |text: String| {
-        text.chars().take(limits::DOMAIN_SEEN_MAX_CHARS).map(printable).collect::<String>()
-    };
-    TxtLookup::Texts(texts.into_iter().take(limits::DOMAIN_SEEN_MAX).map(shortened).collect())
+    texts.truncate(limits::DOMAIN_SEEN_MAX);
+    TxtLookup::Texts(texts.iter().map(|text| sanitize(text)).collect())
+}
+
+/// Truncates a TXT record and replaces its control characters.
+fn sanitize(text: &str) -> String {
+    text.chars()
+        .take(limits::DOMAIN_SEEN_MAX_CHARS)
+        .map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c })
+        .collect()
 }
 
 /// Starts the lookups that are due. Sent one second after the previous round.
@@ -122,13 +128,16 @@ impl Actor for RechecksActor {
 impl RechecksState {
     async fn run_round(&mut self) {
         let now = clock::now_ms();
-        let every = self.node.recheck_domains_every.as_millis();
-        let every = u64::try_from(every).unwrap_or(u64::MAX);
-        let domains = self.next(now.saturating_sub(every));
+        let interval_ms =
+            u64::try_from(self.node.recheck_domains_every.as_millis()).unwrap_or(u64::MAX);
+        let domains = self.next(now.saturating_sub(interval_ms));
+
         let pass_ms = now.saturating_sub(self.pass_started_at);
-        if domains.is_empty() && pass_ms >= every / PASSES_PER_INTERVAL {
-            (self.position, self.pass_started_at) = (START, now);
+        if domains.is_empty() && pass_ms >= interval_ms / PASSES_PER_INTERVAL {
+            self.position = START;
+            self.pass_started_at = now;
         }
+
         join_all(domains.iter().map(|domain| self.recheck(domain))).await;
     }
 
@@ -149,8 +158,8 @@ impl RechecksState {
             Err(LookupError::NoResponse(why)) => {
                 warn!(domain = %domain.name, %why, "no DNS response; the domain's status is unchanged");
             }
-            Err(LookupError::Command(CommandError::Refused(refusal))) => {
-                debug!(domain = %domain.name, ?refusal, "a DNS lookup result was rejected");
+            Err(LookupError::Command(CommandError::Refused(rejection))) => {
+                debug!(domain = %domain.name, ?rejection, "a DNS lookup result was rejected");
             }
             Err(LookupError::Command(error)) => {
                 warn!(domain = %domain.name, %error, "failed to record a DNS lookup result");

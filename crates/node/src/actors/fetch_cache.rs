@@ -63,7 +63,7 @@ struct Entry<T> {
 
 /// A cached document, and the lock that serializes its fetches.
 struct Slot<T> {
-    kept: Mutex<CachedCopy<T>>,
+    cached: Mutex<CachedCopy<T>>,
     fetching: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -77,8 +77,11 @@ struct CachedCopy<T> {
 
 impl<T> Clone for FetchCache<T> {
     fn clone(&self) -> Self {
-        let (waiting, entries) = (self.waiting.clone(), Arc::clone(&self.entries));
-        Self { on_failure: self.on_failure, waiting, entries }
+        Self {
+            on_failure: self.on_failure,
+            waiting: self.waiting.clone(),
+            entries: Arc::clone(&self.entries),
+        }
     }
 }
 
@@ -104,10 +107,10 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         let slot = self.slot(org, url);
         // Only requests that need a newer copy wait for the fetch. Others keep using the cached
         // copy.
-        if slot.kept().needs_fetch(self.on_failure, suffices) {
+        if slot.cached().needs_fetch(self.on_failure, suffices) {
             self.fetch_into(org, &slot, fetch).await?;
         }
-        slot.kept().result()
+        slot.cached().result()
     }
 
     /// Calls `fetch` regardless of what is cached, so the caller must rate-limit.
@@ -123,8 +126,12 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
     ) -> Result<Arc<T>, CacheError> {
         let slot = self.slot(org, url);
         self.fetch_into(org, &slot, fetch).await?;
-        let kept = slot.kept();
-        kept.failure.clone().map_or_else(|| kept.result(), |why| Err(CacheError::Fetch(why)))
+
+        let cached = slot.cached();
+        match &cached.failure {
+            Some(failure) => Err(CacheError::Fetch(failure.clone())),
+            None => cached.result(),
+        }
     }
 
     /// Returns the document at `url` if a fresh copy is cached.
@@ -132,12 +139,12 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         let mut entries = self.entries();
         let entry = entries.get_mut(url)?;
         entry.used_at = Instant::now();
-        entry.slot.kept().fresh().cloned()
+        entry.slot.cached().fresh().cloned()
     }
 
     /// Returns the error from the last fetch of `url`, even if an older copy is still in use.
     pub fn last_failure(&self, url: &str) -> Option<FetchFailure> {
-        self.entries().get(url)?.slot.kept().failure.clone()
+        self.entries().get(url)?.slot.cached().failure.clone()
     }
 
     /// Fetches the document, unless another request did so while this one was waiting for the lock.
@@ -147,13 +154,16 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         slot: &Arc<Slot<T>>,
         fetch: impl FnOnce() -> F,
     ) -> Result<(), CacheError> {
-        let tried_at = slot.kept().tried_at;
+        let tried_at = slot.cached().tried_at;
         let permit = self.waiting.enter(org).map_err(CacheError::Full)?;
-        let turn = Arc::clone(&slot.fetching).lock_owned().await;
-        if slot.kept().tried_at != tried_at {
+        let guard = Arc::clone(&slot.fetching).lock_owned().await;
+        if slot.cached().tried_at != tried_at {
             return Ok(());
         }
-        let (slot, fetch, on_failure) = (Arc::clone(slot), fetch(), self.on_failure);
+
+        let slot = Arc::clone(slot);
+        let fetch = fetch();
+        let on_failure = self.on_failure;
         // Detach the fetch from the request. Otherwise a client could start unlimited fetches, and
         // cancel each one by disconnecting.
         let task = tokio::spawn(async move {
@@ -161,27 +171,34 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
             if let Err(why) = &fetched {
                 log_limited!(info, org, "failed to fetch a remote document", %org, %why);
             }
-            slot.kept().update(on_failure, fetched);
-            drop((turn, permit));
+            slot.cached().update(on_failure, fetched);
+            drop(guard);
+            drop(permit);
         });
+
         task.await.map_err(|error| {
-            let (cause, detail) = ("the fetch was interrupted", error.to_string());
-            CacheError::Fetch(FetchFailure { cause, detail, is_permanent: false })
+            CacheError::Fetch(FetchFailure {
+                cause: "the fetch was interrupted",
+                detail: error.to_string(),
+                is_permanent: false,
+            })
         })
     }
 
     /// Returns the slot for `url`, creating an empty one owned by `org` if needed.
     fn slot(&self, org: OrgId, url: &str) -> Arc<Slot<T>> {
-        let (mut entries, used_at) = (self.entries(), Instant::now());
+        let mut entries = self.entries();
+        let used_at = Instant::now();
         if let Some(entry) = entries.get_mut(url) {
             entry.used_at = used_at;
             return Arc::clone(&entry.slot);
         }
+
         if entries.len() >= limits::FETCHED_DOCUMENTS_MAX {
             evict_lru(&mut entries);
         }
         let slot =
-            Arc::new(Slot { kept: Mutex::new(CachedCopy::NOTHING), fetching: Arc::default() });
+            Arc::new(Slot { cached: Mutex::new(CachedCopy::NOTHING), fetching: Arc::default() });
         entries.insert(url.to_owned(), Entry { slot: Arc::clone(&slot), used_at, owner: org });
         slot
     }
@@ -197,16 +214,19 @@ fn evict_lru<T>(entries: &mut HashMap<String, Entry<T>>) {
     for entry in entries.values() {
         *counts.entry(entry.owner).or_default() += 1;
     }
-    let rank = |entry: &Entry<T>| (Reverse(counts.get(&entry.owner)), entry.used_at);
-    let first = entries.iter().min_by_key(|(_, entry)| rank(entry));
-    if let Some(url) = first.map(|(url, _)| url.clone()) {
+
+    let victim = entries
+        .iter()
+        .min_by_key(|(_, entry)| (Reverse(counts.get(&entry.owner)), entry.used_at))
+        .map(|(url, _)| url.clone());
+    if let Some(url) = victim {
         entries.remove(&url);
     }
 }
 
 impl<T> Slot<T> {
-    fn kept(&self) -> MutexGuard<'_, CachedCopy<T>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cached(&self) -> MutexGuard<'_, CachedCopy<T>> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -214,14 +234,16 @@ impl<T> CachedCopy<T> {
     const NOTHING: Self = Self { document: None, fresh_until: None, tried_at: None, failure: None };
 
     fn result(&self) -> Result<Arc<T>, CacheError> {
-        let failure = || CacheError::Fetch(self.failure.clone().unwrap_or_default());
-        self.document.clone().ok_or_else(failure)
+        match &self.document {
+            Some(document) => Ok(Arc::clone(document)),
+            None => Err(CacheError::Fetch(self.failure.clone().unwrap_or_default())),
+        }
     }
 
     fn fresh(&self) -> Option<&Arc<T>> {
-        self.document
-            .as_ref()
-            .filter(|_| self.fresh_until.is_some_and(|until| Instant::now() < until))
+        let document = self.document.as_ref()?;
+        let fresh_until = self.fresh_until?;
+        (Instant::now() < fresh_until).then_some(document)
     }
 
     fn needs_fetch(&self, on_failure: OnFailure, suffices: impl Fn(&T) -> bool) -> bool {
@@ -234,13 +256,15 @@ impl<T> CachedCopy<T> {
     fn update(&mut self, on_failure: OnFailure, fetched: FetchResult<T>) {
         let now = Instant::now();
         self.tried_at = Some(now);
+
         match fetched {
             Ok((document, max_age_s)) => {
-                let kept_s = max_age_s.unwrap_or_default();
-                let kept_s = kept_s.clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
+                let ttl_s = max_age_s
+                    .unwrap_or_default()
+                    .clamp(limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S);
                 self.document = Some(Arc::new(document));
                 self.failure = None;
-                self.fresh_until = Some(now + Duration::from_secs(kept_s));
+                self.fresh_until = Some(now + Duration::from_secs(ttl_s));
             }
             Err(failure) => {
                 let grace = Duration::from_secs(limits::FETCHED_STALE_MAX_S);
@@ -274,38 +298,38 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn stale_or_insufficient_documents_are_refetched() {
-        let mut kept = CachedCopy::NOTHING;
-        assert!(kept.needs_fetch(Pause, |_| true) && kept.result().is_err());
-        kept.update(Pause, Ok((1, None)));
-        assert!(!kept.needs_fetch(Pause, |_| false), "a moment after the last time");
+        let mut cached = CachedCopy::NOTHING;
+        assert!(cached.needs_fetch(Pause, |_| true) && cached.result().is_err());
+        cached.update(Pause, Ok((1, None)));
+        assert!(!cached.needs_fetch(Pause, |_| false), "a moment after the last time");
         advance(Duration::from_secs(limits::FETCH_AGAIN_S)).await;
-        assert!(kept.needs_fetch(Pause, |_| false) && !kept.needs_fetch(Pause, |_| true));
+        assert!(cached.needs_fetch(Pause, |_| false) && !cached.needs_fetch(Pause, |_| true));
         advance(Duration::from_secs(limits::FETCHED_KEPT_MIN_S)).await;
-        assert!(kept.needs_fetch(Pause, |_| true));
+        assert!(cached.needs_fetch(Pause, |_| true));
     }
 
     #[tokio::test(start_paused = true)]
     async fn stale_copy_survives_a_day_of_failed_fetches() {
         for fresh_s in [limits::FETCHED_KEPT_MIN_S, limits::FETCHED_KEPT_MAX_S] {
-            let mut kept = CachedCopy::NOTHING;
-            kept.update(Pause, Ok((1, Some(fresh_s))));
+            let mut cached = CachedCopy::NOTHING;
+            cached.update(Pause, Ok((1, Some(fresh_s))));
             for (later_s, is_kept) in
                 [(fresh_s, true), (limits::FETCHED_STALE_MAX_S - 1, true), (1, false)]
             {
                 advance(Duration::from_secs(later_s)).await;
-                kept.update(Pause, Err(FetchFailure::default()));
-                assert_eq!(kept.result().is_ok(), is_kept, "fresh for {fresh_s} s");
+                cached.update(Pause, Err(FetchFailure::default()));
+                assert_eq!(cached.result().is_ok(), is_kept, "fresh for {fresh_s} s");
             }
         }
     }
 
     #[test]
     fn retry_mode_caches_no_failures_and_keeps_its_copy_only_on_transient_errors() {
-        let mut kept = CachedCopy::NOTHING;
-        kept.update(Retry, Ok((1, None)));
-        kept.update(Retry, Err(FetchFailure::default()));
-        assert!(kept.result().is_ok());
-        kept.update(Retry, Err(FetchFailure { is_permanent: true, ..FetchFailure::default() }));
-        assert!(kept.result().is_err() && kept.needs_fetch(Retry, |_| true));
+        let mut cached = CachedCopy::NOTHING;
+        cached.update(Retry, Ok((1, None)));
+        cached.update(Retry, Err(FetchFailure::default()));
+        assert!(cached.result().is_ok());
+        cached.update(Retry, Err(FetchFailure { is_permanent: true, ..FetchFailure::default() }));
+        assert!(cached.result().is_err() && cached.needs_fetch(Retry, |_| true));
     }
 }

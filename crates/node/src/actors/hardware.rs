@@ -21,38 +21,44 @@ fn due_report(node: &NodeContext) -> Option<ReportHardware> {
     }
     let view = node.views.load();
     let voters = &view.state.capacity.voters;
-    let known = voters.get(&node.id).copied();
+    let previous = voters.get(&node.id).copied();
 
-    let hardware = current(&node.host.status(), known, view.state.memory_used())?;
+    let hardware = current(&node.host.status(), previous, view.state.memory_used())?;
     let departed = voters.keys().copied().find(|id| !node.handle.is_voter(*id));
-    (known != Some(hardware) || departed.is_some()).then_some(ReportHardware { hardware, departed })
+    let is_outdated = previous != Some(hardware) || departed.is_some();
+    is_outdated.then_some(ReportHardware { hardware, departed })
 }
 
 /// Returns the hardware to report, or `None` if the measurement failed. Ignores small differences
-/// from the `known` report, because sizes fluctuate on ZFS and with memory ballooning.
-fn current(host: &HostStatus, known: Option<Hardware>, state_bytes: u64) -> Option<Hardware> {
+/// from the `previous` report, because sizes fluctuate on ZFS and with memory ballooning.
+fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> Option<Hardware> {
     let memory_bytes = host.memory_bytes?;
-    let disk_bytes = Some(host.disk_total_bytes).filter(|bytes| *bytes > 0)?;
+    let mut disk_bytes = host.disk_total_bytes;
+    if disk_bytes == 0 {
+        return None;
+    }
 
-    // At most a twentieth, so that the alert at a tenth comes first.
+    // Cap the reserve at 5% of the disk, so that the alert at 10% free space fires first.
     let mut reserve = (DISK_RESERVE_BYTES + state_bytes).min(disk_bytes / 20);
-    if known.is_some_and(|known| known.is_disk_low) {
+    if previous.is_some_and(|previous| previous.is_disk_low) {
         reserve += reserve / 4;
     }
     let is_disk_low = host.disk_free_bytes < reserve;
 
     // A volume shrinks as others fill its pool. One full disk must not shrink the whole cluster.
-    let disk_bytes = known.filter(|_| is_disk_low).map_or(disk_bytes, |known| known.disk_bytes);
+    if is_disk_low && let Some(previous) = previous {
+        disk_bytes = previous.disk_bytes;
+    }
 
     Some(Hardware {
-        memory_bytes: steady(memory_bytes, known.map(|known| known.memory_bytes)),
-        disk_bytes: steady(disk_bytes, known.map(|known| known.disk_bytes)),
+        memory_bytes: steady(memory_bytes, previous.map(|previous| previous.memory_bytes)),
+        disk_bytes: steady(disk_bytes, previous.map(|previous| previous.disk_bytes)),
         is_disk_low,
     })
 }
 
-fn steady(measured: u64, known: Option<u64>) -> u64 {
-    known.filter(|known| known.abs_diff(measured) < known / 32).unwrap_or(measured)
+fn steady(measured: u64, previous: Option<u64>) -> u64 {
+    previous.filter(|previous| previous.abs_diff(measured) < previous / 32).unwrap_or(measured)
 }
 
 #[cfg(test)]

@@ -78,6 +78,7 @@ impl KeyStore {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(failed("read", &path, source)),
         };
+
         let seed = self
             .key_file
             .open(&self.binding(id), &sealed)
@@ -85,6 +86,7 @@ impl KeyStore {
             .and_then(|opened| <[u8; 32]>::try_from(opened.as_slice()).ok());
         let is_retired =
             key_version_of(&sealed) < self.key_file.active().ok().map(|key| key.version());
+
         match seed {
             Some(_) if is_retired => Ok(None),
             Some(seed) => Ok(Some(Zeroizing::new(seed))),
@@ -108,10 +110,10 @@ impl KeyStore {
     pub fn check(&self) -> Result<(), KeyStoreError> {
         for path in self.files()? {
             let id = path.file_stem().and_then(|stem| stem.to_str()).and_then(|id| id.parse().ok());
-            let is_key = path.extension().is_some_and(|end| end == "key");
+            let is_key = path.extension().is_some_and(|extension| extension == "key");
             // Other files are checksums, or temporary files left by a crash, which the next
             // rotation deletes.
-            if let Some(id) = id.filter(|_| is_key) {
+            if is_key && let Some(id) = id {
                 self.load(id)?;
             }
         }
@@ -129,6 +131,7 @@ impl KeyStore {
         let temporary = path.with_extension("new");
         let sealed = sealed_by.seal(&self.binding(id), seed);
         let sum = path.with_extension(SUM);
+
         write_synced(&sum, &checksum(&sealed)).map_err(|source| failed("write", &sum, source))?;
         write_synced(&temporary, &sealed).map_err(|source| failed("write", &temporary, source))?;
         fs::rename(&temporary, &path)

@@ -120,6 +120,7 @@ impl Actor for KeysActor {
                 if can_serve && let Err(error) = resealing.resume(&self.node).await {
                     warn!(%error, "some secrets still use a retired key; retrying in a second");
                 }
+
                 let pause = if can_serve { INSPECTION_EVERY } else { START_CHECKED_EVERY };
                 myself.send_after(pause, || KeysMessage::Inspect);
             }
@@ -141,20 +142,25 @@ impl KeysActor {
             self.signer.store(None);
             return Err(CommandError::Failed(error.to_string()));
         }
+
         // Create the log key first: a node becomes ready once it has a signing key, and must then
         // be able to sign checkpoints too.
         self.provide_log_key().await?;
-        let age_ms = |key: &SigningKey| u128::from(clock::now_ms().saturating_sub(key.created_at));
+
         let newest = self.usable_keys().into_iter().max_by_key(|key| key.number);
-        match newest.filter(|key| age_ms(key) < self.node.rotate_keys_every.as_millis()) {
-            Some(key) => self.use_registered(&key).await,
-            None => self.rotate_own().await,
+        let Some(key) = newest else { return self.rotate_own().await };
+        let age_ms = u128::from(clock::now_ms().saturating_sub(key.created_at));
+        if age_ms >= self.node.rotate_keys_every.as_millis() {
+            return self.rotate_own().await;
         }
+
+        self.use_registered(&key).await
     }
 
     /// Registers a log key if the cluster needs one.
     async fn provide_log_key(&self) -> Result<(), CommandError> {
-        let (view, signer) = (self.node.views.load_full(), &self.node.log_signer);
+        let view = self.node.views.load_full();
+        let signer = &self.node.log_signer;
         if signer.needs_key(&view.state) {
             self.node.propose(signer.new_key(&view.state, &self.node.key_file.active()?)).await?;
         }
@@ -164,17 +170,22 @@ impl KeysActor {
     /// Returns this node's registered keys that are neither retired nor revoked.
     fn usable_keys(&self) -> Vec<Arc<SigningKey>> {
         let view = self.node.views.load();
-        let own = view.state.signing_keys.values().filter(|key| key.node == self.node.id);
-        own.filter(|key| key.can_sign()).cloned().collect()
+        view.state
+            .signing_keys
+            .values()
+            .filter(|key| key.node == self.node.id && key.can_sign())
+            .cloned()
+            .collect()
     }
 
     /// Starts signing with a registered key, or rotates if its private key is missing.
     async fn use_registered(&self, key: &SigningKey) -> Result<(), CommandError> {
         let key_version = self.node.key_file.active()?.version();
-        let current = self.signer.load().as_ref().map(|it| (it.id, it.key_version));
+        let current = self.signer.load().as_ref().map(|signer| (signer.id, signer.key_version));
         if current == Some((key.id, key_version)) {
             return Ok(());
         }
+
         match self.node.key_store.load(key.id) {
             Ok(Some(seed)) => {
                 self.sign_with(key.id, &seed, key_version);
@@ -200,20 +211,25 @@ impl KeysActor {
         let id = SigningKeyId::from_ulid(mint::ulid());
         let seed = secrets::random();
         let sealed_by = self.node.key_file.active()?;
-        let saved = self.node.key_store.save(id, &seed, &sealed_by);
-        saved.map_err(|error| CommandError::Failed(error.to_string()))?;
+        self.node
+            .key_store
+            .save(id, &seed, &sealed_by)
+            .map_err(|error| CommandError::Failed(error.to_string()))?;
+
         let public_key = authrai_token::Signer::new("", &seed).public_key();
         let author = Author::Node(self.node.id);
-        let own_context = RequestContext { actor: author, idempotency: None, ..context.clone() };
+        let node_context = RequestContext { actor: author, idempotency: None, ..context.clone() };
         let register = RegisterSigningKey { id, public_key };
-        let registered = self.node.proposals.propose(own_context, register).await?;
+        let registered = self.node.proposals.propose(node_context, register).await?;
         self.sign_with(id, &seed, sealed_by.version());
+
         for old in self.usable_keys() {
             if old.number < registered.value.number {
                 self.node.proposals.propose(context.clone(), RetireSigningKey(old.id)).await?;
             }
         }
         self.delete_others(id);
+
         info!(kid = %id, "switched to a new signing key");
         Ok(registered)
     }

@@ -135,10 +135,13 @@ impl Proposals {
             Proposal::new(&view.state, context.clone(), command.clone().into(), None).command;
         let decided = view.state.decide(self.now_ms(), &dry_run).map_err(CommandError::Refused)?;
         let outcome = decided.reply.map_err(CommandError::Refused)?;
-        match Reply::read(outcome).filter(|_| decided.events.is_empty()) {
-            Some(reply) => Ok(reply),
-            None => Ok(self.propose(context, command).await?.value),
+
+        if decided.events.is_empty()
+            && let Some(reply) = Reply::read(outcome)
+        {
+            return Ok(reply);
         }
+        Ok(self.propose(context, command).await?.value)
     }
 
     /// Proposes a command whose reply contains `secret`. If an earlier request used the same
@@ -183,13 +186,18 @@ impl Proposals {
 
     /// Waits in the queue, then proposes the command as its own log entry.
     pub(super) async fn commit(&self, Admitted { proposal, permit }: Admitted) -> UntypedResult {
-        let (Proposal { command, reader }, share @ (_, lane)) = (proposal, *permit.key());
+        let Proposal { command, reader } = proposal;
+        let share @ (_, lane) = *permit.key();
+
         // A command that times out in the queue is never proposed, so it has no effect.
         let wait_max = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
         let slot = timeout(wait_max, self.queue_of(lane).queue.take(share, cost_of(&command)));
         let _slot = slot.await.map_err(|_| CommandError::Overloaded)?;
-        let (visible, repeat, entry) = (command.action.visible(), command.repeat(), vec![command]);
-        let Committed { index, reply, retried } = match (repeat, visible) {
+
+        let visible = command.action.visible();
+        let retry_effect = command.repeat();
+        let entry = vec![command];
+        let Committed { index, reply, retried } = match (retry_effect, visible) {
             (RetryEffect::RestoresAccess, Visible::Everywhere | Visible::Committed) => {
                 self.handle.propose_everywhere_once(entry, DEADLINE).await?
             }
@@ -200,8 +208,9 @@ impl Proposals {
                 self.handle.propose(entry, DEADLINE).await?
             }
         };
+
         let reply = reply.into_iter().next().ok_or(CommandError::OutcomeUnknown)?;
-        let reply = match repeat {
+        let reply = match retry_effect {
             RetryEffect::Deletes(resource) if retried => {
                 reply_to_deletion(resource, reply, &self.views.load().state)
             }
@@ -217,19 +226,21 @@ impl Proposals {
         if entry.is_empty() {
             return Vec::new();
         }
-        let error = match self.handle.propose(entry, DEADLINE).await {
-            Ok(Committed { index, reply, retried }) if reply.len() == readers.len() => {
-                let replies = reply.into_iter().map(|reply| Committed { index, reply, retried });
-                return readers
-                    .into_iter()
-                    .zip(replies)
-                    .map(|(it, reply)| it.read(reply))
-                    .collect();
-            }
-            Ok(_) => CommandError::OutcomeUnknown,
-            Err(error) => error.into(),
-        };
-        vec![Err(error); readers.len()]
+
+        let Committed { index, reply: replies, retried } =
+            match self.handle.propose(entry, DEADLINE).await {
+                Ok(committed) => committed,
+                Err(error) => return vec![Err(error.into()); readers.len()],
+            };
+        if replies.len() != readers.len() {
+            return vec![Err(CommandError::OutcomeUnknown); readers.len()];
+        }
+
+        readers
+            .into_iter()
+            .zip(replies)
+            .map(|(reader, reply)| reader.read(Committed { index, reply, retried }))
+            .collect()
     }
 }
 
@@ -252,12 +263,19 @@ impl Proposal {
             client_address,
             ..
         } = context;
-        let client_address = client_address.filter(|_| state.organizations.records_addresses(org));
-        let sealed = idempotency.as_ref().zip(secret.as_ref());
-        let sealed = sealed.map(|(it, secret)| it.key.seal(secret.as_bytes())).unwrap_or_default();
+        let client_address = match client_address {
+            Some(address) if state.organizations.records_addresses(org) => Some(address),
+            _ => None,
+        };
+
+        let sealed = match (&idempotency, &secret) {
+            (Some(request), Some(secret)) => request.key.seal(secret.as_bytes()),
+            _ => Vec::new(),
+        };
         let claim = idempotency.as_ref().map(|IdempotentRequest { key, request }| {
             IdempotencyClaim { record: key.record(), request: *request, sealed: sealed.clone() }
         });
+
         let command = Command {
             actor,
             request_id,
@@ -288,7 +306,9 @@ impl ReplyReader {
             // A retry may be rejected only because the first attempt succeeded, so the outcome is
             // unknown.
             Ok(Outcome::Refused(_)) | Err(_) if retried => Err(CommandError::OutcomeUnknown),
-            Ok(Outcome::Refused(refusal)) | Err(refusal) => Err(CommandError::Refused(refusal)),
+            Ok(Outcome::Refused(rejection)) | Err(rejection) => {
+                Err(CommandError::Refused(rejection))
+            }
             Ok(outcome) => Ok(Completed { index, value: (outcome, self.secret), replayed: false }),
         }
     }
@@ -334,10 +354,11 @@ fn replay(
     if stored.sealed.is_empty() {
         return Ok((outcome, None));
     }
-    let bytes = request.and_then(|request| request.key.open(&stored.sealed));
-    let secret =
-        bytes.and_then(|bytes| Some(Zeroizing::new(std::str::from_utf8(&bytes).ok()?.to_owned())));
-    secret.map(|secret| (outcome, Some(secret))).ok_or(CommandError::Unrecoverable)
+
+    let request = request.ok_or(CommandError::Unrecoverable)?;
+    let plaintext = request.key.open(&stored.sealed).ok_or(CommandError::Unrecoverable)?;
+    let secret = str::from_utf8(&plaintext).map_err(|_| CommandError::Unrecoverable)?;
+    Ok((outcome, Some(Zeroizing::new(secret.to_owned()))))
 }
 
 #[cfg(test)]

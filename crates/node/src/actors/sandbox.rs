@@ -191,8 +191,8 @@ impl Sandbox {
         let (action, token) = builder.command(evaluated, id, &id.0)?;
 
         let reply = typed(self.commit(actor, None, action))?;
-        let token = token.filter(|_| matches!(reply, TokenReply::Issued(_)));
-        let token = token.map(|token| token.to_string());
+        let is_issued = matches!(reply, TokenReply::Issued(_));
+        let token = if is_issued { token.map(|token| token.to_string()) } else { None };
         Ok(SandboxDecision { reply, token, explanation, failed_allow })
     }
 

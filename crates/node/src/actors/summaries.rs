@@ -13,7 +13,9 @@ use crate::{audit::stats::Summarizer, limits::SUMMARY_LOOK_EVERY_MS};
 /// Runs one step if any work is due. The actor sends this to itself, so steps never overlap.
 pub(super) struct TakeTurn(Summarizer);
 
-pub(super) struct SummariesActor(pub(super) Arc<NodeContext>);
+pub(super) struct SummariesActor {
+    pub(super) node: Arc<NodeContext>,
+}
 
 impl Actor for SummariesActor {
     type Msg = TakeTurn;
@@ -25,7 +27,7 @@ impl Actor for SummariesActor {
         myself: ActorRef<TakeTurn>,
         (): (),
     ) -> Result<Threads<()>, ActorProcessingErr> {
-        myself.send_message(TakeTurn(Summarizer::new(self.0.audit.clone())))?;
+        myself.send_message(TakeTurn(Summarizer::new(self.node.audit.clone())))?;
         Ok(Threads::new("summaries", Capacity::new(1, 1))?)
     }
 
@@ -35,15 +37,18 @@ impl Actor for SummariesActor {
         TakeTurn(mut summarizer): TakeTurn,
         thread: &mut Threads<()>,
     ) -> Result<(), ActorProcessingErr> {
-        if !summarizer.has_work(&self.0.views.load().state) {
+        if !summarizer.has_work(&self.node.views.load().state) {
             let pause = Duration::from_millis(SUMMARY_LOOK_EVERY_MS);
             myself.send_after(pause, move || TakeTurn(summarizer));
             return Ok(());
         }
-        let turn = move || {
-            summarizer.take_turn();
-            TakeTurn(summarizer)
-        };
-        Ok(myself.send_message(thread.run((), 1, turn).await?)?)
+
+        let next_turn = thread
+            .run((), 1, move || {
+                summarizer.take_turn();
+                TakeTurn(summarizer)
+            })
+            .await?;
+        Ok(myself.send_message(next_turn)?)
     }
 }

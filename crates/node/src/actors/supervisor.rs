@@ -80,6 +80,7 @@ impl Supervisor {
             webhooks: Slot::default(),
             node,
         };
+
         let (root, finished) = Actor::spawn(None, SupervisorActor, actors.clone()).await?;
         Ok(Self { root, finished, actors })
     }
@@ -88,6 +89,7 @@ impl Supervisor {
     pub async fn stop(self) {
         self.actors.deliveries.drain().await;
         self.root.stop(None);
+
         let wait_max = Duration::from_millis(limits::ACTORS_STOP_MAX_MS);
         match timeout(wait_max, self.finished).await {
             Ok(Ok(())) => {}
@@ -173,7 +175,7 @@ impl Actors {
             Child::Archive => {
                 spawn(ArchiveActor, (node, self.archive.clone()), &Slot::default(), root).await
             }
-            Child::Summaries => spawn(SummariesActor(node), (), &Slot::default(), root).await,
+            Child::Summaries => spawn(SummariesActor { node }, (), &Slot::default(), root).await,
             Child::Rechecks => spawn(RechecksActor, node, &Slot::default(), root).await,
         }
     }
@@ -214,7 +216,8 @@ impl Actor for SupervisorActor {
     ) -> Result<SupervisorState, ActorProcessingErr> {
         let mut running = BTreeMap::new();
         for child in CHILDREN {
-            running.insert(actors.start(child, myself.get_cell()).await?.pid(), child);
+            let id = actors.start(child, myself.get_cell()).await?;
+            running.insert(id.pid(), child);
         }
         Ok(SupervisorState { actors, running, failures: BTreeMap::new() })
     }
@@ -249,9 +252,11 @@ impl Actor for SupervisorActor {
             _ => return Ok(()),
         };
         let Some(child) = state.running.remove(&actor.get_id().pid()) else { return Ok(()) };
+
         let failures = state.failures.entry(child).or_default();
         *failures += 1;
         warn!(?child, why = ?reason, failures = *failures, "an actor failed; restarting it");
+
         if *failures <= QUICK_RESTARTS_MAX {
             myself.send_message(child)?;
         } else {

@@ -104,17 +104,20 @@ impl TrustedKeys {
     ) -> Result<Arc<KeySet>, CacheError> {
         let has_key =
             |keys: &KeySet| key_id.is_none() || keys.iter().any(|key| key.id.as_deref() == key_id);
+
         match source {
             KeySource::Record(keys, skipped) => {
                 Ok(Arc::new(KeySet { keys: keys.to_vec(), skipped: skipped.to_vec() }))
             }
             KeySource::Url(org, url) => {
-                let fetch = || keys_at(self.fetcher.clone(), url.to_owned());
-                self.at_urls.get(org, url, has_key, fetch).await
+                self.at_urls
+                    .get(org, url, has_key, || keys_at(self.fetcher.clone(), url.to_owned()))
+                    .await
             }
             KeySource::Issuer(org, issuer) => {
-                let fetch = || keys_of(self.fetcher.clone(), issuer.to_owned());
-                self.of_issuers.get(org, issuer, has_key, fetch).await
+                self.of_issuers
+                    .get(org, issuer, has_key, || keys_of(self.fetcher.clone(), issuer.to_owned()))
+                    .await
             }
         }
     }
@@ -151,8 +154,10 @@ impl TrustedKeys {
         &self,
         provider: &IdentityProvider,
     ) -> Result<Arc<ProviderMetadata>, CacheError> {
-        let fetch = || metadata_of(self.fetcher.clone(), provider.issuer.clone());
-        self.providers.get(provider.org, &provider.issuer, |_| true, fetch).await
+        let IdentityProvider { org, issuer, .. } = provider;
+        self.providers
+            .get(*org, issuer, |_| true, || metadata_of(self.fetcher.clone(), issuer.clone()))
+            .await
     }
 
     /// Fetches a provider's discovery document, bypassing the cache. The caller must rate-limit.
@@ -164,8 +169,10 @@ impl TrustedKeys {
         &self,
         provider: &IdentityProvider,
     ) -> Result<Arc<ProviderMetadata>, CacheError> {
-        let fetch = || metadata_of(self.fetcher.clone(), provider.issuer.clone());
-        self.providers.refresh(provider.org, &provider.issuer, fetch).await
+        let IdentityProvider { org, issuer, .. } = provider;
+        self.providers
+            .refresh(*org, issuer, || metadata_of(self.fetcher.clone(), issuer.clone()))
+            .await
     }
 
     /// Fetches an issuer's application-specific keys, such as an Entra custom signing key. They are
@@ -179,11 +186,14 @@ impl TrustedKeys {
         issuer: &str,
         client_id: &str,
     ) -> Result<Arc<KeySet>, FetchFailure> {
-        let query = format!("?appid={}", String::from_iter(byte_serialize(client_id.as_bytes())));
+        let app_id: String = byte_serialize(client_id.as_bytes()).collect();
+        let query = format!("?appid={app_id}");
         let fetched = discovery::document(&self.fetcher, issuer, &query).await?;
+
         let url = discovery::text(&fetched.document, "jwks_uri")?;
         let url = if url.contains('?') { url.to_owned() } else { format!("{url}{query}") };
-        Ok(Arc::new(keys_at(self.fetcher.clone(), url).await?.0))
+        let (keys, _max_age_s) = keys_at(self.fetcher.clone(), url).await?;
+        Ok(Arc::new(keys))
     }
 
     /// Fetches a provider's keys, bypassing the cache. The caller must rate-limit.
@@ -195,14 +205,16 @@ impl TrustedKeys {
         &self,
         provider: &IdentityProvider,
     ) -> Result<Arc<KeySet>, CacheError> {
-        let fetch = || keys_of(self.fetcher.clone(), provider.issuer.clone());
-        self.of_issuers.refresh(provider.org, &provider.issuer, fetch).await
+        let IdentityProvider { org, issuer, .. } = provider;
+        self.of_issuers
+            .refresh(*org, issuer, || keys_of(self.fetcher.clone(), issuer.clone()))
+            .await
     }
 }
 
 async fn keys_at(fetcher: Fetcher, url: String) -> FetchResult<KeySet> {
-    let fetched = fetcher.get(&url).await;
-    let fetched = fetched.map_err(|error| FetchFailure::of("the key set", &error))?;
+    let fetched =
+        fetcher.get(&url).await.map_err(|error| FetchFailure::of("the key set", &error))?;
     let keys = discovery::keys_of(&fetched.document)?;
     Ok((KeySet::read(keys, limits::FETCHED_KEYS_MAX), fetched.max_age_s))
 }

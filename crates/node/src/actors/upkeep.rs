@@ -27,11 +27,14 @@ impl KeyUse {
     /// Records only a key's first use in each second, to avoid contended writes. Drops the update
     /// if [`limits::KEY_USES_REMEMBERED_MAX`] other keys are already buffered.
     pub fn note(&self, key: ApiKeyId, at: Millis) {
-        let is_news = |uses: &OrdMap<ApiKeyId, Millis>| match uses.get(&key) {
+        let uses = self.0.load();
+        let needs_update = match uses.get(&key) {
             Some(last) => last / 1000 != at / 1000,
             None => uses.len() < limits::KEY_USES_REMEMBERED_MAX,
         };
-        if is_news(&self.0.load()) {
+        drop(uses);
+
+        if needs_update {
             self.0.rcu(|uses| uses.update(key, at));
         }
     }
@@ -76,6 +79,7 @@ impl Actor for UpkeepActor {
         if let Err(error) = state.sweep().await {
             warn!(%error, "failed to remove expired records; retrying in a second");
         }
+
         if !state.node.can_serve() {
             return Ok(());
         }

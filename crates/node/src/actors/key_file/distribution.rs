@@ -44,7 +44,7 @@ pub(super) async fn with_file<T: Send + 'static>(
 ) -> T {
     let file = Arc::clone(&node.key_file);
     match tokio::task::spawn_blocking(move || work(&file)).await {
-        Ok(done) => done,
+        Ok(output) => output,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
         // The runtime is shutting down, and is about to drop this task too.
         Err(_) => std::future::pending().await,
@@ -61,6 +61,7 @@ async fn fetch(node: &NodeContext, version: u32, voters: Vec<u64>) -> Result<(),
     if node.key_file.get(version).is_some() {
         return Ok(());
     }
+
     // Check first: each fetch is audited, so a node with a read-only key file would add an event on
     // every retry.
     with_file(node, KeyFile::check_writable).await?;
@@ -72,7 +73,11 @@ async fn fetch(node: &NodeContext, version: u32, voters: Vec<u64>) -> Result<(),
             break;
         }
     }
-    node.key_file.get(version).map(drop).ok_or(FetchError::NotSent(version))
+
+    if node.key_file.get(version).is_none() {
+        return Err(FetchError::NotSent(version));
+    }
+    Ok(())
 }
 
 /// Asks `voter` to fetch a key from this node. Returns whether it did so in time.
@@ -92,11 +97,15 @@ pub(super) async fn offer(node: &NodeContext, voter: u64, version: u32) -> Resul
 pub struct KeyOffers(pub Arc<NodeContext>);
 
 impl QueryHandler for KeyOffers {
-    fn answer(&self, from: u64, question: Vec<u8>) -> QueryFuture {
+    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
         let node = Arc::clone(&self.0);
         Box::pin(async move {
-            let version = question.try_into().ok().filter(|_| node.handle.is_voter(from))?;
-            match fetch(&node, u32::from_be_bytes(version), vec![from]).await {
+            let version = u32::from_be_bytes(query.try_into().ok()?);
+            if !node.handle.is_voter(from) {
+                return None;
+            }
+
+            match fetch(&node, version, vec![from]).await {
                 Ok(()) => Some(Vec::new()),
                 Err(FetchError::File(error)) => Some(error.to_string().into_bytes()),
                 Err(FetchError::NotSent(_)) => None,

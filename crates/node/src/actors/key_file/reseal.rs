@@ -18,7 +18,8 @@ use crate::{
 
 /// Re-encrypts every secret that still uses a retired key.
 pub(super) async fn all(node: &NodeContext) -> Result<(), CommandError> {
-    let (view, active) = (node.views.load_full(), node.key_file.active()?);
+    let view = node.views.load_full();
+    let active = node.key_file.active()?;
     let resealed: Vec<Resealed> = with_file(node, move |file| {
         view.state.stored_secrets().filter_map(|secret| reseal(file, &active, secret)).collect()
     })
@@ -38,15 +39,27 @@ fn batch_len(secrets: &[Resealed]) -> usize {
 
 /// Returns `None` if the secret is up to date, or its key was lost before a restore.
 fn reseal(file: &KeyFile, active: &Key, secret: StoredSecret) -> Option<Resealed> {
-    key_version_of(&secret.sealed).filter(|version| *version < active.version())?;
+    if key_version_of(&secret.sealed)? >= active.version() {
+        return None;
+    }
+
     let aad = secret.owner.associated_data();
     let new = active.seal(&aad, &file.open(&aad, &secret.sealed).ok()?);
     Some(Resealed { location: secret.location, old: secret.sealed, new })
 }
 
-/// The last pass this node completed as leader: the key version, and whether it was the final pass.
+/// One pass over all secrets.
+#[derive(PartialEq, Eq)]
+struct Pass {
+    key_version: u32,
+    is_final: bool,
+}
+
+/// The last pass this node completed as leader.
 #[derive(Default)]
-pub(in crate::actors) struct ResealProgress(Option<(u32, bool)>);
+pub(in crate::actors) struct ResealProgress {
+    completed: Option<Pass>,
+}
 
 impl ResealProgress {
     /// On the leader, runs one pass after a rotation in case the request was interrupted, then a
@@ -56,11 +69,14 @@ impl ResealProgress {
         node: &NodeContext,
     ) -> Result<(), CommandError> {
         let KeyVersions { active, rotated_at, .. } = node.views.load().state.key_versions;
-        let is_final = |at: u64| clock::now_ms().abs_diff(at) > limits::REQUEST_TIMEOUT_S * 1_000;
-        let due = rotated_at.map(|at| (active, is_final(at)));
-        if self.0 != due && node.handle.leads() {
+        let due = rotated_at.map(|at| Pass {
+            key_version: active,
+            is_final: clock::now_ms().abs_diff(at) > limits::REQUEST_TIMEOUT_S * 1_000,
+        });
+
+        if self.completed != due && node.handle.leads() {
             all(node).await?;
-            self.0 = due;
+            self.completed = due;
         }
         Ok(())
     }

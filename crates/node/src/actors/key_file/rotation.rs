@@ -4,13 +4,12 @@
 //! every quorum can supply the key. A crash before that entry leaves only an unused key behind.
 //! After it, the keys actors complete the rotation.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use authrai_core::{
     Millis, Rejection,
-    id::SigningKeyId,
     key_file::{ActivateKeyVersion, ReserveKeyVersion},
-    signing_key::RetireSigningKey,
+    signing_key::{RetireSigningKey, SigningKey},
 };
 use futures_util::future::join_all;
 
@@ -67,14 +66,20 @@ pub async fn rotate(
     context: RequestContext,
 ) -> Result<Completed<Rotation>, RotationError> {
     let version = reserve(node, context.clone()).await?;
-    let key = distribution::with_file(node, move |file| file.generate(version)).await;
-    let key = key.map_err(|error| RotationError::NotStored(node.id, error.to_string()))?;
+    let key = distribution::with_file(node, move |file| file.generate(version))
+        .await
+        .map_err(|error| RotationError::NotStored(node.id, error.to_string()))?;
     let voters = distribute(node, version).await?;
+
     let log_key = node.log_signer.new_key(&node.views.load().state, &key);
     let activate = ActivateKeyVersion { version, log_key };
     let activated = node.proposals.propose(context.clone(), activate).await?;
-    let at = activated.value.rotated_at.filter(|_| activated.value.active == version);
-    let rotation = Rotation { version, at: at.ok_or(RotationError::Superseded)?, voters };
+    if activated.value.active != version {
+        return Err(RotationError::Superseded);
+    }
+    let at = activated.value.rotated_at.ok_or(RotationError::Superseded)?;
+    let rotation = Rotation { version, at, voters };
+
     let finish = async {
         wait_applied(node, activated.index).await?;
         retire_signing_keys(node, context, &rotation).await?;
@@ -94,27 +99,34 @@ async fn reserve(node: &NodeContext, context: RequestContext) -> Result<u32, Com
 }
 
 async fn wait_applied(node: &NodeContext, index: u64) -> Result<(), CommandError> {
-    let applied = node.handle.wait_applied(index, STEP_TIMEOUT).await;
-    applied.map_err(|_| CommandError::NotReady("it is lagging behind the leader"))
+    node.handle
+        .wait_applied(index, STEP_TIMEOUT)
+        .await
+        .map_err(|_| CommandError::NotReady("it is lagging behind the leader"))
 }
 
 async fn distribute(node: &NodeContext, version: u32) -> Result<Voters, RotationError> {
     let others = node.handle.other_voters();
     let offers = others.iter().map(|voter| distribution::offer(node, *voter, version));
     let results = join_all(offers).await;
-    let (mut updated, mut absent) = (vec![node.id], Vec::new());
-    for (voter, stored) in others.into_iter().zip(results) {
-        match stored.map_err(|cause| RotationError::NotStored(voter, cause))? {
-            true => updated.push(voter),
-            false => absent.push(voter),
+
+    let mut updated = vec![node.id];
+    let mut absent = Vec::new();
+    for (voter, result) in others.into_iter().zip(results) {
+        let is_stored = result.map_err(|cause| RotationError::NotStored(voter, cause))?;
+        if is_stored {
+            updated.push(voter);
+        } else {
+            absent.push(voter);
         }
     }
     updated.sort_unstable();
     absent.sort_unstable();
-    match updated.len() > absent.len() {
-        true => Ok(Voters { updated, absent }),
-        false => Err(RotationError::NoMajority(absent)),
+
+    if updated.len() <= absent.len() {
+        return Err(RotationError::NoMajority(absent));
     }
+    Ok(Voters { updated, absent })
 }
 
 /// Retires the signing keys that are encrypted on disk with the old key. Running voters first get
@@ -124,21 +136,31 @@ async fn retire_signing_keys(
     context: RequestContext,
     rotation: &Rotation,
 ) -> Result<(), CommandError> {
-    let old_keys = || -> Vec<(u64, SigningKeyId)> {
-        let view = node.views.load();
-        let signing = view.state.signing_keys.values().filter(|key| key.can_sign());
-        signing.filter(|key| key.created_at <= rotation.at).map(|key| (key.node, key.id)).collect()
-    };
-    let is_replaced =
-        |_: &u64| !old_keys().iter().any(|(owner, _)| rotation.voters.updated.contains(owner));
     let mut applied = node.handle.applied_watch();
+    let replaced = applied.wait_for(|_| {
+        !old_signing_keys(node, rotation)
+            .iter()
+            .any(|key| rotation.voters.updated.contains(&key.node))
+    });
     // A slower voter replaces its key once it sees that it was retired.
-    let _ = tokio::time::timeout(STEP_TIMEOUT, applied.wait_for(is_replaced)).await;
-    for (_, id) in old_keys() {
-        match node.proposals.propose(context.clone(), RetireSigningKey(id)).await {
+    let _ = tokio::time::timeout(STEP_TIMEOUT, replaced).await;
+
+    for key in old_signing_keys(node, rotation) {
+        match node.proposals.propose(context.clone(), RetireSigningKey(key.id)).await {
             Ok(_) | Err(CommandError::Refused(Rejection::NotFound(_))) => {}
             Err(error) => return Err(error),
         }
     }
     Ok(())
+}
+
+/// Returns the keys that can still sign, but predate the rotation.
+fn old_signing_keys(node: &NodeContext, rotation: &Rotation) -> Vec<Arc<SigningKey>> {
+    let view = node.views.load();
+    view.state
+        .signing_keys
+        .values()
+        .filter(|key| key.can_sign() && key.created_at <= rotation.at)
+        .cloned()
+        .collect()
 }
