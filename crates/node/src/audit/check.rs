@@ -41,15 +41,17 @@ impl ChainCheck {
     /// shutdown, or if the next events were pruned in the meantime.
     pub fn advance(&mut self) -> Result<Option<Verdict>, AuditError> {
         let length = self.chain.state.head.seq;
-        let first_bad_seq =
-            match self.check_up_to(length.min(self.reached.seq + AUDIT_VERIFY_TURN_RECORDS)) {
-                Ok(()) if self.reached.seq < length => return Ok(None),
-                Ok(()) => (self.reached != self.chain.state.head).then_some(length.max(1)),
-                Err(AuditError::Damaged { seq, .. }) => Some(seq),
-                Err(AuditError::Lost(_)) => Some(self.reached.seq + 1),
-                Err(error) => return Err(error),
-            };
-        let (first_seq, head_hash) = (self.chain.state.first_seq(), self.chain.state.head.hash);
+        let batch_end = length.min(self.reached.seq + AUDIT_VERIFY_TURN_RECORDS);
+        let first_bad_seq = match self.check_up_to(batch_end) {
+            Ok(()) if self.reached.seq < length => return Ok(None),
+            Ok(()) => (self.reached != self.chain.state.head).then_some(length.max(1)),
+            Err(AuditError::Damaged { seq, .. }) => Some(seq),
+            Err(AuditError::Lost(_)) => Some(self.reached.seq + 1),
+            Err(error) => return Err(error),
+        };
+
+        let first_seq = self.chain.state.first_seq();
+        let head_hash = self.chain.state.head.hash;
         Ok(Some(Verdict { first_seq, length, head_hash, first_bad_seq }))
     }
 
@@ -65,11 +67,13 @@ impl ChainCheck {
 
     /// Adds the next record. The error describes how it is damaged.
     fn add(&mut self, record: &[u8]) -> Result<(), String> {
-        let (seq, prev_hash) = (self.reached.seq + 1, self.reached.hash);
-        let (hash, text) = chain::split(record).map_err(|broken| broken.to_string())?;
+        let seq = self.reached.seq + 1;
+        let prev_hash = self.reached.hash;
+        let (hash, text) = chain::split(record).map_err(|error| error.to_string())?;
         if chain::append(&mut self.reached, text.as_bytes()) != record {
             return Err("its hashes do not match the events".into());
         }
+
         Entry { seq, prev_hash, hash, text: text.to_owned() }.fields().map(drop)
     }
 }

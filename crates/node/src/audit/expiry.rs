@@ -20,7 +20,9 @@ impl AuditLog {
     /// each.
     pub async fn count_before(&self, chains: &[Tenant], cutoff: Millis) -> Expired {
         let deadline = Instant::now() + Duration::from_secs(AUDIT_EXPIRY_COUNT_MAX_S);
-        let (mut events, mut counted) = (0, 0);
+        let mut events = 0;
+        let mut chains_counted = 0;
+
         for tenant in chains {
             if Instant::now() >= deadline {
                 break;
@@ -29,9 +31,11 @@ impl AuditLog {
                 query::first_seq_at(&chain, cutoff).map(|kept| kept - chain.state.first_seq())
             });
             if let Ok(count) = count.await {
-                (events, counted) = (events + count, counted + 1);
+                events += count;
+                chains_counted += 1;
             }
         }
-        Expired { events, is_exact: counted == chains.len() }
+
+        Expired { events, is_exact: chains_counted == chains.len() }
     }
 }

@@ -39,9 +39,10 @@ impl Export {
             return Err(AuditError::Lost(gap));
         }
 
-        let reads_max = match filter.is_costly() {
-            true => AUDIT_SCAN_MAX_RECORDS,
-            false => AUDIT_CHUNK_MAX_RECORDS as u64,
+        let reads_max = if filter.is_costly() {
+            AUDIT_SCAN_MAX_RECORDS
+        } else {
+            AUDIT_CHUNK_MAX_RECORDS as u64
         };
         Ok(Self { search, format, reads_max, progress: Progress::Start })
     }
@@ -83,9 +84,10 @@ impl Export {
         if self.progress == Progress::Done {
             return Ok(None);
         }
+
         let mut budget = AUDIT_SCAN_MAX_RECORDS;
-        let (records, bytes) = (AUDIT_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES);
-        let (entries, stopped) = self.search.take(records, bytes, &mut budget)?;
+        let (entries, stopped) =
+            self.search.take(AUDIT_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES, &mut budget)?;
         let ended = matches!(stopped, Some(SearchStep::End));
         let piece = match self.format {
             Format::Json => self.json(&entries, ended),
@@ -93,22 +95,25 @@ impl Export {
             Format::Ocsf => self.ocsf(&entries)?,
             Format::Csv => self.csv(&entries)?,
         };
-        self.progress = match (ended, entries.is_empty(), &self.progress) {
-            (true, ..) => Progress::Done,
-            (false, true, Progress::Start) if self.format == Format::Json => Progress::Start,
-            (false, ..) => Progress::Rows,
-        };
+
+        if ended {
+            self.progress = Progress::Done;
+        } else if !entries.is_empty() || self.format != Format::Json {
+            // A JSON array is opened only together with its first event.
+            self.progress = Progress::Rows;
+        }
         Ok(Some(piece))
     }
 
     /// Writes `[` before the first event, `,` before each later one, and `]` after the last.
     fn json(&self, entries: &[Entry], ended: bool) -> Vec<u8> {
         let mut out = Vec::new();
-        for (place, entry) in entries.iter().enumerate() {
-            let first = place == 0 && self.progress == Progress::Start;
+        for (index, entry) in entries.iter().enumerate() {
+            let first = index == 0 && self.progress == Progress::Start;
             out.push(if first { b'[' } else { b',' });
             out.extend_from_slice(entry.json().as_bytes());
         }
+
         if ended {
             if entries.is_empty() && self.progress == Progress::Start {
                 out.push(b'[');
@@ -120,29 +125,35 @@ impl Export {
 
     fn ocsf(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
         let chain = &self.search.reader.chain;
-        let converted = entries.iter().map(|entry| {
-            let object = ocsf::convert(chain.tenant, &entry.json());
-            object.map(|it| it.to_string()).map_err(|what| chain.damaged(entry.seq, what))
-        });
-        Ok(lines(converted.collect::<Result<Vec<_>, _>>()?))
+        let mut objects = Vec::new();
+        for entry in entries {
+            let object = ocsf::convert(chain.tenant, &entry.json())
+                .map_err(|what| chain.damaged(entry.seq, what))?;
+            objects.push(object.to_string());
+        }
+        Ok(lines(objects))
     }
 
     fn csv(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
-        let (mut out, chain) = (table::writer(), &self.search.reader.chain);
-        let written = |result: csv::Result<()>| {
-            result.map_err(|error| AuditError::Disk(format!("failed to write a CSV row: {error}")))
-        };
+        let chain = &self.search.reader.chain;
+        let mut out = table::writer();
         if self.progress == Progress::Start {
-            written(out.write_record(table::HEADER))?;
+            out.write_record(table::HEADER).map_err(csv_error)?;
         }
+
         for entry in entries {
             let fields = entry.fields().map_err(|what| chain.damaged(entry.seq, what))?;
-            let (prev_hash, hash) = (hex::encode(entry.prev_hash), hex::encode(entry.hash));
+            let prev_hash = hex::encode(entry.prev_hash);
+            let hash = hex::encode(entry.hash);
             let cells = table::cells(&fields, &prev_hash, &hash, &entry.text);
-            written(out.write_record(cells))?;
+            out.write_record(cells).map_err(csv_error)?;
         }
         out.into_inner().map_err(|error| AuditError::Disk(error.to_string()))
     }
+}
+
+fn csv_error(error: impl std::fmt::Display) -> AuditError {
+    AuditError::Disk(format!("failed to write a CSV row: {error}"))
 }
 
 /// Terminates each string with a newline.

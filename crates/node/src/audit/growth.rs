@@ -24,13 +24,18 @@ use crate::{
 /// Returns the current growth of every chain in `state`, or `None` if the node has no events yet or
 /// cannot read one. Blocks, and reads O(log n) events per chain.
 pub fn growths(journal: &Journal, state: &State) -> Option<Vec<Growth>> {
-    let (records, now) = (Arc::new(journal.clone()), now_ms().max(state.clock));
-    let chain = |tenant| Chain::new(records.clone(), state, tenant);
-    let period_s = period_s(&chain(Tenant::SYSTEM), now).ok()?;
+    let records = Arc::new(journal.clone());
+    let now = now_ms().max(state.clock);
+    let system_chain = Chain::new(records.clone(), state, Tenant::SYSTEM);
+    let period_s = period_s(&system_chain, now).ok()?;
     let event_bytes = event_bytes(journal.disk_usage());
-    let of_tenant =
-        |tenant: &Tenant| growth(&chain(*tenant), state, now, period_s, event_bytes).ok();
-    state.chains.keys().map(of_tenant).collect()
+
+    let mut growths = Vec::new();
+    for &tenant in state.chains.keys() {
+        let chain = Chain::new(records.clone(), state, tenant);
+        growths.push(growth(&chain, state, now, period_s, event_bytes).ok()?);
+    }
+    Some(growths)
 }
 
 /// Returns the mean disk space per event, measured on journal segments with this many `events` and
@@ -42,13 +47,14 @@ fn event_bytes((events, bytes): (u64, u64)) -> u64 {
 }
 
 /// Returns the period over which rates are measured: a day, unless the cluster is younger.
-fn period_s(own: &Chain, now: Millis) -> Result<u64, AuditError> {
-    if own.state.pruned.seq > 0 {
+fn period_s(system: &Chain, now: Millis) -> Result<u64, AuditError> {
+    if system.state.pruned.seq > 0 {
         return Ok(AUDIT_GROWTH_PERIOD_MAX_S);
     }
+
     // Bootstrap events have no timestamp.
-    let first = first_seq_at(own, 1)?;
-    Ok(age_s(own, first, now)?.clamp(AUDIT_GROWTH_PERIOD_MIN_S, AUDIT_GROWTH_PERIOD_MAX_S))
+    let first = first_seq_at(system, 1)?;
+    Ok(age_s(system, first, now)?.clamp(AUDIT_GROWTH_PERIOD_MIN_S, AUDIT_GROWTH_PERIOD_MAX_S))
 }
 
 /// Returns one chain's growth. With a retention period, the chain levels off once it holds one
@@ -66,6 +72,7 @@ fn growth(
     let head = chain.state.head.seq;
     let recent = head + 1 - first_seq_at(chain, now.saturating_sub(period_s * 1_000))?;
     let events_per_s = recent as f64 / period_s as f64;
+
     let needed = state.prunable_seq(chain.tenant).max(chain.state.pruned.seq) + 1;
     let needed_age_s = if needed <= head { age_s(chain, needed, now)? } else { 0 };
     let lasts_s = match retention_s {
@@ -75,6 +82,7 @@ fn growth(
         }
         Some(_) | None => f64::INFINITY,
     };
+
     Ok(Growth { bytes_per_s: events_per_s * event_bytes as f64, lasts_s })
 }
 

@@ -36,11 +36,14 @@ const OTHER_EVENTS: [&str; 8] = [
 /// its `token.issued` event is not among the [`AUDIT_ISSUANCE_MAX_RECORDS`] events around position
 /// `near`.
 pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Key>>, AuditError> {
-    let (id, step) = (token.to_string(), AUDIT_CHUNK_MAX_RECORDS as u64);
+    let id = token.to_string();
+    let step = AUDIT_CHUNK_MAX_RECORDS as u64;
     let windows = (0..AUDIT_ISSUANCE_MAX_RECORDS / 2 / step).flat_map(|nth| {
-        let (later, earlier) = (near + nth * step, near.saturating_sub(nth * step));
+        let later = near + nth * step;
+        let earlier = near.saturating_sub(nth * step);
         [later..later + step, earlier.saturating_sub(step)..earlier]
     });
+
     let mut reader = EventReader::new(chain.clone());
     for window in windows {
         for seq in mentions(chain, window, &id)? {
@@ -48,8 +51,9 @@ pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Ke
             if fields.event == "token.issued" && fields.token_id.as_ref() == Some(&id) {
                 let events = OTHER_EVENTS.map(|name| Key::Tag(name_tag(name)));
                 let mut conditions = vec![events.into_iter().chain([Key::At(seq)]).collect()];
-                let agent = fields.agent_id.and_then(|id| id.parse().ok());
-                conditions.extend(agent.map(|agent| vec![Key::Tag(agent_tag(agent))]));
+                if let Some(agent) = fields.agent_id.and_then(|id| id.parse().ok()) {
+                    conditions.push(vec![Key::Tag(agent_tag(agent))]);
+                }
                 return Ok(conditions);
             }
         }
@@ -61,7 +65,9 @@ pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Ke
 /// the token, the caller falls back to a scan, which reports it.
 fn mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, AuditError> {
     let end = window.end.min(chain.state.head.seq + 1);
-    let (mut next, mut found) = (window.start.max(chain.state.first_seq()), Vec::new());
+    let mut next = window.start.max(chain.state.first_seq());
+    let mut seqs = Vec::new();
+
     while next < end {
         if let Some(gap) = chain.gap_at(next) {
             next = gap.last + 1;
@@ -69,11 +75,13 @@ fn mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, Aud
         }
 
         for (seq, record) in chain.read(next, (end - next) as usize)? {
-            found.extend(split(&record).is_ok_and(|(_, text)| text.contains(id)).then_some(seq));
+            if split(&record).is_ok_and(|(_, text)| text.contains(id)) {
+                seqs.push(seq);
+            }
             next = seq + 1;
         }
     }
-    Ok(found)
+    Ok(seqs)
 }
 
 #[cfg(test)]

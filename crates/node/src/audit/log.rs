@@ -117,10 +117,7 @@ impl AuditLog {
         span: Span<u64>,
     ) -> Result<Page, QueryError> {
         let _permit = self.waiting_permit(tenant)?;
-        let records = match filter.is_costly() {
-            true => AUDIT_SCAN_MAX_RECORDS,
-            false => span.limit as u64,
-        };
+        let records = if filter.is_costly() { AUDIT_SCAN_MAX_RECORDS } else { span.limit as u64 };
         self.read(tenant, cost(records), move |chain| query::page(chain, &filter, order, span))
             .await
     }
@@ -149,7 +146,7 @@ impl AuditLog {
         format: Format,
     ) -> Result<Export, AuditError> {
         // A token filter first has to scan for the token's first event.
-        let cost = cost(filter.token.map_or(0, |_| AUDIT_SCAN_MAX_RECORDS));
+        let cost = cost(if filter.token.is_some() { AUDIT_SCAN_MAX_RECORDS } else { 0 });
         self.read(tenant, cost, move |chain| Export::new(chain, &filter, format)).await
     }
 
@@ -161,8 +158,7 @@ impl AuditLog {
     ) -> Result<Option<(Vec<u8>, Export)>, AuditError> {
         loop {
             let cost = cost(export.reads_max);
-            let read = self.run(tenant, cost, move || (export.piece(), export));
-            let (piece, rest) = read.await?;
+            let (piece, rest) = self.run(tenant, cost, move || (export.piece(), export)).await?;
             match piece? {
                 None => return Ok(None),
                 Some(piece) if piece.is_empty() => export = rest,
@@ -217,12 +213,15 @@ impl AuditLog {
         if self.head(tenant) <= after {
             return Ok(Vec::new());
         }
-        let read = move |chain| {
+
+        self.read(tenant, cost(records_max as u64), move |chain| {
             let filter = Filter { after_seq: Some(after), ..Filter::default() };
             let mut budget = u64::MAX;
-            Ok(Search::new(chain, &filter)?.take(records_max, bytes_max, &mut budget)?.0)
-        };
-        self.read(tenant, cost(records_max as u64), read).await
+            let mut search = Search::new(chain, &filter)?;
+            let (entries, _) = search.take(records_max, bytes_max, &mut budget)?;
+            Ok(entries)
+        })
+        .await
     }
 
     /// Returns the timestamp of event `seq`.
@@ -247,7 +246,7 @@ impl AuditLog {
         work: impl Fn(Chain) -> Result<T, E> + Send + 'static,
     ) -> Result<T, E> {
         let log = self.clone();
-        let until_settled = move || {
+        self.run(tenant, cost, move || {
             let mut chain = log.chain(tenant);
             loop {
                 match work(chain.clone()) {
@@ -255,8 +254,8 @@ impl AuditLog {
                     Err(error) => chain = log.pruned_since(&chain).ok_or(error)?,
                 }
             }
-        };
-        self.run(tenant, cost, until_settled).await?
+        })
+        .await?
     }
 
     /// Returns the current chain if it has been pruned or removed since `earlier`.
@@ -283,11 +282,12 @@ impl AuditLog {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, AuditError> {
         let slot = self.readers.take(tenant.org, cost).await;
-        let done = tokio::task::spawn_blocking(move || {
+        let task = tokio::task::spawn_blocking(move || {
             let _slot = slot;
             work()
         });
-        match done.await {
+
+        match task.await {
             Ok(result) => Ok(result),
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => Err(AuditError::Closed),

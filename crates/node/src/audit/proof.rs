@@ -75,19 +75,24 @@ impl Prover {
 
     pub(super) fn head_at(&mut self, seq: u64) -> Result<Head, AuditError> {
         let state = self.chain.state.clone();
-        if let Some(known) = [&state.head, &state.pruned].into_iter().find(|it| it.seq == seq) {
-            return Ok(known.clone());
+        if let Some(head) = [&state.head, &state.pruned].into_iter().find(|head| head.seq == seq) {
+            return Ok(head.clone());
         }
         self.chain.check_kept_after(seq)?;
         if seq > state.head.seq {
             return Err(self.chain.damaged(seq, "it is missing"));
         }
-        let levels = (0..u64::BITS).rev().filter(|level| (seq >> level) % 2 == 1);
-        let edge = levels.map(|level| self.subtree(Subtree { level, index: (seq >> level) - 1 }));
-        let head = Head { seq, edge: edge.collect::<Result<_, _>>()?, hash: self.event_hash(seq)? };
+
+        let edge = (0..u64::BITS)
+            .rev()
+            .filter(|level| (seq >> level) % 2 == 1)
+            .map(|level| self.subtree(Subtree { level, index: (seq >> level) - 1 }))
+            .collect::<Result<_, _>>()?;
+        let head = Head { seq, edge, hash: self.event_hash(seq)? };
+
         // The last event's inclusion path covers its hash, and the consistency proof covers the
         // edge.
-        let path = tree::inclusion_proof(seq - 1, seq, |it| self.subtree(it))?;
+        let path = tree::inclusion_proof(seq - 1, seq, |subtree| self.subtree(subtree))?;
         let is_last =
             tree::proves_inclusion(tree::leaf(&head.hash), seq - 1, seq, &path, &head.root());
         self.check(seq, is_last)?;
@@ -101,12 +106,12 @@ impl Prover {
         size: u64,
     ) -> Result<(Entry, Vec<Hash>), AuditError> {
         let entry = EventReader::new(self.chain.clone()).entry(seq)?;
-        let (index, root) = (seq.saturating_sub(1), self.head_at(size)?.root());
-        let path = tree::inclusion_proof(index, size, |it| self.subtree(it))?;
-        self.check(
-            seq,
-            tree::proves_inclusion(tree::leaf(&entry.hash), index, size, &path, &root),
-        )?;
+        let index = seq.saturating_sub(1);
+        let root = self.head_at(size)?.root();
+        let path = tree::inclusion_proof(index, size, |subtree| self.subtree(subtree))?;
+
+        let leaf = tree::leaf(&entry.hash);
+        self.check(seq, tree::proves_inclusion(leaf, index, size, &path, &root))?;
         Ok((entry, path))
     }
 
@@ -116,25 +121,26 @@ impl Prover {
         if from == 0 || from == to {
             return Ok(Vec::new());
         }
-        let (older, newer) = (self.head_at(from)?, self.head_at(to)?);
+
+        let older = self.head_at(from)?;
+        let newer = self.head_at(to)?;
         self.link(&older, &newer)
     }
 
     /// Returns the consistency proof between two heads.
     fn link(&mut self, older: &Head, newer: &Head) -> Result<Vec<Hash>, AuditError> {
-        let proof = tree::consistency_proof(older.seq, newer.seq, |it| self.subtree(it))?;
-        let (from, to) = ((older.seq, &older.root()), (newer.seq, &newer.root()));
+        let proof = tree::consistency_proof(older.seq, newer.seq, |subtree| self.subtree(subtree))?;
+        let from = (older.seq, &older.root());
+        let to = (newer.seq, &newer.root());
         self.check(older.seq, tree::proves_consistency(from, to, &proof))?;
         Ok(proof)
     }
 
-    fn check(&self, seq: u64, holds: bool) -> Result<(), AuditError> {
-        match holds {
-            true => Ok(()),
-            false => {
-                Err(self.chain.damaged(seq, "its proof does not lead to the root of the tree"))
-            }
+    fn check(&self, seq: u64, is_valid: bool) -> Result<(), AuditError> {
+        if !is_valid {
+            return Err(self.chain.damaged(seq, "its proof does not lead to the root of the tree"));
         }
+        Ok(())
     }
 
     /// Returns a subtree's root. The state retains every pruned subtree that a proof can need.
@@ -144,6 +150,7 @@ impl Prover {
         if let Some(root) = in_state.or_else(|| self.roots.get(&subtree).copied()) {
             return Ok(root);
         }
+
         let end = subtree.end();
         let root = match subtree.halves() {
             None => tree::leaf(&self.event_hash(end)?),
@@ -157,6 +164,7 @@ impl Prover {
                     .ok_or_else(|| self.chain.damaged(end, "it is missing a tree hash"))?,
             },
         };
+
         self.roots.insert(subtree, root);
         Ok(root)
     }
@@ -171,9 +179,8 @@ impl Prover {
         if !self.event_hashes.contains_key(&seq) {
             let count = seq.next_multiple_of(1 << STORED_LEVEL) - seq + 1;
             for (seq, record) in self.chain.read(seq, count as usize)? {
-                let split = chain::split(&record);
-                let (hash, _) =
-                    split.map_err(|error| self.chain.damaged(seq, error.to_string()))?;
+                let (hash, _) = chain::split(&record)
+                    .map_err(|error| self.chain.damaged(seq, error.to_string()))?;
                 self.event_hashes.insert(seq, hash);
             }
         }

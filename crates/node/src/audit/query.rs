@@ -62,24 +62,31 @@ pub struct Filter {
 impl Filter {
     /// Translates the filter into conditions on `chain`'s posting lists.
     fn conditions(&self, chain: &Chain) -> Result<Vec<Vec<Key>>, AuditError> {
-        let resource = self.resource.as_deref().map(|it| resource::tags(chain, it)).transpose()?;
+        let resource_tags = match &self.resource {
+            Some(resource) => resource::tags(chain, resource)?,
+            None => Vec::new(),
+        };
         let tags: [Vec<Vec<u8>>; 8] = [
             self.events.iter().copied().map(name_tag).collect(),
             self.agent.into_iter().map(agent_tag).collect(),
             self.about.as_deref().map(about_tags).unwrap_or_default(),
-            Vec::from_iter(self.actor.as_deref().map(actor_tag)),
-            resource.unwrap_or_default(),
+            self.actor.iter().map(|actor| actor_tag(actor)).collect(),
+            resource_tags,
             self.scope.as_deref().map(scope_tags).unwrap_or_default(),
-            Vec::from_iter(self.tool.as_deref().map(tool_tag)),
-            Vec::from_iter(self.request_id.as_deref().map(request_tag)),
+            self.tool.iter().map(|tool| tool_tag(tool)).collect(),
+            self.request_id.iter().map(|id| request_tag(id)).collect(),
         ];
-        let tags = tags.into_iter().filter(|tags| !tags.is_empty());
-        let mut all: Vec<_> = tags.map(|tags| tags.into_iter().map(Key::Tag).collect()).collect();
+
+        let mut conditions: Vec<_> = tags
+            .into_iter()
+            .filter(|tags| !tags.is_empty())
+            .map(|tags| tags.into_iter().map(Key::Tag).collect())
+            .collect();
         if let Some(token) = self.token {
             let near = first_seq_at(chain, token.minted_at_ms())?;
-            all.extend(issuance::conditions(chain, token, near)?);
+            conditions.extend(issuance::conditions(chain, token, near)?);
         }
-        Ok(all)
+        Ok(conditions)
     }
 
     /// Whether a page can spend its whole budget on events that do not match.
@@ -94,12 +101,15 @@ impl Filter {
 
     /// The time range of possible matches: inclusive start, exclusive end.
     fn times(&self) -> (Option<u64>, Option<u64>) {
+        let Some(token) = self.token else { return (self.from_ms, self.to_ms) };
+
         let slack_ms = AUDIT_TOKEN_SLACK_S * 1_000;
-        let created = self.token.map(TokenId::minted_at_ms);
-        let earliest = created.map(|at| at.saturating_sub(slack_ms));
-        let latest = created.map(|at| at + TTL_MAX_S * 1_000 + slack_ms);
-        let to = [self.to_ms, latest].into_iter().flatten().min();
-        (self.from_ms.max(earliest), to)
+        let earliest = token.minted_at_ms().saturating_sub(slack_ms);
+        let latest = token.minted_at_ms() + TTL_MAX_S * 1_000 + slack_ms;
+
+        let from = self.from_ms.map_or(earliest, |from| from.max(earliest));
+        let to = self.to_ms.map_or(latest, |to| to.min(latest));
+        (Some(from), Some(to))
     }
 }
 
@@ -145,6 +155,7 @@ pub fn page(
             filter.after_seq = filter.after_seq.map(|after| after.max(first_seq - 1));
         }
     }
+
     let mut search = Search::for_page(chain, &filter, order, &span)?;
     let total = match search.total {
         Total::Selected => search.selection.total()?,
@@ -155,11 +166,13 @@ pub fn page(
     if order == Order::Descending && filter.token.is_some() {
         search.read_together = READ_TOGETHER_RECORDS;
     }
+
     let mut budget = AUDIT_SCAN_MAX_RECORDS;
     if !search.skip(span.offset as u64, &mut budget)? {
         return Err(QueryError::OffsetTooDeep);
     }
     let (events, stopped) = search.take(span.limit, PAGE_MAX_BYTES, &mut budget)?;
+
     let last = search.last_examined;
     let has_more = match stopped {
         _ if search.gap.is_some() => true,
@@ -238,7 +251,7 @@ impl Search {
             Total::Selected
         };
 
-        // Only without a filter can an offset count lost events, and so skip a gap.
+        // An offset can skip a gap only without a filter, when every lost event is a match.
         let skipped = if is_unfiltered { span.offset as u64 } else { 0 };
         let gap = match order {
             Order::Ascending => {
@@ -279,6 +292,7 @@ impl Search {
                 self.last_examined = through;
                 return Ok(SearchStep::BudgetSpent);
             }
+
             let Some(entry) = self.unexamined.pop() else { return Ok(SearchStep::End) };
             let seq = entry.seq;
             self.last_examined = seq;
@@ -299,6 +313,7 @@ impl Search {
                 Step::Paused(_) | Step::End => break,
             }
         }
+
         let before = self.reader.records_read;
         for seq in seqs.into_iter().rev() {
             self.unexamined.push(self.reader.entry(seq)?);
@@ -315,16 +330,20 @@ impl Search {
         bytes_max: usize,
         budget: &mut u64,
     ) -> Result<(Vec<Entry>, Option<SearchStep>), AuditError> {
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+
         while entries.len() < records_max && bytes < bytes_max {
             match self.next(budget)? {
                 SearchStep::Match(entry) => {
                     bytes += entry.text.len();
                     entries.push(entry);
                 }
-                SearchStep::End if entries.is_empty() => {
-                    let end = Ok((entries, Some(SearchStep::End)));
-                    return self.gap.map_or(end, |gap| Err(AuditError::Lost(gap)));
+                SearchStep::End
+                    if entries.is_empty()
+                        && let Some(gap) = self.gap =>
+                {
+                    return Err(AuditError::Lost(gap));
                 }
                 stopped => return Ok((entries, Some(stopped))),
             }
@@ -345,6 +364,7 @@ impl Search {
         if self.token.is_none() {
             return self.selection.skip(matches, budget);
         }
+
         for _ in 0..matches {
             match self.next(budget)? {
                 SearchStep::Match(_) => {}
@@ -364,7 +384,9 @@ impl Search {
 /// none. If that might be a lost event, returns the start of its gap.
 pub(super) fn first_seq_at(chain: &Chain, at_ms: u64) -> Result<u64, AuditError> {
     let mut reader = EventReader::new(chain.clone());
-    let (mut low, mut high) = (chain.state.first_seq(), chain.state.head.seq + 1);
+    let mut low = chain.state.first_seq();
+    let mut high = chain.state.head.seq + 1;
+
     while low < high {
         let middle = low + (high - low) / 2;
         if time_of(&mut reader, middle)? < at_ms {
@@ -376,7 +398,8 @@ pub(super) fn first_seq_at(chain: &Chain, at_ms: u64) -> Result<u64, AuditError>
     Ok(low)
 }
 
-/// Returns the last event that is, or if lost might be, older than `at_ms`.
+/// Returns the last event older than `at_ms`. If that might be a lost event, returns the end of its
+/// gap.
 pub(super) fn last_seq_before(chain: &Chain, at_ms: u64) -> Result<u64, AuditError> {
     let next = first_seq_at(chain, at_ms)?;
     Ok(chain.gap_at(next).map_or(next - 1, |gap| gap.last.min(chain.state.head.seq)))
@@ -395,8 +418,6 @@ pub(super) fn time_of(reader: &mut EventReader, mut seq: u64) -> Result<u64, Aud
         }
     };
 
-    let at = entry.fields().and_then(|fields| {
-        rfc3339::parse_ms(&fields.at).ok_or_else(|| format!("its time is {:?}", fields.at))
-    });
-    at.map_err(|what| reader.chain.damaged(seq, what))
+    let at = entry.fields().map_err(|what| reader.chain.damaged(seq, what))?.at;
+    rfc3339::parse_ms(&at).ok_or_else(|| reader.chain.damaged(seq, format!("its time is {at:?}")))
 }

@@ -25,17 +25,23 @@ pub fn tags(chain: &Chain, resource: &str) -> Result<Vec<Vec<u8>>, AuditError> {
 
 /// Returns the identifier of one of the tenant's resources, even a deleted one.
 fn identifier(chain: &Chain, id: ResourceId) -> Result<Option<String>, AuditError> {
-    if let Some(resource) = chain.resources.get(&id).filter(|it| it.tenant == chain.tenant) {
+    if let Some(resource) = chain.resources.get(&id)
+        && resource.tenant == chain.tenant
+    {
         return Ok(Some(resource.identifier.to_string()));
     }
-    let conditions = [vec![name_tag("resource.deleted")], about_tags(&id.to_string())];
-    let conditions = conditions.map(|tags| tags.into_iter().map(Key::Tag).collect());
-    let (after, last) = (chain.state.pruned.seq, chain.state.head.seq);
-    let mut deletions = Selection::new(chain.clone(), conditions.into(), after, last)?;
+
+    let conditions = vec![
+        vec![Key::Tag(name_tag("resource.deleted"))],
+        about_tags(&id.to_string()).into_iter().map(Key::Tag).collect(),
+    ];
+    let mut deletions =
+        Selection::new(chain.clone(), conditions, chain.state.pruned.seq, chain.state.head.seq)?;
     // The deletion is one of the last events for this id, so a descending scan finds it quickly.
     deletions.start(Order::Descending, None);
     let mut unlimited = u64::MAX;
     let Step::At(seq) = deletions.next(&mut unlimited)? else { return Ok(None) };
+
     let text = EventReader::new(chain.clone()).entry(seq)?.text;
     let event: Value =
         serde_json::from_str(&text).map_err(|error| chain.damaged(seq, error.to_string()))?;

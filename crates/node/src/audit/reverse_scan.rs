@@ -46,25 +46,27 @@ impl AuditLog {
         names: &'static [&'static str],
         (from, to): (Millis, Millis),
     ) -> Result<(ReverseScan, Vec<Entry>), AuditError> {
-        let start = move |chain: Chain| {
+        self.read(tenant, STEP_COST, move |chain| {
             let first = first_seq_at(&chain, from)?;
             let last = last_seq_before(&chain, to)?;
             let pruned = if first == chain.state.first_seq() { kept_from(&chain)? } else { None };
             let unwritten = chain.unwritten(from..to).rev().collect();
             Ok((ReverseScan { tenant, names, after: first - 1, last, pruned }, unwritten))
-        };
-        self.read(tenant, STEP_COST, start).await
+        })
+        .await
     }
 
-    /// Advances `walk` and returns the next events, newest first. An empty batch does not mean the
+    /// Advances `scan` and returns the next events, newest first. An empty batch does not mean the
     /// end. Returns `None` at the start of the time range or of the retained range.
-    pub async fn earlier(&self, walk: &mut ReverseScan) -> Result<Option<Vec<Entry>>, AuditError> {
-        if walk.last <= walk.after {
+    pub async fn earlier(&self, scan: &mut ReverseScan) -> Result<Option<Vec<Entry>>, AuditError> {
+        if scan.last <= scan.after {
             return Ok(None);
         }
-        let before = *walk;
-        let (entries, rest) = self.read(walk.tenant, STEP_COST, move |it| before.step(it)).await?;
-        *walk = rest;
+
+        let before = *scan;
+        let (entries, rest) =
+            self.read(scan.tenant, STEP_COST, move |chain| before.step(chain)).await?;
+        *scan = rest;
         Ok(Some(entries))
     }
 }
@@ -73,17 +75,20 @@ impl ReverseScan {
     fn step(mut self, chain: Chain) -> Result<(Vec<Entry>, Self), AuditError> {
         // Pruning can overtake a scan.
         if chain.state.pruned.seq > self.after {
-            (self.after, self.pruned) = (chain.state.pruned.seq, kept_from(&chain)?);
+            self.after = chain.state.pruned.seq;
+            self.pruned = kept_from(&chain)?;
         }
         let after = self.last.saturating_sub(AUDIT_WINDOW_RECORDS as u64).max(self.after);
         chain.check_intact(after, self.last)?;
 
         let mut seqs = Vec::new();
         for name in self.names {
-            let (tag, window) = (name_tag(name), after + 1..self.last + 1);
+            let tag = name_tag(name);
+            let window = after + 1..self.last + 1;
             seqs.extend(chain.seqs(&tag, window, Direction::Forward, 0, AUDIT_WINDOW_RECORDS)?);
         }
         seqs.sort_unstable();
+
         let mut reader = EventReader::new(chain);
         let mut entries: Vec<Entry> =
             seqs.into_iter().map(|seq| reader.entry(seq)).collect::<Result<_, _>>()?;
@@ -98,6 +103,7 @@ fn kept_from(chain: &Chain) -> Result<Option<RetainedFrom>, AuditError> {
     if chain.state.pruned.seq == 0 {
         return Ok(None);
     }
+
     let seq = chain.state.first_seq();
     let at = time_of(&mut EventReader::new(chain.clone()), seq)?;
     Ok(Some(RetainedFrom { seq, at }))

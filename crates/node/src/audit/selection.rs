@@ -121,13 +121,15 @@ impl Range {
             Order::Ascending => Direction::Forward,
             Order::Descending => Direction::Backward,
         };
-        let found = match key {
+        let positions = match key {
             Key::Tag(tag) => self.chain.seqs(tag, self.seqs(), direction, skip, limit)?,
-            Key::At(seq) => Vec::from_iter((skip == 0 && self.contains(*seq)).then_some(*seq)),
+            Key::At(seq) if skip == 0 && self.contains(*seq) => vec![*seq],
+            Key::At(_) => Vec::new(),
         };
-        let cost = AUDIT_INDEX_READ_COST + found.len() as u64 / AUDIT_POSITIONS_PER_RECORD;
+
+        let cost = AUDIT_INDEX_READ_COST + positions.len() as u64 / AUDIT_POSITIONS_PER_RECORD;
         *budget = budget.saturating_sub(cost);
-        Ok(found)
+        Ok(positions)
     }
 }
 
@@ -156,15 +158,16 @@ impl Cursor {
         if self.ahead.is_empty() && !self.is_drained {
             self.read(range, budget)?;
         }
+
         self.lookups += 1;
         Ok(self.ahead.front().copied())
     }
 
     fn read(&mut self, range: &Range, budget: &mut u64) -> Result<(), AuditError> {
         let lookups = std::mem::take(&mut self.lookups);
-        let wanted = lookups.saturating_mul(FETCH_MIN).clamp(FETCH_MIN, FETCH_MAX);
-        self.ahead = range.find(&self.key, 0, wanted, budget)?.into();
-        self.is_drained = self.ahead.len() < wanted;
+        let limit = lookups.saturating_mul(FETCH_MIN).clamp(FETCH_MIN, FETCH_MAX);
+        self.ahead = range.find(&self.key, 0, limit, budget)?.into();
+        self.is_drained = self.ahead.len() < limit;
         Ok(())
     }
 }
@@ -200,17 +203,22 @@ impl Selection {
         last: u64,
     ) -> Result<Self, AuditError> {
         let range = Range { chain, order: Order::Ascending, after, last };
+
         // This runs one count per key, which is cheap because a filter has few keys.
         let mut counted = Vec::new();
         for keys in conditions {
-            let (mut total, mut cursors) = (0, Vec::new());
+            let mut total = 0;
+            let mut cursors = Vec::new();
             for key in keys {
                 let count = range.count(&key)?;
                 total += count;
-                cursors.extend((count > 0).then(|| Cursor::new(key)));
+                if count > 0 {
+                    cursors.push(Cursor::new(key));
+                }
             }
             counted.push((total, cursors));
         }
+
         counted.sort_by_key(|(total, _)| *total);
         let rarest = counted.first().map_or(last.saturating_sub(after), |(total, _)| *total);
         Ok(Self {
@@ -294,13 +302,15 @@ impl Selection {
     /// match it. On a mismatch, advances to the next position of the condition that failed.
     fn leap(&mut self, budget: &mut u64) -> Result<bool, AuditError> {
         for (nth, cursors) in self.conditions.iter_mut().enumerate() {
-            let (front, mut nearest) = (self.range.front(), None);
+            let front = self.range.front();
+            let mut nearest = None;
             for cursor in cursors {
                 let next = cursor.peek(&self.range, budget)?;
                 nearest = next.into_iter().chain(nearest).min_by_key(|seq| seq.abs_diff(front));
             }
+
             let has_skipped = self.range.seek(nearest);
-            if nearest.is_none() || has_skipped && nth > 0 {
+            if nearest.is_none() || (has_skipped && nth > 0) {
                 return Ok(false);
             }
         }

@@ -56,6 +56,7 @@ impl Signer {
         // was lost.
         let still_signing = replaced.iter().filter(|key| key.signs_at(state.clock));
         keys.extend(still_signing.filter_map(|key| self.open(key)));
+
         let origin = audit::origin(&self.cluster, tenant);
         let checkpoint = Checkpoint { origin, size: head.seq, root: head.root() };
         Ok(checkpoint.sign(&state.log_keys.name, &keys))
@@ -64,10 +65,9 @@ impl Signer {
     /// Returns whether the cluster needs a log key, because it has none or was restored without its
     /// backup's key file. Any other decryption failure is a problem with this node.
     pub fn needs_key(&self, state: &State) -> bool {
-        state.log_keys.keys.first().is_none_or(|key| {
-            let restored = state.restored.as_ref();
-            restored.is_some_and(|it| key.created_at < it.at) && self.open(key).is_none()
-        })
+        let Some(key) = state.log_keys.keys.first() else { return true };
+        let Some(restore) = &state.restored else { return false };
+        key.created_at < restore.at && self.open(key).is_none()
     }
 
     /// Generates a key and returns the command that registers it as the successor to the latest key

@@ -10,10 +10,7 @@ use authrai_audit::record::Entry;
 use authrai_cluster::{Direction, Journal, JournalError};
 use authrai_core::{
     Hash, State,
-    audit::{
-        ChainState,
-        chain::{self, ChainError},
-    },
+    audit::{ChainState, chain},
     id::Tenant,
     protected_resource::ProtectedResources,
     token::Denials,
@@ -152,7 +149,7 @@ pub struct Chain {
     pub archive: Option<ArchivePlace>,
     /// The gaps among the retained events, in order.
     pub(super) gaps: Vec<Gap>,
-    /// The time of the newest command, which no event is later than.
+    /// The time of the newest command, and so an upper bound on event timestamps.
     pub(super) clock: u64,
     /// Denials that have been counted but not yet appended to the chain.
     pub(super) denials: Denials,
@@ -185,10 +182,10 @@ impl Chain {
 
     /// Checks that no event after position `after` was pruned.
     pub fn check_kept_after(&self, after: u64) -> Result<(), AuditError> {
-        match after < self.state.pruned.seq {
-            true => Err(self.pruned(self.state.first_seq())),
-            false => Ok(()),
+        if after < self.state.pruned.seq {
+            return Err(self.pruned(self.state.first_seq()));
         }
+        Ok(())
     }
 
     pub(super) fn gap_at(&self, seq: u64) -> Option<Gap> {
@@ -202,7 +199,10 @@ impl Chain {
 
     /// Checks that no event in `after + 1..=last` was lost.
     pub(super) fn check_intact(&self, after: u64, last: u64) -> Result<(), AuditError> {
-        self.gaps_in(after, last).next().map_or(Ok(()), |gap| Err(AuditError::Lost(gap)))
+        match self.gaps_in(after, last).next() {
+            Some(gap) => Err(AuditError::Lost(gap)),
+            None => Ok(()),
+        }
     }
 
     /// Returns the hashes that remain of the lost event `seq`, if any.
@@ -225,10 +225,12 @@ impl Chain {
         self.check_kept_after(from.saturating_sub(1))?;
         self.check_intact(from.saturating_sub(1), from)?;
 
-        let read = self.records.read(&self.key, from, records_max, AUDIT_CHUNK_MAX_BYTES);
-        let read = read.map_err(|error| self.error(error))?;
-        match read.first() {
-            Some((seq, _)) if *seq == from => Ok(read),
+        let records = self
+            .records
+            .read(&self.key, from, records_max, AUDIT_CHUNK_MAX_BYTES)
+            .map_err(|error| self.error(error))?;
+        match records.first() {
+            Some((seq, _)) if *seq == from => Ok(records),
             _ => Err(self.damaged(from, "it is missing")),
         }
     }
@@ -258,16 +260,18 @@ impl Chain {
         read: Result<T, JournalError>,
     ) -> Result<T, AuditError> {
         for gap in self.records.gaps(&self.key) {
-            let is_known = self.gap_at(gap.first).is_some_and(|known| known.last >= gap.last);
+            let is_known =
+                self.gap_at(gap.first).is_some_and(|known_gap| known_gap.last >= gap.last);
             if !is_known && gap.overlaps(seqs.start.saturating_sub(1), seqs.end.saturating_sub(1)) {
                 return Err(AuditError::Lost(gap));
             }
         }
 
-        match self.records.first(&self.key) {
-            first if first > seqs.start => Err(self.pruned(first)),
-            _ => read.map_err(|error| self.error(error)),
+        let first = self.records.first(&self.key);
+        if first > seqs.start {
+            return Err(self.pruned(first));
         }
+        read.map_err(|error| self.error(error))
     }
 
     fn error(&self, error: JournalError) -> AuditError {
@@ -318,9 +322,14 @@ impl EventReader {
 
     /// Starts at the first event of `chain`.
     pub fn new(chain: Chain) -> Self {
-        let (next, previous) = (chain.state.first_seq(), chain.state.pruned.hash);
-        let batch = Self::BATCH_MIN;
-        Self { chain, ahead: VecDeque::new(), next, previous, batch, records_read: 0 }
+        Self {
+            ahead: VecDeque::new(),
+            next: chain.state.first_seq(),
+            previous: chain.state.pruned.hash,
+            batch: Self::BATCH_MIN,
+            records_read: 0,
+            chain,
+        }
     }
 
     /// Returns event `seq`, verified against its predecessor. An event beyond the head is reported
@@ -333,21 +342,27 @@ impl EventReader {
         if seq < self.next || seq - self.next > READ_THROUGH_MAX_RECORDS || crosses_gap {
             self.seek(seq)?;
         }
+
         loop {
-            let Some((found, record)) = self.ahead.pop_front() else {
+            let Some((position, record)) = self.ahead.pop_front() else {
                 self.read_ahead()?;
                 continue;
             };
-            if found != self.next {
+            if position != self.next {
                 return Err(self.chain.damaged(self.next, "it is missing"));
             }
-            let damaged = |broken: ChainError| self.chain.damaged(found, broken.to_string());
-            if found == seq {
-                let entry = Entry::read(seq, self.previous, &record).map_err(damaged)?;
-                (self.next, self.previous) = (seq + 1, entry.hash);
+
+            if position == seq {
+                let entry = Entry::read(seq, self.previous, &record)
+                    .map_err(|error| self.chain.damaged(seq, error.to_string()))?;
+                self.previous = entry.hash;
+                self.next = seq + 1;
                 return Ok(entry);
             }
-            self.previous = chain::split(&record).map_err(damaged)?.0;
+
+            let (hash, _) = chain::split(&record)
+                .map_err(|error| self.chain.damaged(position, error.to_string()))?;
+            self.previous = hash;
             self.next += 1;
         }
     }
@@ -370,7 +385,8 @@ impl EventReader {
 
     fn read_ahead(&mut self) -> Result<(), AuditError> {
         self.ahead = self.chain.read(self.next, self.batch)?.into();
-        let weights = self.ahead.iter().map(|(_, it)| 1 + it.len() / AUDIT_SCAN_RECORD_BYTES);
+        let weights =
+            self.ahead.iter().map(|(_, record)| 1 + record.len() / AUDIT_SCAN_RECORD_BYTES);
         self.records_read += weights.sum::<usize>() as u64;
         self.batch = (self.batch * 2).min(AUDIT_CHUNK_MAX_RECORDS);
         Ok(())

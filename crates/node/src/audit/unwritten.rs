@@ -16,10 +16,13 @@ impl Chain {
         &self,
         period: Range<Millis>,
     ) -> impl DoubleEndedIterator<Item = Entry> {
-        let all = self.denials.unwritten(self.tenant);
-        let mut series: Vec<_> = all.filter(|it| period.contains(&it.last_at)).collect();
-        series.sort_by_key(|it| it.last_at);
-        series.into_iter().map(|it| preview(it))
+        let mut unwritten: Vec<_> = self
+            .denials
+            .unwritten(self.tenant)
+            .filter(|series| period.contains(&series.last_at))
+            .collect();
+        unwritten.sort_by_key(|series| series.last_at);
+        unwritten.into_iter().map(|series| preview(series))
     }
 }
 
@@ -33,6 +36,7 @@ fn preview(series: &DenialSeries) -> Entry {
     if let Some(policy) = series.policy {
         event["policy_id"] = policy.to_string().into();
     }
+
     let seq = series.first_seq.unwrap_or_default();
     Entry { seq, prev_hash: [0; 32], hash: [0; 32], text: event.to_string() }
 }

@@ -29,7 +29,7 @@ pub enum ApprovalEnd {
         reason: Option<String>,
     },
     Canceled,
-    /// No event records an expiry, so this is any approval that is closed without one.
+    /// Expiry is not recorded, so it is assumed for any closed approval without a closing event.
     Expired {
         was_approved: bool,
     },
@@ -74,7 +74,8 @@ pub(super) fn end_of(
 ) -> Result<Option<ApprovalEnd>, AuditError> {
     let mut last = None;
     for tag in about_tags(&id.to_string()) {
-        last = last.max(reader.chain.seqs(&tag, seqs.clone(), Direction::Backward, 0, 1)?.pop());
+        let newest = reader.chain.seqs(&tag, seqs.clone(), Direction::Backward, 0, 1)?.pop();
+        last = last.max(newest);
     }
     let Some(seq) = last else { return Ok(None) };
 

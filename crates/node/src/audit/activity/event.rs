@@ -63,7 +63,8 @@ impl Decision {
 pub struct CallEvent {
     /// The event's ID. Repeats that are not in the chain yet have a provisional one.
     pub id: EventId,
-    /// For repeats that are not in the chain yet, the first denial's position, or 0 in a summary.
+    /// The event's position. Repeats that are not in the chain yet use the first denial's position,
+    /// or 0 if they were summarized.
     pub seq: u64,
     pub at: Millis,
     /// The decision at the time.
@@ -132,7 +133,7 @@ struct Envelope {
 impl CallEvent {
     /// Parses an event, or the preview of one. Returns `None` if it does not record a call.
     pub(super) fn read(chain: &Chain, entry: &Entry) -> Result<Option<Self>, AuditError> {
-        Self::parse(entry).map_err(|why| chain.damaged(entry.seq, why))
+        Self::parse(entry).map_err(|reason| chain.damaged(entry.seq, reason))
     }
 
     fn parse(entry: &Entry) -> Result<Option<Self>, String> {
@@ -157,23 +158,26 @@ impl CallEvent {
         Ok(Some(event))
     }
 
-    /// Returns the approval that the call opened or consumed, or that it was denied for repeating.
+    /// Returns the approval that the call opened, consumed, or failed to reuse.
     pub fn approval(&self) -> Option<ApprovalId> {
-        // A token request can name any approval. A denied call names only its own.
-        let repeated = self.data.request.approval_id.filter(|_| !self.is_for_token);
-        self.data.approval_id.or(repeated)
+        // A token request may cite any approval, so trust `request.approval_id` only for calls.
+        if self.is_for_token {
+            return self.data.approval_id;
+        }
+        self.data.approval_id.or(self.data.request.approval_id)
     }
 
     /// Returns whether these repeats had the provisional `id` before they were written.
     pub(super) fn had_id(&self, id: EventId) -> bool {
-        let (Some(first_at), Some(last_at)) = (self.data.first_at, self.data.last_at) else {
+        let CallData { first_at: Some(first_at), last_at: Some(last_at), .. } = self.data else {
             return false;
         };
+
         let at = id.minted_at_ms();
         (first_at..=last_at).contains(&at) && self.provisional_id(at) == id
     }
 
-    /// Derives an ID from the series of denials and the time of its latest.
+    /// Derives an ID from the series of denials and the time `at` of its latest denial.
     fn provisional_id(&self, at: Millis) -> EventId {
         let series = Sha256::new()
             .chain_update(self.agent.0)

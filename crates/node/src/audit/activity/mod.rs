@@ -42,6 +42,7 @@ impl AuditLog {
         if span.offset > ACTIVITY_OFFSET_MAX {
             return Err(QueryError::OffsetTooDeep.into());
         }
+
         let _permit = self.waiting_permit(tenant)?;
         let _memory = self.counting.take(tenant.org, 1).await;
 
@@ -63,17 +64,18 @@ impl AuditLog {
         span: Span<EventId>,
     ) -> Result<Activity, ActivityError> {
         let tenant = reader.chain().tenant;
-        let start = move || Scan::new(reader, filter, span);
-        let mut scan = self.run(tenant, STEP_COST, start).await??;
+        let mut scan =
+            self.run(tenant, STEP_COST, move || Scan::new(reader, filter, span)).await??;
 
         loop {
             let log = self.clone();
-            let step = move || {
+            let step = self.run(tenant, STEP_COST, move || {
                 let progress = scan.advance(&log.summaries);
                 log.remove_recreated_summaries(scan.chain());
                 progress.map(|progress| (progress, scan))
-            };
-            let (progress, rest) = self.run(tenant, STEP_COST, step).await??;
+            });
+            let (progress, rest) = step.await??;
+
             if progress == Progress::Done {
                 return Ok(self.run(tenant, READ_COST, move || rest.finish()).await??);
             }

@@ -75,15 +75,17 @@ impl CallReader {
 
     /// Returns the call that an event or its preview records.
     pub fn call_in(&mut self, entry: &Entry) -> Result<RecordedCall, AuditError> {
-        let event = CallEvent::read(self.chain(), entry)?;
-        self.complete(event.ok_or_else(|| self.chain().damaged(entry.seq, "it is not a call"))?)
+        let Some(event) = CallEvent::read(self.chain(), entry)? else {
+            return Err(self.chain().damaged(entry.seq, "it is not a call"));
+        };
+        self.complete(event)
     }
 
     /// Returns the call that has or had this ID.
     pub fn find(&mut self, id: EventId) -> Result<Option<RecordedCall>, AuditError> {
         let event = match self.written(id)? {
             None => self.repeats(id)?,
-            found => found,
+            written => written,
         };
         let Some(event) = event else { return Ok(None) };
 
@@ -98,7 +100,7 @@ impl CallReader {
         }
     }
 
-    /// Returns the event with this ID, which encodes its time, if it records a call.
+    /// Returns the call event with this ID. The timestamp in the ID narrows the search.
     pub fn written(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
         let at = id.minted_at_ms();
         let first = first_seq_at(self.chain(), at)?;
@@ -159,6 +161,7 @@ impl CallReader {
             }
             (decision, _) => decision,
         };
+
         Ok(RecordedCall { rule: self.rules.rule_of(&event)?, event, decision, approval })
     }
 

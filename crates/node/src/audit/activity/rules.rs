@@ -41,7 +41,7 @@ pub struct RuleText {
 /// The rule that decided a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecidingRule {
-    /// `None` if it cannot be told: the rule changed between coalesced repeats, or the policy's
+    /// `None` if unknown: the rule changed between coalesced repeats, or the policy's
     /// history is damaged or too long to search.
     pub text: Option<RuleText>,
     /// Whether the policy still has this rule at the same position.
@@ -106,26 +106,26 @@ impl RuleHistory {
 
     /// Returns the rule that `event` names, if any.
     pub fn rule_of(&mut self, event: &CallEvent) -> Result<Option<DecidingRule>, AuditError> {
-        let (Some(id), Some(index)) = (event.policy, event.data.rule) else { return Ok(None) };
-        let index = usize::from(index);
+        let Some(id) = event.policy else { return Ok(None) };
+        let Some(index) = event.data.rule.map(usize::from) else { return Ok(None) };
         let policy = self.policies.get(&id).cloned();
         let current = policy.as_ref().and_then(|policy| policy.rules.get(index)).map(rule_data);
 
         let first_at = event.data.first_at.unwrap_or(event.at);
-        let then = if policy.as_ref().is_some_and(|policy| policy.updated_at < first_at) {
+        let original = if policy.as_ref().is_some_and(|policy| policy.updated_at < first_at) {
             current.clone()
         } else {
             self.search(event, id, index, current.as_ref())?
         };
 
         Ok(Some(DecidingRule {
-            is_current: then.is_some() && then == current,
-            text: then.and_then(|rule| serde_json::from_value(rule).ok()),
+            is_current: original.is_some() && original == current,
+            text: original.and_then(|rule| serde_json::from_value(rule).ok()),
             deleted_policy: if policy.is_none() { self.deleted_name(id)? } else { None },
         }))
     }
 
-    /// Returns the rule at `index`, if it is known to be the same for all the calls that `event` records.
+    /// Returns the rule at `index`, if it is known to be the same for all of `event`'s calls.
     fn search(
         &mut self,
         event: &CallEvent,
@@ -160,7 +160,7 @@ impl RuleHistory {
         let Some((through, rule)) = versions.pop() else { return Ok(None) };
         let is_intact = self.reader.chain.check_intact(after, through).is_ok();
         let is_same = versions.iter().all(|(_, earlier)| *earlier == rule);
-        Ok(rule.filter(|_| is_intact && is_same))
+        Ok(if is_intact && is_same { rule } else { None })
     }
 
     fn replaced_at(&mut self, seq: u64) -> Result<Option<&Replaced>, AuditError> {

@@ -115,7 +115,7 @@ struct Unsettled {
     place: Place,
     /// The decision if no such event follows.
     decision: Decision,
-    /// The time after which none can.
+    /// The deadline for such an event.
     until: Millis,
 }
 
@@ -124,22 +124,22 @@ struct Listing {
     decision: Option<Decision>,
     /// The page has only calls before this place.
     cursor: Option<Place>,
-    /// The newest calls before the cursor, in no order, and up to twice as many as `wanted`.
+    /// The newest calls before the cursor, unsorted. Holds up to twice `limit` between sorts.
     newest: Vec<Place>,
-    wanted: usize,
+    limit: usize,
     total: u64,
     totals: Totals,
 }
 
 impl Listing {
     fn add(&mut self, place: Place, decision: Decision, count: u64) {
-        *match decision {
-            Decision::Allowed => &mut self.totals.allowed,
-            Decision::Denied => &mut self.totals.denied,
-            Decision::Throttled => &mut self.totals.throttled,
-            Decision::Pending => &mut self.totals.pending,
-        } += count;
-        if self.decision.is_some_and(|wanted| wanted != decision) {
+        match decision {
+            Decision::Allowed => self.totals.allowed += count,
+            Decision::Denied => self.totals.denied += count,
+            Decision::Throttled => self.totals.throttled += count,
+            Decision::Pending => self.totals.pending += count,
+        }
+        if self.decision.is_some_and(|filter| filter != decision) {
             return;
         }
 
@@ -147,17 +147,17 @@ impl Listing {
         if self.cursor.is_none_or(|cursor| place < cursor) {
             self.newest.push(place);
         }
-        if self.newest.len() >= 2 * self.wanted {
+        if self.newest.len() >= 2 * self.limit {
             self.keep_newest();
         }
     }
 
-    /// Sorts the calls, newest first, and drops those that are not wanted.
+    /// Sorts the calls, newest first, and drops those beyond the limit.
     fn keep_newest(&mut self) {
         // The calls arrive almost in order, which this sort exploits.
         self.newest.sort();
         self.newest.reverse();
-        self.newest.truncate(self.wanted);
+        self.newest.truncate(self.limit);
     }
 }
 
@@ -166,7 +166,7 @@ pub(super) struct Scan {
     reader: CallReader,
     /// The keys that a call must have.
     keys: Vec<(Column, Vec<u8>)>,
-    /// The tags, one of which the call's target must have.
+    /// The call's target must have one of these tags.
     resource: Option<Vec<Vec<u8>>>,
     from: Millis,
     to: Millis,
@@ -212,8 +212,8 @@ impl Scan {
                 decision: filter.decision,
                 cursor: cursor.transpose()?,
                 newest: Vec::new(),
-                // One more tells whether another page follows.
-                wanted: span.offset + span.limit + 1,
+                // Keep one extra call to detect whether another page follows.
+                limit: span.offset + span.limit + 1,
                 total: 0,
                 totals: Totals::default(),
             },
@@ -304,8 +304,8 @@ impl Scan {
     /// Returns each filtered column, and which of its keys in `summary` the filter accepts.
     fn conditions(&self, summary: &Summary) -> Vec<(Column, Vec<bool>)> {
         let mut conditions = Vec::new();
-        for (column, wanted) in &self.keys {
-            conditions.push((*column, summary.keys(*column).map(|key| key == wanted).collect()));
+        for (column, expected) in &self.keys {
+            conditions.push((*column, summary.keys(*column).map(|key| key == expected).collect()));
         }
         if self.resource.is_some() {
             let accepted = summary.keys(Dimension::Target).map(|key| self.accepts_target(key));
@@ -352,9 +352,9 @@ impl Scan {
 
         for entry in chain.unwritten(self.from..self.to) {
             let counted =
-                Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
+                Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
             let is_accepted = counted.is_some_and(|counted| {
-                self.keys.iter().all(|(column, wanted)| counted.key(*column) == wanted)
+                self.keys.iter().all(|(column, expected)| counted.key(*column) == expected)
                     && self.accepts_target(counted.key(Dimension::Target))
             });
             if is_accepted && let Some(event) = CallEvent::read(&chain, &entry)? {
@@ -369,7 +369,7 @@ impl Scan {
 
 /// Returns the first position to scan, and its time if that is later than the period's start.
 fn start_of(chain: &Chain, filter: &CallFilter) -> Result<(u64, Option<Millis>), AuditError> {
-    let wanted = match filter.from {
+    let requested = match filter.from {
         Some(from) => first_seq_at(chain, from)?,
         None => chain.state.first_seq(),
     };
@@ -377,16 +377,20 @@ fn start_of(chain: &Chain, filter: &CallFilter) -> Result<(u64, Option<Millis>),
         Some(to) => last_seq_before(chain, to)?,
         None => chain.state.head.seq,
     };
-    let first = wanted.max(last.saturating_sub(ACTIVITY_SCAN_MAX_EVENTS));
+    let first = requested.max(last.saturating_sub(ACTIVITY_SCAN_MAX_EVENTS));
     chain.check_intact(first - 1, last)?;
 
+    let follows_pruned = first > 1 && first == chain.state.first_seq();
+    if first == requested && !follows_pruned {
+        return Ok((first, None));
+    }
+
     // Pruning appends an event, so a pruned chain is never empty.
-    let is_cut = first > wanted || first > 1 && first == chain.state.first_seq();
-    let at = is_cut.then(|| time_of(&mut EventReader::new(chain.clone()), first));
-    Ok((first, at.transpose()?))
+    let at = time_of(&mut EventReader::new(chain.clone()), first)?;
+    Ok((first, Some(at)))
 }
 
-/// Returns a cursor's place. One that is not an event's ID is taken to be provisional.
+/// Returns a cursor's place in the list. An ID that matches no event is assumed to be provisional.
 fn place_of(reader: &mut CallReader, id: EventId) -> Result<Place, AuditError> {
     let source = match reader.written(id)? {
         Some(event) => Source::Event(event.seq),

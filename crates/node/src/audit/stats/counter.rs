@@ -65,9 +65,9 @@ pub struct Counter {
     query: StatsQuery,
     /// The keys that an event must have.
     filters: Vec<(Dimension, Vec<u8>)>,
-    /// `start` is the position at which every pass begins, and `next` is where the next summary to
-    /// count begins.
+    /// Where every pass begins.
     start: u64,
+    /// Where the next summary to count begins.
     next: u64,
     is_first_pass: bool,
     series: Vec<Counts>,
@@ -88,17 +88,22 @@ impl Counter {
 
         let start = stretch_of(first).max(first_seq);
         // Pruning appends an event, so a pruned chain is never empty.
-        let kept =
-            (first_seq > 1).then(|| time_of(&mut EventReader::new(chain.clone()), first_seq));
+        let complete_from = if first_seq > 1 {
+            Some(time_of(&mut EventReader::new(chain.clone()), first_seq)?)
+        } else {
+            None
+        };
+
         let filters = [
             query.agent.map(|id| (Dimension::Agent, id.0.to_vec())),
             query.target.clone().map(|target| (Dimension::Target, target.into_bytes())),
             query.policy.map(|id| (Dimension::Policy, id.to_string().into_bytes())),
             query.tool.clone().map(|tool| (Dimension::Tool, tool.into_bytes())),
         ];
-        let other = query.group_by.filter(|it| *it != Dimension::Agent);
+        let other = query.group_by.filter(|dimension| *dimension != Dimension::Agent);
         let dimensions = [Dimension::Agent].into_iter().chain(other);
         let buckets = (query.to - query.from).div_ceil(query.interval_ms);
+
         Ok(Self {
             chain,
             query,
@@ -107,8 +112,8 @@ impl Counter {
             next: start,
             is_first_pass: true,
             series: vec![Counts::default(); buckets as usize],
-            groups: dimensions.map(|it| (it, Groups::new(bytes_max))).collect(),
-            complete_from: kept.transpose()?,
+            groups: dimensions.map(|dimension| (dimension, Groups::new(bytes_max))).collect(),
+            complete_from,
         })
     }
 
@@ -121,12 +126,16 @@ impl Counter {
         if !is_past && self.next <= self.chain.state.head.seq {
             return Ok(None);
         }
+
         self.count_unwritten()?;
         for (_, groups) in &mut self.groups {
             groups.finish_pass(self.query.ranking, self.query.limit);
         }
-        (self.next, self.is_first_pass) = (self.start, false);
-        Ok(self.groups.iter().all(|(_, groups)| groups.is_done()).then(|| self.answer()))
+        self.next = self.start;
+        self.is_first_pass = false;
+
+        let is_done = self.groups.iter().all(|(_, groups)| groups.is_done());
+        Ok(is_done.then(|| self.statistics()))
     }
 
     fn count(&mut self, summary: &Summary) {
@@ -139,15 +148,19 @@ impl Counter {
         if self.is_first_pass {
             self.fill_series(rows.iter().map(tally));
         }
-        for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
+
+        for (dimension, groups) in self.groups.iter_mut().filter(|(_, groups)| !groups.is_done()) {
             // Sum rows by key index first, so that each key is looked up only once.
             let mut sums = vec![Tally::EMPTY; summary.keys(*dimension).count()];
             for row in rows.iter().filter(|row| dimension.counts(counts[counts_of(row)])) {
                 sums[key_of(row, *dimension)].add(tally(row));
             }
+
             let keys = summary.keys(*dimension).zip(sums);
             for (key, sum) in keys.filter(|(_, sum)| *sum != Tally::EMPTY) {
-                dimension.groups(key).for_each(|key| groups.add(key, sum));
+                for group in dimension.groups(key) {
+                    groups.add(group, sum);
+                }
             }
         }
     }
@@ -156,18 +169,23 @@ impl Counter {
     fn count_unwritten(&mut self) -> Result<(), AuditError> {
         let chain = self.chain.clone();
         for entry in chain.unwritten(self.query.from..self.query.to) {
-            let event = Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
+            let event =
+                Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
             let Some(event) = event else { continue };
-            let key = |dimension: Dimension| event.key(dimension);
-            if self.filters.iter().any(|(dimension, wanted)| key(*dimension) != wanted) {
+            if self.filters.iter().any(|(dimension, key)| event.key(*dimension) != key) {
                 continue;
             }
+
             let tally = Tally { counts: event.counts, first_at: event.at, last_at: event.at };
             if self.is_first_pass {
                 self.fill_series([tally].into_iter());
             }
-            for (dimension, groups) in self.groups.iter_mut().filter(|(_, it)| !it.is_done()) {
-                dimension.groups(key(*dimension)).for_each(|key| groups.add(key, tally));
+            for (dimension, groups) in
+                self.groups.iter_mut().filter(|(_, groups)| !groups.is_done())
+            {
+                for group in dimension.groups(event.key(*dimension)) {
+                    groups.add(group, tally);
+                }
             }
         }
         Ok(())
@@ -179,11 +197,15 @@ impl Counter {
         let period = self.query.from..self.query.to;
         let mut rows = Cow::from(summary.rows_in(period, self.chain.state.head.seq));
         let counts = summary.counts();
-        for (dimension, wanted) in &self.filters {
-            let number = summary.keys(*dimension).position(|key| key == wanted)?;
-            let with_key = rows.iter().filter(|row| key_of(row, *dimension) == number);
-            rows =
-                with_key.filter(|row| dimension.counts(counts[counts_of(row)])).copied().collect();
+
+        for (dimension, expected) in &self.filters {
+            let index = summary.keys(*dimension).position(|key| key == expected)?;
+            rows = rows
+                .iter()
+                .filter(|row| key_of(row, *dimension) == index)
+                .filter(|row| dimension.counts(counts[counts_of(row)]))
+                .copied()
+                .collect();
         }
         Some(rows)
     }
@@ -192,7 +214,9 @@ impl Counter {
     /// division per event.
     fn fill_series(&mut self, events: impl Iterator<Item = Tally>) {
         let StatsQuery { from, interval_ms, .. } = self.query;
-        let (mut bucket, mut end) = (0, 0);
+        let mut bucket = 0;
+        let mut end = 0;
+
         for event in events {
             if event.first_at >= end {
                 bucket = (event.first_at - from) / interval_ms;
@@ -202,18 +226,28 @@ impl Counter {
         }
     }
 
-    fn answer(&self) -> Statistics {
-        let of = |wanted| self.groups.iter().find(|(dimension, _)| *dimension == wanted);
-        let asked = self.query.group_by.and_then(of);
-        let groups = asked.into_iter().flat_map(|(dimension, groups)| {
-            groups.largest.iter().map(|(key, tally)| (dimension.text(key), *tally))
-        });
-        Statistics {
+    fn statistics(&self) -> Statistics {
+        let mut statistics = Statistics {
             series: self.series.clone(),
-            groups: groups.collect(),
-            groups_total: asked.map_or(0, |(_, groups)| groups.total),
-            active_agents: of(Dimension::Agent).map_or(0, |(_, groups)| groups.requesting),
+            groups: Vec::new(),
+            groups_total: 0,
+            active_agents: 0,
             complete_from: self.complete_from,
+        };
+
+        for (dimension, groups) in &self.groups {
+            if *dimension == Dimension::Agent {
+                statistics.active_agents = groups.requesting;
+            }
+            if self.query.group_by == Some(*dimension) {
+                statistics.groups_total = groups.total;
+                statistics.groups = groups
+                    .largest
+                    .iter()
+                    .map(|(key, tally)| (dimension.text(key), *tally))
+                    .collect();
+            }
         }
+        statistics
     }
 }

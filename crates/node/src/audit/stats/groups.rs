@@ -76,6 +76,11 @@ impl Tally {
         self.first_at = self.first_at.min(other.first_at);
         self.last_at = self.last_at.max(other.last_at);
     }
+
+    /// Whether any of the events is a token request or a call.
+    const fn has_requests(&self) -> bool {
+        self.counts.issued + self.counts.denied + self.counts.calls() > 0
+    }
 }
 
 /// The groups of one dimension.
@@ -99,9 +104,16 @@ pub struct Groups {
 impl Groups {
     /// Starts the first pass. Each pass uses roughly `bytes_max` of memory at most.
     pub fn new(bytes_max: usize) -> Self {
-        let (range, hasher, open) = (Some((0, u64::MAX)), RandomState::new(), HashMap::default());
-        let (largest, total, requesting, open_bytes) = (Vec::new(), 0, 0, 0);
-        Self { largest, total, requesting, range, hasher, open, open_bytes, bytes_max }
+        Self {
+            largest: Vec::new(),
+            total: 0,
+            requesting: 0,
+            range: Some((0, u64::MAX)),
+            hasher: RandomState::new(),
+            open: HashMap::default(),
+            open_bytes: 0,
+            bytes_max,
+        }
     }
 
     /// Returns whether all groups have been counted.
@@ -111,13 +123,14 @@ impl Groups {
 
     /// Adds `tally` to this key's group, if the key is in the current pass.
     pub fn add(&mut self, key: &[u8], tally: Tally) {
-        if let Some(known) = self.open.get_mut(key) {
-            return known.add(tally);
+        if let Some(group) = self.open.get_mut(key) {
+            return group.add(tally);
         }
         let Some((first, mut last)) = self.range else { return };
         if !(first..=last).contains(&self.hasher.hash_one(key)) {
             return;
         }
+
         self.open.insert(key.into(), tally);
         self.open_bytes += key.len() + GROUP_BYTES;
         while self.open_bytes > self.bytes_max && first < last {
@@ -132,14 +145,14 @@ impl Groups {
     pub fn finish_pass(&mut self, ranking: Ranking, limit: usize) {
         let Some((first, last)) = self.range else { return };
         self.range = last.checked_add(1).map(|next| (next, next.saturating_add(last - first)));
-        let is_requesting =
-            |it: &&Tally| it.counts.issued + it.counts.denied + it.counts.calls() > 0;
+
         self.total += self.open.len() as u64;
-        self.requesting += self.open.values().filter(is_requesting).count() as u64;
+        self.requesting += self.open.values().filter(|tally| tally.has_requests()).count() as u64;
         self.open_bytes = 0;
+
         self.largest.extend(self.open.drain());
-        self.largest.sort_unstable_by(|(one, its), (other, others)| {
-            (ranking.rank(its.counts), one).cmp(&(ranking.rank(others.counts), other))
+        self.largest.sort_unstable_by(|(left_key, left), (right_key, right)| {
+            (ranking.rank(left.counts), left_key).cmp(&(ranking.rank(right.counts), right_key))
         });
         self.largest.truncate(limit);
         self.largest.shrink_to_fit();

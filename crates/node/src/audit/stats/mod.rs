@@ -36,26 +36,36 @@ impl AuditLog {
     ) -> Result<Statistics, AuditError> {
         let _permit = self.waiting_permit(tenant)?;
         let _memory = self.counting.take(tenant.org, 1).await;
-        let start = || {
-            let query = query.clone();
-            let start = move |chain| Counter::new(chain, query.clone(), STATS_GROUPS_MAX_BYTES);
-            self.read(tenant, STEP_COST, start)
-        };
-        let mut counter = start().await?;
+
+        let mut counter = self.start_counter(tenant, query.clone()).await?;
         loop {
             let log = self.clone();
-            let step = move || {
+            let step = self.run(tenant, STEP_COST, move || {
                 let result = counter.advance(&log.summaries);
                 log.remove_recreated_summaries(&counter.chain);
                 (result, counter)
-            };
-            counter = match self.run(tenant, STEP_COST, step).await? {
+            });
+
+            counter = match step.await? {
                 (Ok(Some(statistics)), _) => return Ok(statistics),
                 (Ok(None), rest) => rest,
                 // Pruning can overtake a query.
-                (Err(_), rest) if self.pruned_since(&rest.chain).is_some() => start().await?,
+                (Err(_), rest) if self.pruned_since(&rest.chain).is_some() => {
+                    self.start_counter(tenant, query.clone()).await?
+                }
                 (Err(error), _) => return Err(error),
             };
         }
+    }
+
+    async fn start_counter(
+        &self,
+        tenant: Tenant,
+        query: StatsQuery,
+    ) -> Result<Counter, AuditError> {
+        self.read(tenant, STEP_COST, move |chain| {
+            Counter::new(chain, query.clone(), STATS_GROUPS_MAX_BYTES)
+        })
+        .await
     }
 }

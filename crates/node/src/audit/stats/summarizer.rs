@@ -67,38 +67,46 @@ impl Summarizer {
     /// more.
     pub fn has_work(&mut self, state: &State) -> bool {
         if self.due.is_empty() && !self.settled.ptr_eq(&state.chains) {
-            let due = state.chains.iter().filter(|(tenant, chain)| {
-                let progress = self.progress.get(*tenant).copied().unwrap_or_default();
-                progress.pruned.unwrap_or(0) != chain.pruned.seq
-                    || progress.is_behind(chain.head.seq)
-            });
-            self.due = due.map(|(tenant, _)| *tenant).collect();
-            let removed = state.organizations.deletions.removed_count();
-            if std::mem::replace(&mut self.removed, removed) != removed {
-                self.sweep = Some(state.organizations.clone());
-            }
-            if self.due.is_empty() {
-                self.settled = state.chains.clone();
-            }
+            self.plan_round(state);
         }
         !self.due.is_empty() || self.sweep.is_some()
+    }
+
+    fn plan_round(&mut self, state: &State) {
+        for (tenant, chain) in &state.chains {
+            let progress = self.progress.get(tenant).copied().unwrap_or_default();
+            let was_pruned = progress.pruned.unwrap_or(0) != chain.pruned.seq;
+            if was_pruned || progress.is_behind(chain.head.seq) {
+                self.due.push_back(*tenant);
+            }
+        }
+        if self.due.is_empty() {
+            self.settled = state.chains.clone();
+        }
+
+        let removed = state.organizations.deletions.removed_count();
+        if self.removed != removed {
+            self.removed = removed;
+            self.sweep = Some(state.organizations.clone());
+        }
     }
 
     /// Processes the next chain. Blocks.
     pub fn take_turn(&mut self) {
         if let Some(organizations) = self.sweep.take() {
-            let is_removed = |it: Tenant| organizations.is_removed(it.org);
-            self.progress.retain(|tenant, _| !is_removed(*tenant));
-            self.log.summaries.remove_chains(is_removed);
+            self.progress.retain(|tenant, _| !organizations.is_removed(tenant.org));
+            self.log.summaries.remove_chains(|tenant| organizations.is_removed(tenant.org));
         }
+
         let Some(tenant) = self.due.pop_front() else { return };
         let chain = self.log.chain(tenant);
         let progress = self.progress.entry(tenant).or_default();
         let pruned = chain.state.pruned.seq;
-        if progress.pruned.replace(pruned) != Some(pruned) {
+        if progress.pruned != Some(pruned) {
             self.log.summaries.remove_pruned(&chain);
-            (progress.open, progress.done) = (pruned + 1, pruned);
+            *progress = Progress { pruned: Some(pruned), open: pruned + 1, done: pruned };
         }
+
         if progress.is_behind(chain.state.head.seq) {
             advance(&self.log, &chain, progress);
         }
@@ -108,15 +116,14 @@ impl Summarizer {
 /// Writes the next missing summary, or updates the newest one. An unreadable stretch is skipped;
 /// queries will report the error.
 fn advance(log: &AuditLog, chain: &Chain, progress: &mut Progress) {
-    let next_stretch = |seq| stretch_of(seq) + SUMMARY_STRETCH_RECORDS;
-    let has = |first| log.summaries.has(chain, first);
     let head = chain.state.head.seq;
     while next_stretch(progress.open) <= head
-        && has(progress.open)
-        && has(next_stretch(progress.open))
+        && log.summaries.has(chain, progress.open)
+        && log.summaries.has(chain, next_stretch(progress.open))
     {
         progress.open = next_stretch(progress.open);
     }
+
     match log.summaries.get(chain, progress.open) {
         Ok(summary) => {
             progress.done = summary.bounds.last;
@@ -132,4 +139,9 @@ fn advance(log: &AuditLog, chain: &Chain, progress: &mut Progress) {
             progress.done = progress.open - 1;
         }
     }
+}
+
+/// Returns the first position of the stretch after the one that contains `seq`.
+const fn next_stretch(seq: u64) -> u64 {
+    stretch_of(seq) + SUMMARY_STRETCH_RECORDS
 }

@@ -130,11 +130,12 @@ impl Dimension {
 
     /// Returns the keys of the groups that an event with this `key` belongs to.
     pub fn groups(self, key: &[u8]) -> impl Iterator<Item = &[u8]> {
-        key.split(move |byte| self == Self::Scope && *byte == b' ').filter(|it| !it.is_empty())
+        key.split(move |byte| self == Self::Scope && *byte == b' ')
+            .filter(|group| !group.is_empty())
     }
 
-    /// Returns whether statistics count an event under its key. A policy's statistics are about what
-    /// it stopped: an approved call names its policy, but an approved token does not.
+    /// Returns whether statistics count an event under its key. A policy's statistics cover only
+    /// the requests that it stopped, so allowed calls are excluded even if they name the policy.
     pub fn counts(self, event: Counts) -> bool {
         self != Self::Policy || event.calls_allowed == 0
     }
@@ -184,7 +185,7 @@ impl From<Dimension> for Column {
 pub struct Counted<'a> {
     /// The event's timestamp.
     pub at: Millis,
-    /// Its contribution. A reviewer's denial has none, and no key but its approval.
+    /// What the event adds to statistics. Zero for a reviewer's denial, which only sets `approval`.
     pub counts: Counts,
     /// The person for whom a call was made.
     pub person: Option<PersonId>,
@@ -252,8 +253,8 @@ impl<'a> Counted<'a> {
         Ok(Some(Self {
             at,
             counts,
-            person: is_call.then(|| data.subject.parse().ok()).flatten(),
-            approval: is_call.then(|| data.approval_id.parse().ok()).flatten(),
+            person: if is_call { data.subject.parse().ok() } else { None },
+            approval: if is_call { data.approval_id.parse().ok() } else { None },
             agent: Some(agent_id.parse().map_err(|_| "it has no agent")?),
             scopes: joined(data.scope),
             target: data.target_service,
@@ -284,11 +285,13 @@ impl<'a> Counted<'a> {
 fn is_never_counted(text: &str) -> bool {
     let full = Data { tool: "any", tokens_invalidated: 1, ..Data::default() };
     from_str::<Event<IgnoredAny>>(text)
-        .is_ok_and(|it| counts_of(it.event, &full) == Counts::default())
+        .is_ok_and(|parsed| counts_of(parsed.event, &full) == Counts::default())
 }
 
 fn counts_of(event: &str, data: &Data) -> Counts {
-    let (mut counts, count) = (Counts::default(), data.count.unwrap_or(1));
+    let count = data.count.unwrap_or(1);
+    let mut counts = Counts::default();
+
     match event {
         "token.issued" => counts.issued = 1,
         "token.denied" => counts.denied = count,
@@ -301,6 +304,7 @@ fn counts_of(event: &str, data: &Data) -> Counts {
     {
         counts.evaluation_errors = count;
     }
+
     // A summary of denied calls has no tool.
     if !data.tool.is_empty() || event.starts_with("call.") {
         let is_throttled = data.reason.as_deref() == Some("policy_throttled");
@@ -312,6 +316,7 @@ fn counts_of(event: &str, data: &Data) -> Counts {
             _ => {}
         }
     }
+
     counts
 }
 

@@ -92,15 +92,18 @@ impl Summary {
 
     /// Returns the rows, in time order.
     pub fn rows(&self) -> &[Row] {
-        self.rows.as_chunks().0
+        let (rows, _) = self.rows.as_chunks();
+        rows
     }
 
     /// Returns the rows of the events in `period`, up to position `last`.
     pub fn rows_in(&self, period: Range<Millis>, last: u64) -> &[Row] {
-        let is_known = |row: &Row| self.position(row) <= last;
-        let end = self.rows().partition_point(|row| self.time(row) < period.end && is_known(row));
+        let end = self
+            .rows()
+            .partition_point(|row| self.time(row) < period.end && self.position(row) <= last);
         let rows = &self.rows()[..end];
-        &rows[rows.partition_point(|row| self.time(row) < period.start)..]
+        let start = rows.partition_point(|row| self.time(row) < period.start);
+        &rows[start..]
     }
 
     /// Returns a row's timestamp.
@@ -120,22 +123,24 @@ impl Summary {
 
     /// Returns the distinct counts.
     pub fn counts(&self) -> Vec<Counts> {
-        let read = |key: &[u8]| {
-            Counts::from_array(array::from_fn(|it| u64::from_le_bytes(key.as_chunks().0[it])))
-        };
-        frames(&self.keys[COUNTS]).map(read).collect()
+        frames(&self.keys[COUNTS])
+            .map(|key| {
+                let (fields, _) = key.as_chunks();
+                Counts::from_array(array::from_fn(|index| u64::from_le_bytes(fields[index])))
+            })
+            .collect()
     }
 
     /// Appends events until the summary is complete or `chain` ends. Blocks.
     pub fn extend(&mut self, chain: &Chain) -> Result<(), AuditError> {
-        let is_open = |it: &Bounds| !it.is_complete && it.last < chain.state.head.seq;
-        if !is_open(&self.bounds) {
+        if !self.can_extend(chain) {
             return Ok(());
         }
+
         let mut numbers: Numbers =
             self.keys.each_ref().map(|keys| frames(keys).map(Vec::from).zip(0..).collect());
         let mut reader = EventReader::new(chain.clone());
-        while is_open(&self.bounds) {
+        while self.can_extend(chain) {
             // Queries reject a period that contains a gap.
             if chain.gap_at(self.bounds.last + 1).is_some() {
                 self.bounds.last += 1;
@@ -145,16 +150,24 @@ impl Summary {
 
             let entry = reader.entry(self.bounds.last + 1)?;
             let counted =
-                Counted::read(&entry.text).map_err(|why| chain.damaged(entry.seq, why))?;
-            if counted.is_some_and(|counted| !self.push(&counted, &mut numbers)) {
+                Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
+            if let Some(counted) = counted
+                && !self.push(&counted, &mut numbers)
+            {
                 self.bounds.is_complete = true;
                 break;
             }
-            (self.bounds.last, self.bounds.hash) = (entry.seq, entry.hash);
+
+            self.bounds.last = entry.seq;
+            self.bounds.hash = entry.hash;
             self.bounds.event_bytes += entry.text.len() as u64;
             self.bounds.is_complete = self.is_full();
         }
         Ok(())
+    }
+
+    fn can_extend(&self, chain: &Chain) -> bool {
+        !self.bounds.is_complete && self.bounds.last < chain.state.head.seq
     }
 
     fn is_full(&self) -> bool {
@@ -173,6 +186,7 @@ impl Summary {
             return false;
         };
         self.rows.extend(elapsed.to_le_bytes());
+
         let counts = event.counts.to_array().map(u64::to_le_bytes);
         let keys = event.keys().into_iter().chain([counts.as_flattened()]);
         for ((key, numbers), column) in keys.zip(numbers).zip(&mut self.keys) {
@@ -184,13 +198,16 @@ impl Summary {
             });
             self.rows.extend(number.to_le_bytes());
         }
-        self.rows.extend(((self.bounds.last + 1 - self.bounds.first) as u16).to_le_bytes());
+
+        let offset = (self.bounds.last + 1 - self.bounds.first) as u16;
+        self.rows.extend(offset.to_le_bytes());
         true
     }
 
     /// Serializes the summary.
     pub fn encode(&self) -> Vec<u8> {
-        let (mut bytes, bounds) = (Vec::new(), codec::encode(&self.bounds));
+        let bounds = codec::encode(&self.bounds);
+        let mut bytes = Vec::new();
         for part in [&bounds, &self.rows].into_iter().chain(&self.keys) {
             push_frame(&mut bytes, part);
         }
@@ -200,10 +217,16 @@ impl Summary {
 
     /// Deserializes a summary. Returns `None` if it is damaged or has a different version.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (bytes, _) = bytes.split_last_chunk::<4>().filter(|(it, sum)| checksum(it) == **sum)?;
+        let (bytes, stored_checksum) = bytes.split_last_chunk::<4>()?;
+        if checksum(bytes) != *stored_checksum {
+            return None;
+        }
+
         let mut parts = frames(bytes);
-        let (bounds, rows) = (codec::decode(parts.next()?).ok()?, parts.next()?.to_vec());
-        Some(Self { bounds, rows, keys: parts.map(Vec::from).collect::<Vec<_>>().try_into().ok()? })
+        let bounds = codec::decode(parts.next()?).ok()?;
+        let rows = parts.next()?.to_vec();
+        let keys: Vec<_> = parts.map(Vec::from).collect();
+        Some(Self { bounds, rows, keys: keys.try_into().ok()? })
     }
 }
 
@@ -222,8 +245,8 @@ fn push_frame(bytes: &mut Vec<u8>, frame: &[u8]) {
 fn frames(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     iter::from_fn(move || {
         let (length, rest) = bytes.split_first_chunk()?;
-        let frame;
-        (frame, bytes) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        let (frame, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        bytes = rest;
         Some(frame)
     })
 }

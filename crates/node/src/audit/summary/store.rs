@@ -36,6 +36,7 @@ impl Summaries {
         let mut summary = self.load(chain, first).unwrap_or_else(|| Summary::starting_at(first));
         let Bounds { last, is_complete, .. } = summary.bounds;
         summary.extend(chain)?;
+
         let is_new = summary.bounds.is_complete != is_complete
             || summary.bounds.last - last >= SUMMARY_BEHIND_MAX_RECORDS;
         // A peer may yet fill a gap, and the file would then miss its events.
@@ -52,6 +53,7 @@ impl Summaries {
                 %error, folder = ?self.0
             );
         }
+
         Ok(summary)
     }
 
@@ -63,7 +65,9 @@ impl Summaries {
     /// Removes the summaries of every stretch that contains pruned events, and temporary files left
     /// by a crash.
     pub fn remove_pruned(&self, chain: &Chain) {
-        for entry in fs::read_dir(self.folder(chain)).into_iter().flatten().flatten() {
+        let Ok(entries) = fs::read_dir(self.folder(chain)) else { return };
+
+        for entry in entries.flatten() {
             let first = u64::from_str_radix(&entry.file_name().to_string_lossy(), 16);
             if !first.is_ok_and(|first| stretch_of(first) > chain.state.pruned.seq)
                 && let Err(error) = fs::remove_file(entry.path())
@@ -76,7 +80,9 @@ impl Summaries {
 
     /// Removes the directory of every chain for which `is_removed` returns true.
     pub fn remove_chains(&self, is_removed: impl Fn(Tenant) -> bool) {
-        for entry in fs::read_dir(&self.0).into_iter().flatten().flatten() {
+        let Ok(entries) = fs::read_dir(&self.0) else { return };
+
+        for entry in entries.flatten() {
             let key = hex::decode(entry.file_name().as_encoded_bytes()).ok();
             if key.and_then(|key| Tenant::of_chain_key(&key)).is_some_and(&is_removed)
                 && let Err(error) = fs::remove_dir_all(entry.path())
@@ -87,8 +93,11 @@ impl Summaries {
     }
 
     fn load(&self, chain: &Chain, first: u64) -> Option<Summary> {
-        let summary = Summary::decode(&fs::read(self.path(chain, first)).ok()?)?;
-        let (hash, _) = split(&chain.record(summary.bounds.last).ok()?).ok()?;
+        let bytes = fs::read(self.path(chain, first)).ok()?;
+        let summary = Summary::decode(&bytes)?;
+
+        let last_record = chain.record(summary.bounds.last).ok()?;
+        let (hash, _) = split(&last_record).ok()?;
         (summary.bounds.first == first && summary.bounds.hash == hash).then_some(summary)
     }
 
